@@ -505,6 +505,10 @@ bool datadir_open(struct datadir *directory, const struct datadir_settings *sett
            open_contents(directory, settings, arena, contents);
     if (good) {
         directory->fresh = directory->first_start = false;
+        if (raftlog_is_cornered(contents->log)) { /* A failed commit may have taken the space of the spare. */
+            state_release_tail(contents->state);
+            raftlog_claim_spare(contents->log);
+        }
         return true;
     }
     if (contents->state) state_close(contents->state);

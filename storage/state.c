@@ -3,10 +3,11 @@
  * Data base "rows":  see state_rows.c.
  * Data base "about": "mark" -> format, cluster, node, applied, term, time_ms, digest (8 bytes each,
  * little-endian), CRC-32C of those. The format is 1 at the lowest level (coord/level.h) and 2 above it: so
- * the first released version, which knows no levels, does not open what it would misread.
+ * the first released version, which knows no levels, does not open what it would misread. For the same
+ * reason, the format is 3 while "about" also holds staged changes (staged.h).
  *
  * Invariants
- * 1. The mark in "about" describes the rows of the same transaction.
+ * 1. The mark in "about" describes the rows of the same transaction, with its staged changes on top.
  * 2. digest is the sum of row_hash over all rows.
  * 3. synced <= committed <= mark. With MDB_NOMETASYNC the flush of a commit covers its pages and the meta
  * page of the commit before; its own meta page goes with the next flush. So what a commit makes certain is
@@ -36,6 +37,7 @@
 enum {
     FORMAT_OF_LEVEL_1 = 1,
     FORMAT = 2,
+    FORMAT_STAGED = 3,
     MARK_NUMBERS = 7,
     MARK_SIZE = MARK_NUMBERS * 8 + 4,
     PATH_SIZE = 1024,
@@ -86,10 +88,12 @@ static MDB_val mark_key(void)
     return state_val(SLICE("mark"));
 }
 
-int state_put_mark(struct state *state)
+int state_put_mark(struct state *state, bool staged)
 {
     struct state_mark mark = state->frozen.mark;
-    uint64_t format = state->frozen.level == LEVEL_OLDEST ? FORMAT_OF_LEVEL_1 : FORMAT;
+    uint64_t format = staged                                ? FORMAT_STAGED
+                      : state->frozen.level == LEVEL_OLDEST ? FORMAT_OF_LEVEL_1
+                                                            : FORMAT;
     const uint64_t numbers[MARK_NUMBERS] = {format,    state->cluster, state->node, mark.applied,
                                             mark.term, mark.time_ms,   mark.digest};
     struct buffer bytes = {0};
@@ -99,6 +103,16 @@ int state_put_mark(struct state *state)
     int error = mdb_put(state->stored.writer.txn, state->stored.about, &k, &v, 0);
     buffer_free(&bytes);
     return error;
+}
+
+void state_rewrite_mark(struct stored *stored)
+{
+    uint8_t bytes[MARK_SIZE];
+    MDB_val k = mark_key(), v;
+    state_must(mdb_get(stored->writer.txn, stored->about, &k, &v), "mark");
+    CHECK(v.mv_size == sizeof bytes);
+    v.mv_data = memcpy(bytes, v.mv_data, sizeof bytes);
+    state_must(mdb_put(stored->writer.txn, stored->about, &k, &v, 0), "mark");
 }
 
 static bool decode_mark(struct slice bytes, uint64_t numbers[MARK_NUMBERS])
@@ -118,17 +132,18 @@ static bool read_mark(struct state *state, char *error, size_t size)
         return refuse(error, size,
                       "%s/data.mdb is damaged (no valid applied index); check the disk, then " REMEDY,
                       state->dir);
-    if (numbers[0] < FORMAT_OF_LEVEL_1 || numbers[0] > FORMAT)
+    if (numbers[0] < FORMAT_OF_LEVEL_1 || numbers[0] > FORMAT_STAGED)
         return refuse(
             error, size,
             "%s has format %llu, but this coordd reads formats up to %d; run the version that wrote it",
-            state->dir, (unsigned long long)numbers[0], FORMAT);
+            state->dir, (unsigned long long)numbers[0], FORMAT_STAGED);
     if (numbers[1] != state->cluster || numbers[2] != state->node)
         return refuse(error, size, "%s belongs to another node than the log in this data directory; " REMEDY,
                       state->dir);
     state->mark = (struct state_mark){numbers[3], numbers[4], numbers[5], numbers[6]};
     state->committed = state->synced = state->mark;
     state->rows = rows_new(&state->stored, state->mark.digest, SIZE_MAX);
+    state->is_staged = numbers[0] == FORMAT_STAGED;
     return true;
 }
 
@@ -238,8 +253,15 @@ static bool open_checked(struct state *state, size_t map_bytes, char *error, siz
     int dead;
     bool good = mdb_reader_check(state->stored.env, &dead) == 0 && read_mark(state, error, error_size) &&
                 finish(&state->stored, true) == 0;
-    if (good) state_measure(state);
-    return good;
+    if (!good) return false;
+    state->writing.unreusable_pages = 1; /* The size of the last transaction is unknown. */
+    if (state->is_staged) {
+        state_load_staged(state);
+        state->frozen.mark = state->mark;
+        state->frozen.level = level_of(state->rows);
+    }
+    state_measure(state);
+    return true;
 }
 
 struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_t map_bytes, char *error,
@@ -272,7 +294,7 @@ static int fill_new(struct state *state, const char *making)
     enum { NEW_MAP_BYTES = 1024 * 1024 };
     int error = mkdir(making, 0700) ? errno : open_environment(making, NEW_MAP_BYTES, 0, &state->stored.env);
     if (!error) error = open_tables(&state->stored, MDB_CREATE);
-    if (!error) error = state_put_mark(state);
+    if (!error) error = state_put_mark(state, false);
     int ended = finish(&state->stored, error == 0);
     if (!error) error = ended;
     if (!error) error = mdb_env_sync(state->stored.env, 1);

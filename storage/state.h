@@ -40,6 +40,8 @@ struct rows *state_rows(struct state *state);
 struct state_mark state_mark(const struct state *state);
 /* Returns the mark of the last commit that has ended successfully. */
 struct state_mark state_committed(const struct state *state);
+/* Returns the mark of the commit that began last. */
+struct state_mark state_frozen(const struct state *state);
 /* Returns the newest mark that is certain to survive a power loss. This is normally the commit before the
  * last one, because a commit's meta page is flushed only by the next commit or by state_sync. */
 struct state_mark state_synced(const struct state *state);
@@ -52,6 +54,11 @@ size_t state_dirty(const struct state *state);
 /* Estimates the size of the changes since the last commit began, in pages of 4 KiB. The duration and the
  * memory of the next commit grow with this number. */
 size_t state_pages(const struct state *state);
+/* Returns the memory of all buffered changes, including the frozen ones. */
+size_t state_buffer_bytes(const struct state *state);
+/* Returns true if committed changes are staged (staged.h). Until they are applied, each commit applies one
+ * piece of them and nothing newer, and state_dirty is not 0. */
+bool state_is_staged(const struct state *state);
 /* The size of the state file and of its free pages as of the last commit. Commits reuse free pages before
  * they grow the file. */
 struct state_space {
@@ -62,6 +69,10 @@ struct state_space {
     bool map_exhausted; /* the file has nearly reached the end of the map; implies map_full */
 };
 struct state_space state_space(const struct state *state);
+
+/* Returns the end of the file to the file system, if only failed commits have written to it. No commit may be in
+ * progress. */
+void state_release_tail(struct state *state);
 
 /* Starts to commit all changes so far on a background thread, which then calls `ended`. If no thread can be
  * created, the caller's thread does both. The changes must be those of whole entries. No other commit may be
@@ -75,7 +86,8 @@ bool state_commit_is_done(const struct state *state);
  *
  * Returns -ENOSPC if the disk is full. The ballast (ballast.h) is then removed, and the rows and state_mark
  * keep all changes. The next commit retries only the changes of the failed one, so that it needs no more
- * space. After that, each attempt includes all changes, because the newer ones may have deleted rows. */
+ * space. After that, each attempt includes all changes, because the newer ones may have deleted rows. A
+ * retry that does not fit either stages the changes, if there is space for that. */
 int state_commit_end(struct state *state, uint64_t *took_us);
 /* Commits all changes on the caller's thread, after any commit that is in progress. Returns 0 or -ENOSPC. The
  * map may grow even if there is nothing to commit. */

@@ -1,4 +1,4 @@
-/* The commits of the state. Only write_frozen runs on the background thread. It shares the frozen rows and
+/* The commits of the state. Only state_write.c runs on the background thread. It shares the frozen rows and
  * state->frozen with the thread that uses the state, and neither changes them until the commit has ended.
  *
  * The read transaction stays at the previous commit until then, so that the frozen rows and the backing store
@@ -8,17 +8,15 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "storage/ballast.h"
-#include "storage/disk.h"
 #include "storage/flusher.h"
-#include "storage/pacing.h"
 #include "storage/progress.h"
 #include "storage/state_map.h"
+#include "storage/state_write.h"
 
-#include <errno.h>
 #include <malloc.h>
-#include <stdio.h>
+#include <unistd.h>
 
-enum { PAGE_BYTES = 4096, PATH_SIZE = 1024 };
+enum { PAGE_BYTES = 4096 };
 
 static size_t total_work(const struct state *state)
 {
@@ -27,7 +25,22 @@ static size_t total_work(const struct state *state)
 
 size_t state_dirty(const struct state *state)
 {
-    return total_work(state) - state->committed_work;
+    return total_work(state) - state->committed_work + state->is_staged;
+}
+
+struct state_mark state_frozen(const struct state *state)
+{
+    return state->frozen.mark;
+}
+
+bool state_is_staged(const struct state *state)
+{
+    return state->is_staged;
+}
+
+size_t state_buffer_bytes(const struct state *state)
+{
+    return rows_buffer_bytes(state->rows);
 }
 
 size_t state_pages(const struct state *state)
@@ -37,54 +50,21 @@ size_t state_pages(const struct state *state)
 
 /* --- writing --- */
 
-static bool can_allocate(const struct state *state, uint64_t bytes)
+/* Staged changes are applied before newer ones are committed, unless that has failed. */
+static bool next_is_piece(const struct state *state)
 {
-    char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/probe", state->dir);
-    disk_remove(path);
-    int file = disk_open(path, true);
-    int error = file < 0 ? file : disk_allocate(file, bytes);
-    if (file >= 0) disk_close(file);
-    disk_remove(path);
-    return error != -ENOSPC;
+    return state->writing.staged && !state->failures;
 }
 
-/* LMDB reports a write that a full disk has cut short as EIO, so the disk itself must show whether it lacks
- * the space for the transaction. The free space before the commit counts too, because another thread may
- * remove a file between the failure and the probe. */
-static bool disk_was_full(const struct state *state, int64_t free_before)
+static int write_next(struct state *state, enum pacing pacing)
 {
-    enum { LEAST_BYTES = 1024 * 1024 };
-    uint64_t needed = LEAST_BYTES + (uint64_t)state->frozen.pages * 2 * PAGE_BYTES;
-    return (free_before >= 0 && (uint64_t)free_before < needed) || !can_allocate(state, needed);
-}
-
-/* Returns 0 or -ENOSPC. A failed flush never counts as a full disk. It may have lost the meta page of the
- * previous commit, which a successful retry would then report as synced. */
-static int write_frozen(struct state *state, enum pacing pacing)
-{
-    struct stored *stored = &state->stored;
-    int64_t free_before = disk_free_bytes(state->dir);
-    state_must(mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn), "begin");
-    stored_write_frozen(stored, state->rows);
-    state_must(state_put_mark(state), "mark");
-    unsigned failed_flushes = pacing_failed_flushes();
-    pacing_begin(pacing);
-    int error = mdb_txn_commit(stored->writer.txn);
-    pacing_end();
-    progress_step();
-    stored->writer.txn = NULL;
-    bool may_be_full = error == ENOSPC || error == EDQUOT || error == EIO;
-    if (may_be_full && pacing_failed_flushes() == failed_flushes && disk_was_full(state, free_before))
-        return -ENOSPC;
-    state_must(error, "commit");
-    return 0;
+    return next_is_piece(state) ? state_write_piece(state, pacing) : state_write_frozen(state, pacing);
 }
 
 static int write_in_background(void *context)
 {
     progress_commit_begin();
-    int error = write_frozen(context, PACING_GENTLE);
+    int error = write_next(context, PACING_GENTLE);
     progress_commit_end();
     return error;
 }
@@ -104,9 +84,20 @@ static void freeze(struct state *state)
     memset(reader->touched, 0, sizeof reader->touched);
 }
 
+void state_load_staged(struct state *state)
+{
+    state->writing.staged = state->is_staged = true;
+    state->writing.staged_bytes = staged_load(&state->stored, state->rows, &state->frozen.pages);
+}
+
+/* The frozen rows stay until the last piece is applied, so that reads never depend on the staged changes. After
+ * a failed piece they are loaded again, because newer changes can be merged only into exact ones. */
 static int conclude(struct state *state, int error)
 {
+    if (!error || state->writing.mark_rewritten) stored_end_reading(&state->stored);
+    state->writing.mark_rewritten = false;
     if (error) {
+        if (next_is_piece(state)) state_load_staged(state);
         state->failures++;
         ballast_drop(state->dir);
     } else {
@@ -114,8 +105,8 @@ static int conclude(struct state *state, int error)
         state->synced = state->committed;
         state->committed = state->frozen.mark;
         state->committed_work = state->frozen.work;
-        stored_end_reading(&state->stored);
-        rows_drop_frozen(state->rows);
+        state->is_staged = state->writing.staged;
+        if (!state->is_staged) rows_drop_frozen(state->rows);
     }
     state_measure(state);
     return error;
@@ -134,12 +125,13 @@ static void release_memory(struct state *state)
 void state_commit_begin(struct state *state, void (*ended)(void *context), void *context)
 {
     CHECK(state->commit == COMMIT_NONE);
-    if (state->failures != 1) freeze(state);
+    bool repeats = state->failures == 1 && !state->is_staged;
+    if (!repeats && !next_is_piece(state)) freeze(state);
     stored_reading(&state->stored); /* If it began later, it might see this commit. */
     state->commit = COMMIT_IN_BACKGROUND;
     if (flusher_begin_with(state->flusher, write_in_background, state, ended, context)) return;
     state->commit = COMMIT_DONE_IN_PLACE;
-    state->result_in_place = write_frozen(state, PACING_FAST);
+    state->result_in_place = write_next(state, PACING_FAST);
     ended(context);
 }
 
@@ -173,8 +165,26 @@ int state_commit(struct state *state)
         state_map_fit(&state->stored, &state->space);
         return 0;
     }
-    freeze(state);
-    return conclude(state, write_frozen(state, PACING_FAST));
+    int error = 0;
+    while (!error && state_dirty(state)) {
+        if (!next_is_piece(state)) freeze(state);
+        error = conclude(state, write_next(state, PACING_FAST));
+    }
+    return error;
+}
+
+/* If the file cannot be truncated, its end remains free space for the state. */
+void state_release_tail(struct state *state)
+{
+    MDB_envinfo info;
+    MDB_stat facts;
+    int file;
+    CHECK(!state_committing(state));
+    state_must(mdb_env_info(state->stored.env, &info), "measure");
+    state_must(mdb_env_stat(state->stored.env, &facts), "measure");
+    state_must(mdb_env_get_fd(state->stored.env, &file), "measure");
+    uint64_t end = (uint64_t)(info.me_last_pgno + 1) * facts.ms_psize;
+    if (state->space.file_bytes > end && ftruncate(file, (off_t)end) == 0) state_measure(state);
 }
 
 void state_sync(struct state *state)

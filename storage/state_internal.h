@@ -4,6 +4,7 @@
 
 #include "coord/store/key.h"
 #include "coord/store/stored.h"
+#include "storage/staged_apply.h"
 #include "storage/state.h"
 
 #include <lmdb.h>
@@ -54,6 +55,15 @@ struct frozen {
     size_t pages;   /* see state_pages */
 };
 
+/* What one commit leaves for the next. It belongs to the thread that is committing. */
+struct writing {
+    size_t unreusable_pages; /* an estimate of the pages that the last transaction replaced */
+    bool mark_rewritten;     /* a failed commit has made those pages reusable with a transaction of its own */
+    bool staged;             /* LMDB holds staged changes (staged.h) */
+    uint64_t staged_bytes;
+    struct staged_progress progress;
+};
+
 struct state {
     struct stored stored;
     struct rows *rows;
@@ -62,6 +72,8 @@ struct state {
     size_t marks;          /* how often the mark has been set */
     size_t committed_work; /* frozen.work of the last commit */
     struct frozen frozen;
+    struct writing writing;
+    bool is_staged; /* writing.staged as of the last commit that has ended */
     struct flusher *flusher;
     enum { COMMIT_NONE, COMMIT_IN_BACKGROUND, COMMIT_DONE_IN_PLACE } commit;
     int result_in_place;
@@ -71,8 +83,13 @@ struct state {
     char dir[512];
 };
 
-/* Writes the mark of state->frozen in the open write transaction. Returns an LMDB error. */
-int state_put_mark(struct state *state);
+/* Writes the mark of state->frozen in the open write transaction. `staged` specifies whether the mark
+ * includes staged changes. Returns an LMDB error. */
+int state_put_mark(struct state *state, bool staged);
+/* Writes the stored mark again in the open write transaction. */
+void state_rewrite_mark(struct stored *stored);
+/* Replaces the frozen rows with the staged changes that remain to be applied. */
+void state_load_staged(struct state *state);
 /* Updates state->space from the last commit, and grows the map. No commit may be in progress. */
 void state_measure(struct state *state);
 
@@ -80,6 +97,8 @@ void state_measure(struct state *state);
 MDB_txn *stored_reading(struct stored *stored);
 /* Ends the read transaction, if there is one. */
 void stored_end_reading(struct stored *stored);
+/* Opens stored->writer.cursor for stored_put and stored_delete. The caller closes it. */
+void stored_begin_writing(struct stored *stored);
 /* Writes the frozen rows in the open write transaction. */
 void stored_write_frozen(struct stored *stored, const struct rows *rows);
 /* Verifies the checksum of a stored row and returns the value without it. A wrong checksum terminates the

@@ -120,7 +120,7 @@ void stored_will_change(struct stored *stored, struct slice key)
 
 /* --- writing --- */
 
-void stored_write_frozen(struct stored *stored, const struct rows *rows)
+void stored_begin_writing(struct stored *stored)
 {
     struct stored_writer *writer = &stored->writer;
     MDB_val k, v;
@@ -129,8 +129,13 @@ void stored_write_frozen(struct stored *stored, const struct rows *rows)
     if (error != MDB_NOTFOUND) state_must(error, "get");
     writer->last.size = 0;
     if (!error) key_bytes(&writer->last, slice_of(k.mv_data, k.mv_size));
+}
+
+void stored_write_frozen(struct stored *stored, const struct rows *rows)
+{
+    stored_begin_writing(stored);
     rows_store_frozen(rows);
-    mdb_cursor_close(writer->cursor);
+    mdb_cursor_close(stored->writer.cursor);
 }
 
 /* Appending fills the pages completely, which keeps a copy of a state small. */

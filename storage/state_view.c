@@ -9,6 +9,10 @@ struct state_view {
     struct stored *stored;
     MDB_txn *txn;
     MDB_cursor *cursor;
+    struct staged_reader staged;
+    /* The stored rows are merged with the staged changes. Each of the two is read when it is needed. */
+    enum peeked { UNREAD, READY, ENDED } row, change;
+    MDB_val key, value;
 };
 
 struct state_view *state_view_open(struct state *state)
@@ -20,23 +24,52 @@ struct state_view *state_view_open(struct state *state)
     atomic_fetch_add(&stored->views, 1);
     state_must(mdb_txn_begin(stored->env, NULL, MDB_RDONLY, &view->txn), "view");
     state_must(mdb_cursor_open(view->txn, stored->dbi, &view->cursor), "view");
+    view->staged = (struct staged_reader){.txn = view->txn, .about = stored->about};
     return view;
+}
+
+static void peek(struct state_view *view)
+{
+    if (view->change == UNREAD) view->change = staged_next(&view->staged) ? READY : ENDED;
+    if (view->row != UNREAD) return;
+    int error = mdb_cursor_get(view->cursor, &view->key, &view->value, MDB_NEXT);
+    if (error != MDB_NOTFOUND) state_must(error, "view");
+    view->row = error ? ENDED : READY;
+    progress_step();
 }
 
 bool state_view_next(struct state_view *view, struct slice *key, struct slice *value)
 {
-    MDB_val k, v;
-    int error = mdb_cursor_get(view->cursor, &k, &v, MDB_NEXT);
-    if (error == MDB_NOTFOUND) return false;
-    state_must(error, "view");
-    *key = slice_of(k.mv_data, k.mv_size);
-    *value = stored_checked(*key, &v);
-    progress_step();
-    return true;
+    const struct staged_reader *staged = &view->staged;
+    for (peek(view); view->row == READY || view->change == READY; peek(view)) {
+        struct slice stored = slice_of(view->key.mv_data, view->key.mv_size);
+        int order = view->change == ENDED ? -1
+                    : view->row == ENDED  ? 1
+                                          : slice_compare(stored, staged_slice(&staged->key));
+        if (order < 0) {
+            view->row = UNREAD;
+            *key = stored;
+            *value = stored_checked(stored, &view->value);
+            return true;
+        }
+        if (staged->is_put) {
+            if (order == 0) view->row = UNREAD;
+            view->change = UNREAD;
+            *key = staged_slice(&staged->key);
+            *value = buffer_slice(&staged->value);
+            return true;
+        }
+        if (view->row == READY && slice_compare(stored, staged_slice(&staged->end)) < 0)
+            view->row = UNREAD;
+        else
+            view->change = UNREAD;
+    }
+    return false;
 }
 
 void state_view_close(struct state_view *view)
 {
+    staged_reader_free(&view->staged);
     mdb_cursor_close(view->cursor);
     mdb_txn_abort(view->txn);
     atomic_fetch_sub(&view->stored->views, 1);

@@ -255,6 +255,7 @@ static bool report(const struct tally *tally)
     all &= met("unacknowledged writes lost", tally->flying_lost);
     all &= met("unacknowledged writes kept", tally->flying_kept);
     all &= met("commits of the state lost", tally->commits_lost);
+    all &= met("states with staged changes", tally->staged);
     all &= met("trimmed logs", tally->trimmed);
     all &= met("switches to a snapshot undone", tally->snapshots_lost);
     return all & met("switches to a snapshot kept", tally->snapshots_kept);

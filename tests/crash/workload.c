@@ -6,8 +6,24 @@
 #include "tests/crash/flusher.h"
 #include "tests/crash/recorder.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+/* The free bytes that the disk reports while the state commits, or -1 for the true number. Writes still succeed,
+ * but the state stages its changes and applies them in pieces. */
+static int64_t reported_free = -1;
+
+int statvfs(const char *path, struct statvfs *facts)
+{
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int result = directory < 0 ? -1 : fstatvfs(directory, facts);
+    if (directory >= 0) close(directory);
+    if (result == 0 && reported_free >= 0) facts->f_bavail = (fsblkcnt_t)reported_free / facts->f_frsize;
+    return result;
+}
 
 bool node_start(struct node *node, const char *path)
 {
@@ -102,17 +118,20 @@ static void commit_state(struct node *node, uint64_t *random)
 {
     struct state *state = node->contents.state;
     uint64_t took_us;
+    if (random_below(random, 8) == 0) node->is_full = !node->is_full;
+    reported_free = node->is_full ? (int64_t)random_below(random, 300 * 1024) : -1;
     if (state_commit_is_done(state)) {
-        CHECK(state_commit_end(state, &took_us) == 0);
+        state_commit_end(state, &took_us);
     } else if (state_committing(state) && random_below(random, 4)) {
         flusher_run_latest();
     } else {
         recorder_note(NOTE_APPLIED, node->applied);
         if (state_committing(state) || random_below(random, 4) == 0)
-            CHECK(state_commit(state) == 0);
+            CHECK(state_commit(state) == 0 || node->is_full);
         else
             state_commit_begin(state, NULL, NULL);
     }
+    reported_free = -1;
     recorder_note(NOTE_SYNCED, state_synced(state).applied);
 }
 

@@ -27,6 +27,7 @@ struct node {
     struct step steps[STEPS_MAX];
     size_t step_count;
     uint64_t applied, committed;
+    bool is_full; /* The state finds too little space on the disk. */
 };
 
 /* Each returns false, with the reason on standard error, when storage refused. */

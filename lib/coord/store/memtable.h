@@ -77,6 +77,11 @@ void memtable_free(struct memtable *table);
 void memtable_each(const struct memtable *table, void (*visit)(void *context, const struct buffered *row),
                    void *context);
 
+static inline size_t memtable_memory(const struct memtable *table)
+{
+    return table->bytes + table->capacity * (sizeof *table->hashes + sizeof(struct buffered *));
+}
+
 static inline struct slice buffered_value(const struct buffered *row)
 {
     return slice_of(row->value, row->size);

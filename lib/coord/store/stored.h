@@ -47,9 +47,20 @@ void rows_drop_frozen(struct rows *rows);
 /* Takes all three steps, for a backing store whose changes are visible immediately. */
 void rows_flush(struct rows *rows);
 
+/* For an owner that stores the frozen changes by itself, in several steps. Reads of the backing store may see
+ * each step. After the first one, the owner must call rows_drop_frozen before the next rows_freeze, and then add
+ * the changes that it has not stored with rows_add_frozen. `value` is NULL for a delete, and `is_stored`
+ * specifies whether the backing store has a row with that key. rows_each_frozen visits in key order. */
+void rows_each_frozen(const struct rows *rows,
+                      void (*visit)(void *context, struct slice key, const struct slice *value),
+                      void *context);
+void rows_add_frozen(struct rows *rows, struct slice key, const struct slice *value, bool is_stored);
+
 /* Returns the number of puts and deletes so far that changed a row, plus one for each 4 KiB of a value. */
 size_t rows_changes(const struct rows *rows);
 /* Returns the memory that the changes since the last rows_freeze use, in bytes. */
 size_t rows_buffered(const struct rows *rows);
+/* Returns the memory of all changes, including the frozen ones and the hash tables. */
+size_t rows_buffer_bytes(const struct rows *rows);
 
 #endif

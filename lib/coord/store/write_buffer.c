@@ -90,6 +90,11 @@ size_t rows_buffered(const struct rows *rows)
     return rows->tables[ACTIVE]->bytes;
 }
 
+size_t rows_buffer_bytes(const struct rows *rows)
+{
+    return memtable_memory(rows->tables[ACTIVE]) + memtable_memory(rows->tables[FROZEN]);
+}
+
 /* --- the backing store --- */
 
 static struct slice prefix_of(struct slice key)
@@ -154,6 +159,35 @@ static void store_row(void *stored, const struct buffered *row)
 void rows_store_frozen(const struct rows *rows)
 {
     memtable_each(rows->tables[FROZEN], store_row, rows->stored);
+}
+
+struct visitor {
+    void (*visit)(void *context, struct slice key, const struct slice *value);
+    void *context;
+};
+
+static void visit_row(void *context, const struct buffered *row)
+{
+    const struct visitor *visitor = context;
+    struct slice value = buffered_value(row);
+    visitor->visit(visitor->context, row->item.key, row->deleted ? NULL : &value);
+}
+
+void rows_each_frozen(const struct rows *rows,
+                      void (*visit)(void *context, struct slice key, const struct slice *value),
+                      void *context)
+{
+    memtable_each(rows->tables[FROZEN], visit_row, &(struct visitor){visit, context});
+}
+
+void rows_add_frozen(struct rows *rows, struct slice key, const struct slice *value, bool is_stored)
+{
+    struct memtable *frozen = rows->tables[FROZEN];
+    struct buffered *row = memtable_add(frozen, key, memtable_hash(key, rows->seed), is_stored);
+    if (value)
+        memtable_set(frozen, row, *value, row_hash(key, *value));
+    else
+        memtable_delete(frozen, row);
 }
 
 void rows_drop_frozen(struct rows *rows)
