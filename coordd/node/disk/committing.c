@@ -1,33 +1,46 @@
 /* See committing.h. */
 #include "coordd/node/disk/committing.h"
 
+#include "base/memory_share.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/compacting.h"
 #include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/disk/space_recovery.h"
 
 enum {
     COMMIT_MS = 200,
     PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
-    /* The range of committing.limit_pages, and the time that a commit of that size should take. */
+    PAGE_BYTES = 4096,
+    /* The minimum of committing.limit_pages, and the time that a commit of that size should take. */
     LIMIT_PAGES_MIN = 1024,
-    LIMIT_PAGES_MAX = 16384,
     LIMIT_US = 750000,
     COMMIT_PAGES_MAX = 2048, /* A commit begins early at this size, or at a quarter of the limit. */
 };
+
+static size_t pages_max(void)
+{
+    return memory_share(MEMORY_WRITE_BUFFER) / PAGE_BYTES;
+}
 
 /* The node learns that the disk or the memory map is full only from commits. The buffered changes must fit
  * into what remains by then, so each limit is at most a small share of the space. */
 static bool buffer_exceeds(const struct node *node, size_t pages)
 {
-    enum { PAGE_BYTES = 4096, SHARE = 32, LEAST_PAGES = 64 };
+    enum { SHARE = 32, LEAST_PAGES = 64 };
     size_t buffered = state_pages(node->contents.state);
     if (buffered >= pages) return true;
     if (buffered < LEAST_PAGES) return false;
     struct state_space space = state_space(node->contents.state);
     uint64_t disk_bytes = raftlog_disk_free(node->contents.log) + space.free_bytes;
     return buffered >= (disk_bytes < space.map_bytes ? disk_bytes : space.map_bytes) / SHARE / PAGE_BYTES;
+}
+
+static size_t early_pages(const struct node *node)
+{
+    size_t pages = node->disk.committing.limit_pages / 4;
+    return pages < COMMIT_PAGES_MAX ? pages : COMMIT_PAGES_MAX;
 }
 
 /* The log keeps some entries that the state already contains, for members that were offline, unless disk
@@ -60,7 +73,7 @@ static void adapt_limit(struct committing *committing, uint64_t took_us)
     if (committing->pages < SAMPLE_PAGES_MIN) return;
     uint64_t pages = (uint64_t)committing->pages * LIMIT_US / (took_us + 1);
     if (pages < LIMIT_PAGES_MIN) pages = LIMIT_PAGES_MIN;
-    if (pages > LIMIT_PAGES_MAX) pages = LIMIT_PAGES_MAX;
+    if (pages > pages_max()) pages = pages_max();
     if (took_us > LIMIT_US || pages > committing->limit_pages) committing->limit_pages = (size_t)pages;
 }
 
@@ -75,17 +88,26 @@ static void finish_commit(struct node *node)
     if (full && !committing->blocked)
         LOG_FACT(ERROR,
                  "the disk is full: changes to the state stay in memory and in the log until space is freed");
+    bool staged = state_is_staged(node->contents.state);
     if (!full) {
         trim_log(node);
         adapt_limit(committing, took_us);
+        committing->failed_bytes = 0;
+    } else if (committing->has_short_history) {
+        committing->failed_bytes = state_buffer_bytes(node->contents.state);
     }
     uint64_t pause_ms = REST_FACTOR * took_us / 1000;
     if (pause_ms < COMMIT_MS) pause_ms = COMMIT_MS;
     if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
     /* The first failure has released the ballast, and the retry must use that space before the log does. */
-    if (full) pause_ms = committing->blocked ? PAUSE_MAX_MS : 0;
+    bool failed_again = full && (committing->failed || staged);
+    /* Changes that piled up behind the failure may not fit either, so the node stays blocked for them. */
+    bool has_rest = !full && (staged || (committing->blocked && buffer_exceeds(node, early_pages(node))));
+    if (has_rest || (full && !failed_again)) pause_ms = 0;
     committing->due_ms = pause_ms ? boottime_ms() + pause_ms : 0;
-    committing->blocked = full;
+    committing->failed_index = failed_again ? state_frozen(node->contents.state).applied : 0;
+    committing->failed = full;
+    committing->blocked = full || has_rest;
 }
 
 void committing_wait(struct node *node)
@@ -106,20 +128,82 @@ void committing_wake(void *mailbox)
     mailbox_wake(mailbox);
 }
 
+/* Only more disk space can help a commit that has failed and has no new changes, so it is retried less often. */
+static uint64_t due_ms(const struct node *node)
+{
+    const struct committing *committing = &node->disk.committing;
+    bool repeats = committing->failed_index && committing->failed_index == node->apply.index;
+    return committing->due_ms + (repeats ? PAUSE_MAX_MS - COMMIT_MS : 0);
+}
+
+uint64_t committing_bytes_max(void)
+{
+    return memory_limit() / 2;
+}
+
+/* A large delete adds much history, which the following entries remove again (space_recovery.h). Its changes
+ * fit on a full disk only after those entries. A node that has a backlog must stop there for a commit, or it
+ * could apply the next large delete first, each time, until its memory is used up. */
+static bool must_commit_here(const struct node *node)
+{
+    const struct committing *committing = &node->disk.committing;
+    const struct state *state = node->contents.state;
+    if (state_is_staged(state) && !committing->failed_index) return state_pages(state) >= pages_max();
+    return state_buffer_bytes(state) >= committing->failed_bytes + memory_share(MEMORY_WRITE_BUFFER) &&
+           space_history_is_short(node);
+}
+
+bool committing_pauses_applying(const struct node *node)
+{
+    return node->disk.committing.blocked &&
+           (state_buffer_bytes(node->contents.state) >= committing_bytes_max() || must_commit_here(node));
+}
+
+static void report_limit(struct node *node)
+{
+    struct committing *committing = &node->disk.committing;
+    bool at_limit =
+        committing->failed_index && state_buffer_bytes(node->contents.state) >= committing_bytes_max();
+    if (at_limit && !committing->at_limit)
+        LOG(ERROR, "the disk is full and the write buffer has reached its limit: applying no more entries",
+            {"do", "enlarge the disk, or restart the node with a higher memory limit"});
+    committing->at_limit = at_limit;
+}
+
+/* A log that cannot grow gets no more entries, and so no later commit would make the last one durable. */
+static void free_log_segments(struct node *node)
+{
+    struct state *state = node->contents.state;
+    if (state_synced(state).applied < state_committed(state).applied) state_sync(state);
+    trim_log(node);
+}
+
+static bool is_due_early(const struct node *node)
+{
+    if (!node->disk.committing.blocked) return buffer_exceeds(node, early_pages(node));
+    /* A retry copies the new changes into the frozen ones, which takes their memory a second time. */
+    return state_pages(node->contents.state) >= pages_max() || must_commit_here(node);
+}
+
 void committing_tick(struct node *node)
 {
     struct state *state = node->contents.state;
     struct committing *committing = &node->disk.committing;
     /* A snapshot or a compaction may have replaced the state whose commit failed. */
-    if (!state_dirty(state)) committing->blocked = false;
-    if (state_committing(state) || !state_dirty(state)) return;
-    size_t early_pages = committing->limit_pages / 4;
-    if (early_pages > COMMIT_PAGES_MAX) early_pages = COMMIT_PAGES_MAX;
-    if (node->now_ms < committing->due_ms && (committing->blocked || !buffer_exceeds(node, early_pages)))
-        return;
+    if (!state_dirty(state)) {
+        committing->blocked = committing->failed = false;
+        committing->failed_index = committing->failed_bytes = 0;
+    }
+    if (state_is_staged(state)) committing->blocked = true; /* A restart may have found it so. */
+    report_limit(node);
+    if (state_committing(state)) return;
+    if (node->disk.saving.blocked) free_log_segments(node);
+    if (!state_dirty(state) || (node->now_ms < due_ms(node) && !is_due_early(node))) return;
     /* A retry also writes the pages of the failed commits, so its duration is not a sample. */
     committing->pages = committing->blocked ? 0 : state_pages(state);
     state_commit_begin(state, committing_wake, node->settings.mailbox);
+    bool is_current = state_frozen(state).applied == node->apply.index;
+    committing->has_short_history = committing->blocked && is_current && space_history_is_short(node);
 }
 
 bool committing_is_behind(const struct node *node)
@@ -130,7 +214,6 @@ bool committing_is_behind(const struct node *node)
 
 uint64_t committing_next_ms(const struct node *node)
 {
-    const struct committing *committing = &node->disk.committing;
     if (state_committing(node->contents.state) || !state_dirty(node->contents.state)) return UINT64_MAX;
-    return committing->due_ms > node->now_ms ? committing->due_ms : node->now_ms + 1;
+    return due_ms(node) > node->now_ms ? due_ms(node) : node->now_ms + 1;
 }

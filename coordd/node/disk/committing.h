@@ -13,7 +13,13 @@
 struct node;
 
 struct committing {
-    bool blocked;       /* The last commit failed because the disk was full. */
+    bool failed;            /* The last commit failed because the disk was full. */
+    bool blocked;           /* A commit has failed, and later ones have not caught up with the changes yet. */
+    uint64_t failed_index;  /* The applied index of the last commit if it was a retry and failed, or 0. */
+    bool has_short_history; /* The newest commit is a retry of all changes, and the history was short. */
+    size_t
+        failed_bytes;   /* The buffer's memory at the last failure with a short history; 0 after a success. */
+    bool at_limit;      /* The buffer has reached committing_bytes_max, and that has been logged. */
     uint64_t due_ms;    /* When the next commit begins, unless much changes before. */
     size_t pages;       /* The size of the newest commit, in the pages of state_pages; 0 for a retry. */
     size_t limit_pages; /* The limit of the write buffer. Writes are slowed down from half of it. */
@@ -28,6 +34,10 @@ void committing_poll(struct node *node);
 void committing_tick(struct node *node);
 /* Whether so much has changed during the current commit that new writes must be slowed down. */
 bool committing_is_behind(const struct node *node);
+/* The memory at which the write buffer of a blocked node stops growing. */
+uint64_t committing_bytes_max(void);
+/* Whether the node must not apply another entry before a commit has ended. That happens only on a full disk. */
+bool committing_pauses_applying(const struct node *node);
 uint64_t committing_next_ms(const struct node *node);
 /* The callback with which a background commit or flush wakes the node thread. */
 void committing_wake(void *mailbox);

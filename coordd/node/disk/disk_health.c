@@ -10,6 +10,7 @@
 enum {
     SLOW_FOR_MS = 3000,  /* How long the disk must be slow before it is reported as slow. */
     FAST_FOR_MS = 10000, /* How long it must be fast before it is reported as recovered. */
+    LOW_BYTES = 1024 * 1024 * 1024,
 };
 
 static uint64_t median(const uint64_t took_us[FLUSHES_KEPT])
@@ -83,6 +84,7 @@ void disk_health_refresh(struct node *node)
     view->state_free_bytes = space.free_bytes;
     view->free_bytes = raftlog_disk_free(node->contents.log);
     view->slow = disk->slow;
+    disk->low = view->free_bytes + space.free_bytes < LOW_BYTES;
     if (full == disk->full) return;
     disk->full = full;
     disk->full_ms = node->now_ms;

@@ -21,6 +21,7 @@ struct disk_health {
     bool slow;
     bool full;                   /* The disk or the memory map of the state is full. */
     uint64_t full_ms;            /* When `full` last changed. */
+    bool low;                    /* So little space is left that a burst of large deletes could use it up. */
     bool map_full, map_critical; /* See struct state_space. */
 };
 

@@ -9,6 +9,7 @@
 #include "coordd/node/disk/saving.h"
 #include "coordd/node/disk/snapshot_receiver.h"
 #include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/disk/space_recovery.h"
 
 struct disk_module {
     struct saving saving;
@@ -18,6 +19,7 @@ struct disk_module {
     struct snapshot_sender snapshot_sender;
     struct snapshot_receiver snapshot_receiver;
     struct backups backups;
+    struct space_recovery space_recovery;
 };
 
 #endif

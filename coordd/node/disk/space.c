@@ -1,6 +1,8 @@
 #include "coordd/node/disk/space.h"
 
+#include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
+#include "coordd/node/disk/space_recovery.h"
 #include "storage/raftlog.h"
 
 enum space space_of(struct node *node)
@@ -32,13 +34,31 @@ bool space_is_needed(const struct operation *operation, const void *args)
     return has_flag(operation, args, OPERATION_GROWS);
 }
 
+/* Voters that are full soon cannot append to their logs. Without a quorum, not even deletes would commit. */
+static bool quorum_has_space(const struct node *node)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    size_t voters = 0, full = 0;
+    for (size_t i = 0; i < config->member_count; i++) {
+        if (config->members[i].membership != RAFT_VOTER) continue;
+        voters++;
+        full += config->members[i].node != node->identity.node &&
+                peer_info_is_full(node, config->members[i].node);
+    }
+    return 2 * full < voters;
+}
+
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node
  * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
 const char *space_refusal(struct node *node, const struct operation *operation, const void *args)
 {
     if (node->disk.health.map_critical && has_flag(operation, args, OPERATION_STARTS_WORK))
         return space_detail(SPACE_MAP_FULL);
+    if (operation->method && space_is_exhausted(node))
+        return "the disk is too full even to store deletes; enlarge it, or remove other files from it";
     if (!space_is_needed(operation, args)) return NULL;
     enum space space = space_of(node);
-    return space == SPACE_AVAILABLE ? NULL : space_detail(space);
+    if (space != SPACE_AVAILABLE) return space_detail(space);
+    return quorum_has_space(node) ? NULL
+                                  : "too many voters have a full disk; delete data, or enlarge their disks";
 }

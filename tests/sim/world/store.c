@@ -131,10 +131,32 @@ size_t state_dirty(const struct state *state)
 }
 
 /* In one run of four, each entry counts as many pages, so that the write buffer reaches its limits. */
+static size_t pages_per_entry(void)
+{
+    return (world.seed * 0x9e3779b97f4a7c15u >> 30) % 4 == 0 ? 256 : 1;
+}
+
 size_t state_pages(const struct state *state)
 {
-    bool large = (world.seed * 0x9e3779b97f4a7c15u >> 30) % 4 == 0;
-    return (state->marks - state->frozen_marks) * (large ? 256 : 1);
+    return (state->marks - state->frozen_marks) * pages_per_entry();
+}
+
+/* The write buffer takes as much memory as its entries count pages. */
+size_t state_buffer_bytes(const struct state *state)
+{
+    return state_dirty(state) * pages_per_entry() * 4096;
+}
+
+/* Staging changes is invisible to the rows, so a commit here either fails or is complete. */
+bool state_is_staged(const struct state *state)
+{
+    (void)state;
+    return false;
+}
+
+struct state_mark state_frozen(const struct state *state)
+{
+    return state->frozen_mark;
 }
 
 static void freeze(struct state *state)

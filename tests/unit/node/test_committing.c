@@ -6,6 +6,7 @@
 #include "coordd/node/disk/snapshot_sender.h"
 
 #include "base/memory.h"
+#include "base/memory_share.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "tests/unit/cmocka_all.h"
@@ -16,7 +17,8 @@
 
 static struct {
     size_t active, frozen; /* in pages */
-    bool committing, full;
+    bool committing, full, staged, long_history;
+    uint64_t committed, synced, trimmed; /* log indexes */
     uint64_t page_us, latency_us;
 } disk;
 
@@ -61,6 +63,35 @@ int state_commit_end(struct state *state, uint64_t *took_us)
     return 0;
 }
 
+size_t state_buffer_bytes(const struct state *state)
+{
+    return state_dirty(state) * 4096;
+}
+
+bool state_is_staged(const struct state *state)
+{
+    (void)state;
+    return disk.staged;
+}
+
+struct state_mark state_frozen(const struct state *state)
+{
+    (void)state;
+    return (struct state_mark){.applied = 1};
+}
+
+struct state_mark state_committed(const struct state *state)
+{
+    (void)state;
+    return (struct state_mark){.applied = disk.committed};
+}
+
+void state_sync(struct state *state)
+{
+    (void)state;
+    disk.synced = disk.committed;
+}
+
 struct state_space state_space(const struct state *state)
 {
     (void)state;
@@ -83,7 +114,7 @@ uint64_t raftlog_disk_free(const struct raftlog *log)
 struct state_mark state_synced(const struct state *state)
 {
     (void)state;
-    return (struct state_mark){0};
+    return (struct state_mark){.applied = disk.synced};
 }
 
 const struct raft_config *raft_config_in_force(const struct raft *raft)
@@ -96,7 +127,7 @@ const struct raft_config *raft_config_in_force(const struct raft *raft)
 uint64_t raftlog_before_last(const struct raftlog *log, size_t segments)
 {
     (void)log, (void)segments;
-    return 0;
+    return UINT64_MAX;
 }
 
 bool raftlog_short(const struct raftlog *log)
@@ -108,7 +139,13 @@ bool raftlog_short(const struct raftlog *log)
 uint64_t raftlog_trim(struct raftlog *log, uint64_t index)
 {
     (void)log;
-    return index;
+    return disk.trimmed = index;
+}
+
+bool space_history_is_short(const struct node *node)
+{
+    (void)node;
+    return !disk.long_history;
 }
 
 uint64_t compacting_keep(const struct node *node, uint64_t index)
@@ -154,6 +191,8 @@ static int open_node(void **state)
 {
     struct node *node = memory_new(sizeof *node);
     memset(&disk, 0, sizeof disk);
+    memory_set_limit(UINT64_MAX);
+    node->apply.index = 1;
     committing_open(node);
     *state = node;
     return 0;
@@ -168,7 +207,7 @@ static int close_node(void **state)
 static void begin(struct node *node, size_t pages)
 {
     disk.active = pages;
-    node->now_ms = node->disk.committing.due_ms;
+    node->now_ms = committing_next_ms(node);
     committing_tick(node);
     assert_true(disk.committing);
 }
@@ -230,6 +269,69 @@ static void a_state_that_replaces_one_whose_commit_failed_is_not_blocked(void **
     assert_false(node->disk.committing.blocked);
 }
 
+static void the_limit_is_at_most_a_share_of_the_memory(void **state)
+{
+    struct node *node = *state;
+    memory_set_limit(384 << 20);
+    commit(node, 256);
+    assert_int_equal(limit_of(node), (24 << 20) / 4096);
+}
+
+static void a_blocked_node_stops_applying_at_half_of_its_memory(void **state)
+{
+    struct node *node = *state;
+    memory_set_limit(384 << 20);
+    disk.full = disk.long_history = true;
+    commit(node, 1);
+    commit(node, (192 << 20) / 4096 - 2);
+    assert_false(committing_pauses_applying(node));
+    disk.active++;
+    assert_true(committing_pauses_applying(node));
+    disk.full = false;
+    commit(node, 1);
+    assert_false(committing_pauses_applying(node));
+}
+
+static void a_large_buffer_gets_one_attempt_when_the_history_is_short(void **state)
+{
+    struct node *node = *state;
+    disk.full = disk.long_history = true;
+    commit(node, 1);
+    commit(node, 20000);
+    assert_false(committing_pauses_applying(node));
+    disk.long_history = false;
+    assert_true(committing_pauses_applying(node));
+    committing_tick(node);
+    assert_true(disk.committing && committing_pauses_applying(node));
+    committing_poll(node);
+    assert_true(node->disk.committing.blocked && !committing_pauses_applying(node));
+}
+
+static void a_node_stays_blocked_until_the_changes_behind_a_failure_are_committed(void **state)
+{
+    struct node *node = *state;
+    disk.full = true;
+    commit(node, 1);
+    disk.full = false;
+    begin(node, 0);
+    disk.active = 5000;
+    committing_poll(node);
+    assert_true(node->disk.committing.blocked);
+    commit(node, 5000);
+    assert_false(node->disk.committing.blocked);
+}
+
+static void a_log_that_cannot_grow_is_trimmed_up_to_the_last_commit(void **state)
+{
+    struct node *node = *state;
+    disk.committed = 7;
+    committing_tick(node);
+    assert_int_equal(disk.trimmed, 0);
+    node->disk.saving.blocked = true;
+    committing_tick(node);
+    assert_int_equal(disk.trimmed, 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -238,6 +340,15 @@ int main(void)
                                         close_node),
         cmocka_unit_test_setup_teardown(a_state_that_replaces_one_whose_commit_failed_is_not_blocked,
                                         open_node, close_node),
+        cmocka_unit_test_setup_teardown(the_limit_is_at_most_a_share_of_the_memory, open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_blocked_node_stops_applying_at_half_of_its_memory, open_node,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_large_buffer_gets_one_attempt_when_the_history_is_short, open_node,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_node_stays_blocked_until_the_changes_behind_a_failure_are_committed,
+                                        open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_log_that_cannot_grow_is_trimmed_up_to_the_last_commit, open_node,
+                                        close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,6 +86,17 @@ const char *node_member_name(const struct node *node, uint64_t id)
     return id == 2 ? "n2" : "n3";
 }
 
+bool peer_info_is_full(const struct node *node, uint64_t id)
+{
+    return peer_info_of(node, id).full;
+}
+
+bool space_is_exhausted(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
 bool raftlog_full(struct raftlog *log, uint64_t now_ms)
 {
     (void)log, (void)now_ms;
