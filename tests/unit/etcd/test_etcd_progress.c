@@ -27,6 +27,7 @@ static bool congested, timer_is_set;
 static uint64_t requested; /* The client waits for progress up to this revision; 0: it does not wait. */
 static size_t held_rounds;
 static unsigned seed;
+static uint64_t pass;
 
 static unsigned below(unsigned limit)
 {
@@ -100,9 +101,8 @@ void rpc_pause(struct rpc *rpc, bool pause)
 
 uint64_t dispatcher_now_ns(struct dispatcher *dispatcher)
 {
-    static uint64_t now_ns;
     (void)dispatcher;
-    return ++now_ns;
+    return pass;
 }
 
 const struct node_view *dispatcher_view(struct dispatcher *dispatcher)
@@ -303,11 +303,72 @@ static void a_large_revision_is_not_copied_while_the_node_has_no_capacity(void *
     capacity_free(shared.capacity);
 }
 
+static struct fake *open_live_watch(size_t id, uint8_t events)
+{
+    struct fake *fake = &fakes[id];
+    open_watch(fake);
+    fake->position = 1;
+    fake->watch.replaying = false;
+    fake->events[2] = events;
+    return fake;
+}
+
+static void queue_put(struct fake *fake, size_t size, bool more)
+{
+    static uint8_t value[1200 * 1024];
+    struct kv_put_event put = {.value = {value, size}};
+    struct event event = {.revision = 2, .primitive = &kv_primitive, .kind = kv_events, .data = &put};
+    struct buffer bytes = {0};
+    etcd_frame_event(&event, "put", more, &bytes);
+    queue(fake, &bytes);
+}
+
+static void each_pass_copies_a_limited_amount_and_small_events_do_not_wait(void **state)
+{
+    struct dispatcher_shared shared = {
+        .capacity = capacity_new(&(struct capacity_limits){.connections = 1, .bytes = 1 << 24})};
+    (void)state;
+    the_dispatcher.shared = &shared;
+    open_rpc();
+    pass++;
+    for (size_t i = 0; i < 3; i++) {
+        struct fake *fake = open_live_watch(i, 1);
+        queue_put(fake, i == 1 ? 10 : 1200 * 1024, false);
+        timer_is_set = false;
+        pass_on(fake);
+        assert_int_equal(fake->position, i < 2 ? 2 : 1);
+    }
+    assert_true(timer_is_set);
+    pass++;
+    watch_deliver(&service);
+    assert_int_equal(fakes[2].position, 2);
+    for (size_t i = 0; i < 3; i++) close_watch(&fakes[i]);
+    capacity_free(shared.capacity);
+}
+
+static void a_bookmark_completes_a_partial_revision(void **state)
+{
+    struct buffer bytes = {0};
+    (void)state;
+    open_rpc();
+    struct fake *fake = open_live_watch(0, 1);
+    queue_put(fake, 10, true);
+    pass_on(fake);
+    assert_int_equal(fake->position, 1);
+    etcd_frame_control("bookmark", 2, true, (struct slice){0}, &bytes);
+    queue(fake, &bytes);
+    pass_on(fake);
+    assert_int_equal(fake->position, 2);
+    close_watch(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(progress_causes_no_gap_and_no_repeat_and_is_answered_under_load),
         cmocka_unit_test(a_large_revision_is_not_copied_while_the_node_has_no_capacity),
+        cmocka_unit_test(each_pass_copies_a_limited_amount_and_small_events_do_not_wait),
+        cmocka_unit_test(a_bookmark_completes_a_partial_revision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
