@@ -406,7 +406,7 @@ static void give_signs(struct watches *watches)
 
 void watches_turn(struct watches *watches)
 {
-    watches->live_spent_ms = 0;
+    holds_catch_up(watches);
     watch_memory_step(watches);
     initial_step(watches);
     /* A watcher that has finished one large revision may need the next one. */
@@ -415,6 +415,7 @@ void watches_turn(struct watches *watches)
         watch_catchup_step(watches);
         if (!parts_step(watches) || boottime_ms() >= until_ms) break;
     }
+    watches->live_spent_ms = watches->live_revisions = 0;
     polls_step(watches);
     holds_step(watches);
     uint64_t now_ms = watches->view.now_ms;

@@ -73,9 +73,12 @@ void watch_catchup_step(struct watches *watches)
     if (!watches->state_counts[WATCHER_CATCHING_UP]) begin(watches);
     join(watches);
     drop_overtaken(watches);
-    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
+    /* To keep up with new entries, it may also read as many revisions as were applied, and use the time that
+     * live deliveries have left. */
+    uint64_t left_ms = watches->live_spent_ms < WATCH_LIVE_MS ? WATCH_LIVE_MS - watches->live_spent_ms : 0;
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS + (watches->live_revisions ? left_ms : 0);
     size_t read = 0;
-    for (size_t rows = 0; rows < ROWS_PER_TURN && read < BYTES_PER_TURN; rows++) {
+    for (size_t rows = 0; rows < ROWS_PER_TURN + watches->live_revisions && read < BYTES_PER_TURN; rows++) {
         struct event_cursor cursor;
         if (!watches->state_counts[WATCHER_CATCHING_UP]) return;
         if (!event_cursor_after(&cursor, watches->view.rows, watches->catchup_revision)) {
@@ -83,7 +86,7 @@ void watch_catchup_step(struct watches *watches)
             return;
         }
         watches->catchup_revision = cursor.event.revision;
-        read += revision_send_stored(watches, &cursor);
+        read += revision_send_stored(watches, &cursor, WATCHER_CATCHING_UP);
         arena_reset(&watches->arena);
         if (boottime_ms() >= until_ms) return;
     }

@@ -139,6 +139,7 @@ enum watcher_state {
     WATCHER_INITIAL,     /* It is being sent the initial state. */
     WATCHER_IN_PARTS,    /* It is being sent the revision after `seen` from the history, part by part. */
     WATCHER_STARVED,     /* Its next part or object waits for memory. */
+    WATCHER_HURRIED,     /* a hold stream during holds_catch_up */
     WATCHER_STATES
 };
 
@@ -233,6 +234,7 @@ struct watches {
     uint64_t slot_ms; /* when the next slot is due */
     struct stream_batch *batches, **batches_end;
     uint64_t sequence, surveys;
+    size_t live_revisions;  /* the revisions with events in this iteration */
     uint64_t live_spent_ms; /* the time that live deliveries have taken in this iteration */
     struct shared_chunks shared;
     struct watcher *favored; /* It may exceed the budget, and no other may until `favored_until_ms`. */
@@ -289,9 +291,12 @@ void send_event_text(const struct watches *watches, struct arena *arena, const s
 /* watch_revision.c */
 /* Sends the events of an entry that has just been applied to the live watchers, and wakes the long polls. */
 void revision_send_live(struct watches *watches, struct arena *arena, const struct event *events);
-/* Sends the cursor's revision to the watchers that are catching up. Returns an estimate of the bytes that it
+/* Sends the cursor's revision to the watchers in the state `whom`. Returns an estimate of the bytes that it
  * has read and encoded. */
-size_t revision_send_stored(struct watches *watches, struct event_cursor *cursor);
+size_t revision_send_stored(struct watches *watches, struct event_cursor *cursor, enum watcher_state whom);
+
+/* watch_hold_catchup.c */
+void holds_catch_up(struct watches *watches);
 
 /* watch_parts.c */
 /* Sends the watcher its events of this revision from the history, beginning with the one at `ordinal`. */

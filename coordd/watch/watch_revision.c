@@ -212,13 +212,14 @@ void revision_send_live(struct watches *watches, struct arena *arena, const stru
         if (match) match->event = events;
     }
     send_matches(&sending);
+    watches->live_revisions++;
     watches->live_spent_ms += boottime_ms() - began_ms;
 }
 
-size_t revision_send_stored(struct watches *watches, struct event_cursor *cursor)
+size_t revision_send_stored(struct watches *watches, struct event_cursor *cursor, enum watcher_state whom)
 {
     struct sending sending;
-    begin(&sending, watches, &watches->arena, cursor->event.revision, WATCHER_CATCHING_UP);
+    begin(&sending, watches, &watches->arena, cursor->event.revision, whom);
     while (event_cursor_next(cursor)) {
         struct match *match = survey_event(&sending, cursor->event.path, cursor->place.ordinal);
         if (match) match->event = event_cursor_load(cursor, sending.arena);

@@ -313,6 +313,44 @@ static void keepalives_begin_when_the_level_rises(void **state)
     says(&stream, "keepalive");
 }
 
+static void *arguments_of(struct world *world, const struct operation *operation, const char *key)
+{
+    void *args = arena_alloc(&world->arena, operation->args->size);
+    struct setting setting = {.record = operation->args, .data = args, .arena = &world->arena};
+    assert_true(setting_text(&setting, &operation->args->fields[0], slice_text(key)));
+    assert_true(setting_done(&setting));
+    return args;
+}
+
+static void a_hold_stream_does_not_wait_for_other_watchers_to_catch_up(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0}, other = {0};
+    const struct operation *put = operation_by_name(SLICE("kv.put"));
+    const void *args = arguments_of(world, put, "k");
+    for (int i = 0; i < 2000; i++) run(world, put, args);
+    struct call *call = call_new();
+    call->operation = operation_by_name(SLICE("election.observe"));
+    call->args = arguments_of(world, call->operation, "idle");
+    call->stream = &other;
+    call->since_given = true;
+    watches_see(world->watches, &world->view);
+    watches_open(world->watches, call);
+    turn(world, 1000);
+    is_answered(call, OUTCOME_OK);
+
+    call = hold(world, "a", &stream);
+    run(world, put, args);
+    turn(world, 1000);
+    is_answered(call, OUTCOME_OK);
+    says(&stream, "held");
+    watches_session(world->watches, world->session, 13000);
+    turn(world, 1100);
+    says(&stream, "keepalive");
+    assert_int_equal(watches_counts(world->watches).live, 1);
+    buffer_free(&other.text);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -323,6 +361,7 @@ int main(void)
         TEST(a_keepalive_does_not_promise_the_time_that_a_flush_took),
         TEST(a_grant_that_has_ended_gets_no_keepalive),
         TEST(a_client_that_does_not_read_gets_no_more_keepalives),
+        TEST(a_hold_stream_does_not_wait_for_other_watchers_to_catch_up),
         TEST(keepalives_begin_when_the_level_rises),
         TEST(a_stream_ends_before_the_session_may_be_over),
         TEST(a_stream_ends_with_the_session_it_holds_by),

@@ -260,6 +260,18 @@ static void live_deliveries_share_the_time_of_a_turn(void **state)
     read_to_the_end(world, &client, 1);
 }
 
+static void the_catch_up_outruns_any_rate_of_entries(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    one(world, "a", 0);
+    open_since(world, &stream, "b", 0);
+    for (size_t i = 0; i < 1000; i++) one(world, "a", 0);
+    turn(world);
+    assert_int_equal(watches_counts(world->watches).live, 1);
+    buffer_free(&stream.text);
+}
+
 static void woken_long_polls_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
@@ -366,6 +378,7 @@ int main(void)
         TEST(a_deletion_in_a_part_has_the_same_previous_value_as_a_live_one),
         TEST(a_slow_turn_leaves_the_rest_to_later_turns),
         TEST(live_deliveries_share_the_time_of_a_turn),
+        TEST(the_catch_up_outruns_any_rate_of_entries),
         TEST(woken_long_polls_share_the_time_of_a_turn),
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
         TEST(above_the_budget_one_watcher_finishes_before_another_begins),

@@ -1,0 +1,47 @@
+/* A hold stream gets no keepalive while it is behind, so it must not wait for other watchers to catch up. It is
+ * normally only a few entries behind, and reads those in a scan of its own. If that takes too long, it continues
+ * with the other watchers. */
+#include "coordd/watch/watch_internal.h"
+
+static struct watcher *watcher_of(struct link *link)
+{
+    return CONTAINER_OF(link, struct watcher, of_state);
+}
+
+/* Returns the lowest revision that one of the hurried streams has seen. */
+static uint64_t gather(struct watches *watches)
+{
+    struct link *head = &watches->states[WATCHER_WAITING];
+    uint64_t lowest = UINT64_MAX;
+    for (struct link *link = head->next, *next; link != head; link = next) {
+        struct watcher *watcher = watcher_of(link);
+        next = link->next;
+        if (!watcher->held || watcher->seen < events_floor(watches->view.rows)) continue;
+        if (watcher->seen < lowest) lowest = watcher->seen;
+        watcher_enter(watches, watcher, WATCHER_HURRIED);
+    }
+    return lowest;
+}
+
+void holds_catch_up(struct watches *watches)
+{
+    struct link *head = &watches->states[WATCHER_HURRIED];
+    uint64_t at = gather(watches);
+    if (link_is_empty(head)) return;
+    uint64_t until_ms = boottime_ms() + WATCH_LIVE_MS;
+    struct event_cursor cursor;
+    bool behind;
+    while ((behind = event_cursor_after(&cursor, watches->view.rows, at)) && boottime_ms() < until_ms) {
+        at = cursor.event.revision;
+        revision_send_stored(watches, &cursor, WATCHER_HURRIED);
+        arena_reset(&watches->arena);
+    }
+    while (!link_is_empty(head)) {
+        struct watcher *watcher = watcher_of(head->next);
+        if (watcher->seen < at) watcher->seen = at;
+        if (behind)
+            watcher_enter(watches, watcher, WATCHER_WAITING);
+        else
+            watcher_caught_up(watches, watcher);
+    }
+}
