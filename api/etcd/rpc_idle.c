@@ -71,23 +71,24 @@ static void on_identity(struct rpc *rpc, const struct call *call, void *context)
         rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_UNAUTHENTICATED});
 }
 
-/* Returns true before the node has to reject new streams. */
-static bool is_crowded(const struct rpc *rpc)
+/* A stream of requests yields before the node has to reject new streams. A single request may be an upload that
+ * waits for its turn, so it stays longer. */
+static bool must_yield(const struct rpc *rpc)
 {
+    if (!has_flag(rpc, RPC_CLIENT_STREAM))
+        return !capacity_overhead_free(rpc_capacity(rpc), CAPACITY_FOR_LASTING);
     return rpc->host->rpc_count > rpc->host->dispatcher->calls_max / 2 ||
            !capacity_overhead_free(rpc_capacity(rpc), CAPACITY_FOR_IDLE);
 }
 
-/* A single request has its own timeout, so only a stream of requests needs a slot or has to yield. Clients open
- * a new stream after Unavailable. */
+/* A single request has its own timeout, so it needs no slot. Clients open a new stream after Unavailable. */
 static void check(struct rpc *rpc)
 {
     struct dispatcher *dispatcher = rpc->host->dispatcher;
-    bool stream = has_flag(rpc, RPC_CLIENT_STREAM);
-    if (stream && !take_slot(rpc)) {
+    if (has_flag(rpc, RPC_CLIENT_STREAM) && !take_slot(rpc)) {
         metric_add(&dispatcher->metrics->refused[REFUSED_CLIENT_WAITING], 1);
         rpc_finish(rpc, (struct rpc_status){RPC_UNAVAILABLE, ETCD_TOO_MANY_REQUESTS.message});
-    } else if (stream && is_crowded(rpc)) {
+    } else if (must_yield(rpc)) {
         rpc_finish(rpc,
                    RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node has too many open streams, and "
                                            "this one is not in use"));

@@ -349,7 +349,8 @@ static void wrap_callbacks(struct connection *connection)
     if (socket->_cb.read == connection->loop->read) socket->_cb.read = on_read;
     if (connection->local && socket->_cb.write) set_timeout(connection, HTTP_LOCAL_READER_MS);
     if (!is_reading(connection)) return;
-    set_bytes_in_flight(connection, socket->input->size);
+    /* The limits on connections bound the small unfinished requests, which must not displace complete ones. */
+    set_bytes_in_flight(connection, socket->input->size > CAPACITY_SMALL_BYTES ? socket->input->size : 0);
     update_read_timeout(connection);
 }
 

@@ -30,7 +30,8 @@ def full_capacity(node):
         while limit - used >= MIB // 8:
             size = min(MIB, int(limit - used) - MIB // 16)
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), 60))
-            connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % (size + 1) + bytes(size))
+            connection.sendall(b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % (size + 1))
+            connection.sendall(bytes(size))
             used += size
             until(lambda: metric(node, "http_bytes_in_flight") >= used, "the request is counted")
         yield

@@ -26,7 +26,8 @@ def start_many(raw, method, count, body=b"", headers=None, end=False):
     """Opens the streams with one write, and returns them when the node has read them."""
     head = header_frames(1, method, headers)[9:]
     streams = [raw.new_stream() for _ in range(count)]
-    raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, head) + (data_frames(each, body, end) if body else b"") for each in streams))
+    raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, head) + (data_frames(each, body, end) if body else b"")
+                      for each in streams))
     raw.ping()
     raw.ping()
     return streams
@@ -178,7 +179,7 @@ def test_an_idle_stream_counts_as_waiting(own_node):
 def test_idle_streams_yield_to_other_clients(small_node):
     node = small_node()
     with contextlib.ExitStack() as stack:
-        silent, user = [stack.enter_context(Connection(node.etcd_port)) for _ in range(8)], stack.enter_context(Connection(node.etcd_port))
+        user, *silent = [stack.enter_context(Connection(node.etcd_port)) for _ in range(9)]
         used = user.start("Watch", WATCH, end=False)
         opened = [start_many(raw, "Watch", 5000) for raw in silent]
         assert 1000 < sum(not silent[0].responses[each].status for each in opened[0]) < 5000, "one connection gets a share"
@@ -191,6 +192,16 @@ def test_idle_streams_yield_to_other_clients(small_node):
 
         until(opens_many_watches, "idle streams have made room", pause_s=0.5)
         assert not user.responses[used].status
+
+
+def test_requests_that_never_arrive_yield_too(small_node):
+    node = small_node()
+    with contextlib.ExitStack() as stack:
+        silent = [stack.enter_context(Connection(node.etcd_port)) for _ in range(160)]
+        head = header_frames(1, "Put")[9:]
+        for raw in silent:
+            raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, head) for each in range(1, 128, 2)))
+        assert "not in use" in silent[0].status(1)[1]
 
 
 # --- bursts

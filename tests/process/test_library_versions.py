@@ -19,7 +19,8 @@ def lmdb_1(tmp_path_factory):
     return preloading(library)
 
 
-@pytest.mark.parametrize("command", [["serve", "--listen", "127.0.0.1:0"], ["restore", "backup"], ["recover"]], ids=lambda each: each[0])
+@pytest.mark.parametrize("command", [["serve", "--listen", "127.0.0.1:0"], ["restore", "backup"], ["recover"]],
+                         ids=lambda each: each[0])
 def test_a_command_refuses_lmdb_1_before_it_touches_the_data(run, tmp_path, lmdb_1, command):
     code, error = run(*command, "--data-dir", "data", environment=lmdb_1, limit_s=20)
     assert code == 1 and "LMDB 1.0.1" in error and "install LMDB 0.9" in error
