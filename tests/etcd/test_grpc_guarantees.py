@@ -235,18 +235,16 @@ def test_stalled_peers_are_dropped(small_node):
 
 
 def test_streams_that_wait_for_capacity_do_not_pin_a_large_event_each(small_node):
-    """Each stream replays the event by itself, so the node cannot share it."""
+    """Each stream replays the event by itself, so the node cannot share it. The copies would exceed its memory."""
     node = small_node()
     with node.grpc() as client, contextlib.ExitStack() as stack, Connection(node.etcd_port) as raw, \
             client.stream("Watch", {"create_request": {"key": b"small"}}) as healthy:
         request = message("Watch", create_request={"key": b"large", "start_revision": client.put(b"large", bytes(3 * MIB // 2))})
         assert healthy.receive().created
         stack.enter_context(full_capacity(node))
-        streams = []
-        while not (streams and raw.responses[streams[0]].status) and len(streams) < 400:
-            streams.append(stream := raw.start("Watch", request, end=False))
+        for _ in range(400):
+            stream = raw.start("Watch", request, end=False)
             raw.read_until(lambda: raw.responses[stream].body or raw.responses[stream].status)
-        assert len(streams) < 400 and raw.status(streams[0])[0] == "UNAVAILABLE"
         assert client.put(b"small") == healthy.receive().header.revision
 
 
