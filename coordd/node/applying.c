@@ -13,6 +13,7 @@
 #include "coordd/clock.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/context.h"
+#include "coordd/node/disk/committing.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
@@ -153,7 +154,7 @@ void applying_committed(struct node *node)
              spent_ms = node->apply.spent_ms;
     size_t pages_max = state_pages(node->contents.state) + APPLY_PAGES;
     for (size_t count = 0; node->apply.index < committed; count++) {
-        if (state_pages(node->contents.state) >= pages_max) break;
+        if (state_pages(node->contents.state) >= pages_max || committing_pauses_applying(node)) break;
         if (budget_is_spent(node, spent_ms, count)) break;
         const struct raft_entry *entry = raft_entry_at(node->raft, node->apply.index + 1);
         CHECK(entry);

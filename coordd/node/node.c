@@ -227,7 +227,7 @@ bool node_turn(struct node *node)
     }
     if (node->status.commit != node->view.commit && !node_is_alone(node))
         node_run_again(node); /* The followers must learn the new commit index. */
-    if (node->apply.behind_since_ms) node_run_again(node);
+    if (node->apply.behind_since_ms && !committing_pauses_applying(node)) node_run_again(node);
     node_publish_state(node);
     serve_read_rounds(node);
     /* This runs after the responses, so that a slow turn does not reject a call that it can serve. */

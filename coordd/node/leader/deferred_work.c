@@ -3,6 +3,7 @@
 
 #include "coord/coord.h"
 #include "coordd/node/context.h"
+#include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/time/entry_time.h"
 
 enum {
@@ -27,7 +28,7 @@ void deferred_work_reset(struct node *node)
 
 bool deferred_work_is_due(struct node *node)
 {
-    return !node->leader.deferred.in_flight && current_work(node)->deferred;
+    return !node->leader.deferred.in_flight && current_work(node)->deferred && !space_delays_work(node);
 }
 
 void deferred_work_propose_one(struct node *node)
@@ -50,7 +51,7 @@ void deferred_work_took(struct node *node, uint64_t ms)
  * applied quickly, and halves if it exceeded its budget. Other writes go between the bursts. */
 void deferred_work_propose(struct node *node)
 {
-    if (node->leader.deferred.in_flight) return;
+    if (node->leader.deferred.in_flight || space_delays_work(node)) return;
     if (!current_work(node)->deferred) {
         node->leader.deferred.burst = 1;
         return;
@@ -70,7 +71,7 @@ uint64_t deferred_work_timer_in_ms(struct node *node)
     uint64_t at_ms = current_work(node)->timer_ms;
     bool in_flight = node->leader.deferred.timer_term == node->leader.term &&
                      node->leader.deferred.timer_index > node->apply.index;
-    if (at_ms == UINT64_MAX || in_flight) return UINT64_MAX;
+    if (at_ms == UINT64_MAX || in_flight || space_delays_work(node)) return UINT64_MAX;
     uint64_t now_ms = entry_time_now_ms(node);
     if (now_ms < node->time.entries.stamped_ms) now_ms = node->time.entries.stamped_ms;
     return at_ms > now_ms ? at_ms - now_ms : 0;

@@ -5,6 +5,7 @@
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coordd/node/context.h"
+#include "coordd/node/disk/space_recovery.h"
 
 enum {
     /* Ending this many leases without attachments in one entry takes about a millisecond. */
@@ -90,7 +91,7 @@ uint64_t expiry_next_ms(struct node *node)
     case EXPIRY_READY:
         break;
     }
-    return expiry->index > node->apply.index ? UINT64_MAX : expiry->after_ms;
+    return expiry->index > node->apply.index || space_delays_work(node) ? UINT64_MAX : expiry->after_ms;
 }
 
 void expiry_tick(struct node *node)

@@ -2,6 +2,7 @@
 #include "coordd/node/leader/leader_tasks.h"
 
 #include "coordd/node/context.h"
+#include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/expiry.h"
@@ -12,6 +13,7 @@
 void leader_tasks_propose(struct node *node)
 {
     if (!node->leader.term) return;
+    space_recovery_tick(node);
     expiry_tick(node);
     expiry_propose_silences(node);
     observations_tick(node);

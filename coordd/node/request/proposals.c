@@ -23,6 +23,7 @@
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 #include "coordd/node/context.h"
+#include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/request/batching.h"
 #include "coordd/node/request/pending.h"
@@ -226,6 +227,7 @@ static void propose_here(struct node *node)
             fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
         }
+        if (!space_admits(node, proposal->operation, proposal->args)) return;
         mark_sent(node, proposal, node->leader.term, 0);
         CHECK(node_propose(node, proposal->operation, proposal->args, node->request.session.id,
                            proposal->number));
@@ -359,7 +361,7 @@ bool proposals_idle(const struct node *node)
     if (admission_has_next(node)) return false;
     bool has_next = stream_takes_next(&node->request.proposals);
     return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
-           batching_until_ms(node) || batch_is_full(node);
+           batching_until_ms(node) || batch_is_full(node) || space_delays_commands(node);
 }
 
 uint64_t proposals_next_ms(const struct node *node)
@@ -508,6 +510,7 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;
     }
+    if (!space_admits(node, operation, args)) return false;
     return node_propose(node, operation, args, stream->session, item->number) != 0;
 }
 

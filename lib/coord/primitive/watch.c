@@ -4,6 +4,7 @@
 #include "coord/primitive/watch.h"
 
 #include "base/check.h"
+#include "coord/history_trim.h"
 #include "coord/apply.h"
 #include "coord/event.h"
 #include "coord/old_detail.h"
@@ -417,6 +418,13 @@ static const struct operation operations[] = {
      .watch = watch_keys,
      .about = "Streams changes to a range of keys for the etcd API.",
      .outcomes = "ok revision_gone"},
+    {.code = HISTORY_TRIM_CODE,
+     .name = "history.trim",
+     .level = HISTORY_TRIM_LEVEL,
+     .kind = OPERATION_COMMAND,
+     .args = &history_trim_record,
+     .apply = history_trim,
+     .about = "Removes the oldest events and key versions, to free space on a full disk."},
     {.code = 125,
      .name = "wait",
      .may = MAY_PARTS,
