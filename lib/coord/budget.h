@@ -62,7 +62,6 @@ static inline void budget_move(struct apply *apply, uint64_t bytes)
     apply->bytes_moved += bytes;
 }
 
-/* `threshold` is MOVED_DEFER, MOVED_STOP or MOVED_REJECT. */
 static inline bool budget_moved_over(const struct apply *apply, uint64_t threshold)
 {
     return apply->bytes_moved > threshold && rule_holds(apply, RULE_ENTRY_BYTES);

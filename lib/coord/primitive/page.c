@@ -3,7 +3,10 @@
 #include "coord/access.h"
 #include "coord/budget.h"
 
-enum { INSPECTED_MAX = 10000 /* names inspected per page, whether listed or not */ };
+enum {
+    INSPECTED_MAX = 10000,       /* names inspected per page, whether listed or not */
+    PAGE_BYTES = 4 * 1024 * 1024 /* A page ends once it has read this much (coord/budget.h). */
+};
 
 const struct field page_args_fields[3] = {
     PAGE_PREFIX(1), PAGE_LIMIT(2, "Maximum number of items in one page."), PAGE_CURSOR(3, 255)};
@@ -25,7 +28,8 @@ struct page *page_new(struct apply *apply, const struct page_args *args, struct 
                           .prefix = of,
                           .next = of,
                           .head = of.size,
-                          .limit = args->limit};
+                          .limit = args->limit,
+                          .moved_before = apply->bytes_moved};
     add(&page->prefix, args->prefix);
     add(&page->next, resumes ? args->cursor : args->prefix);
     if (resumes) key_byte(&page->next, 0);
@@ -67,12 +71,17 @@ static bool seek(struct page *page, struct slice *key)
     return false;
 }
 
+static bool is_too_large(const struct page *page)
+{
+    return page->inspected && (budget_moved_over(page->apply, page->moved_before + PAGE_BYTES) ||
+                               budget_moved_over(page->apply, MOVED_STOP));
+}
+
 static bool inspect_next(struct page *page, struct slice *name)
 {
     struct slice key;
     if (!seek(page, &key)) return false;
-    bool too_large = page->items.count && budget_moved_over(page->apply, MOVED_STOP);
-    if (page->items.count == page->limit || too_large || page->inspected++ >= INSPECTED_MAX) {
+    if (page->items.count == page->limit || is_too_large(page) || page->inspected++ >= INSPECTED_MAX) {
         page->cursor = page->last;
         return false;
     }

@@ -37,7 +37,8 @@ struct page {
     struct slice last;
     size_t head; /* the size of the part of a row key that precedes the name */
     uint64_t limit, inspected;
-    bool nested; /* see page_new_nested */
+    uint64_t moved_before; /* apply->bytes_moved when the page began */
+    bool nested;           /* see page_new_nested */
 };
 #define PAGE_ITEMS(place, label, item, phrase)                                                               \
     FIELD(place, LIST, page, items, label, .record = &(item), .about = phrase)

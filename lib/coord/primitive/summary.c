@@ -231,12 +231,11 @@ static bool count_named(struct survey *survey, const struct kind *kind, uint64_t
         (kind->nested ? page_new_nested : page_new)(survey->apply, &all, key_of(kind->rows), 1);
     struct slice name;
     while (page_next(page, &name)) {
-        if (page->inspected > SUMMARY_INSPECTED_MAX || budget_moved_over(survey->apply, MOVED_STOP))
-            return false;
+        if (page->inspected > SUMMARY_INSPECTED_MAX) return false;
         budget_spend(survey->apply, BUDGET_INSPECTED);
         *count += !kind->inspect || kind->inspect(survey, name);
     }
-    return true;
+    return !page->cursor.size;
 }
 
 static bool count_kind(struct survey *survey, const struct kind *kind, uint64_t *count)

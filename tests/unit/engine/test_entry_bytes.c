@@ -351,6 +351,10 @@ static void scans_of_large_members_keep_no_copies(void **state)
     limit.allocated = 8 * MIB;
     limit.read = 80 * MIB;
     assert_int_equal(run("group.broadcast", "{\"group\":\"g\",\"name\":\"n\"}"), OUTCOME_CREATED);
+    assert_int_equal(run("group.nginx", "{\"group\":\"g\"}"), OUTCOME_OK);
+    assert_int_equal(run("group.http_sd", "{\"group\":\"g\"}"), OUTCOME_OK);
+    assert_int_equal(run("group.members", "{\"group\":\"g\",\"tag\":\"none\"}"), OUTCOME_OK);
+    SAYS("\"cursor\":\"m");
     run("group.put", "{\"group\":\"g\",\"shards\":16}");
     world->time_ms += 30000;
     run("due", "{}");

@@ -119,17 +119,19 @@ struct upstream {
     uint64_t state;
     struct key from;
     size_t count;
+    struct arena mark;
 };
 
 static struct upstream upstream_of(struct group *group)
 {
     return (struct upstream){group, MEMBER_ALIVE, member_first(group->name, MEMBER_ALIVE, slice_of(NULL, 0)),
-                             0};
+                             0, *group->apply->arena};
 }
 
 static bool next(struct upstream *upstream, struct member *member)
 {
     if (upstream->count > LISTED_MAX) return false;
+    arena_rewind(upstream->group->apply->arena, upstream->mark);
     while (!member_next(upstream->group, upstream->state, &upstream->from, member)) {
         if (upstream->state == MEMBER_SUSPECT) return false;
         upstream->state = MEMBER_SUSPECT;
@@ -238,7 +240,9 @@ void group_http_sd(struct apply *apply, const void *arguments)
     json_open(&json, '[');
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         struct key from = member_first(args->group, states[i], slice_of(NULL, 0));
-        while (listed <= LISTED_MAX && member_next(&group, states[i], &from, &member)) {
+        for (struct arena mark = *apply->arena;
+             listed <= LISTED_MAX && member_next(&group, states[i], &from, &member);
+             arena_rewind(apply->arena, mark)) {
             if (!member.address.size || member_is_forgotten(&group, &member)) continue;
             if (listed++ < LISTED_MAX)
                 write_target(&json, &group, &member, NULL);
