@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 
+enum { KEPT_BYTES_MAX = 1024 * 1024 /* A larger log is freed after its savepoint. */ };
+
 /* Lies behind the key and the value, so that the notes can be read from the newest to the oldest. */
 struct note {
     uint32_t key_size, value_size;
@@ -41,6 +43,7 @@ void undo_finish(struct undo *undo, struct rows *rows, bool keep)
             rows_delete(rows, key);
     }
     undo->notes.size = 0;
+    if (undo->notes.capacity > KEPT_BYTES_MAX) buffer_free(&undo->notes);
 }
 
 void undo_free(struct undo *undo)
