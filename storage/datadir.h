@@ -6,6 +6,7 @@
  *   first-start  exists only during initialization; if it is found, the log and the state are recreated
  *   restoring    exists only while a backup is being restored; if it is found, the node refuses to start
  *   runs         the node's incarnations (incarnation_file.h)
+ *   oversized-*  names a log entry that the next start applies to a copy of the state
  *   ballast      space reserved for recovering from a full disk (ballast.h)
  *   log/         the Raft log (raftlog.h)
  *   state-N/     the applied state (state.h); the log records which N is current

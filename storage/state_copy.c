@@ -103,6 +103,13 @@ enum copy_stage state_copy_stage(const struct state_copy *copy)
     return copy->next.state ? COPY_READY : COPY_FAILED;
 }
 
+enum copy_stage state_copy_wait(struct state_copy *copy)
+{
+    if (copy->worker) worker_end(copy->worker);
+    copy->worker = NULL;
+    return state_copy_stage(copy);
+}
+
 const char *state_copy_error(const struct state_copy *copy)
 {
     if (*copy->error) return copy->error;
@@ -124,7 +131,8 @@ int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents
 {
     struct datadir *directory = copy->directory;
     struct state_mark mark = state_mark(copy->next.state), wanted = state_mark(contents->state);
-    CHECK(mark.applied == wanted.applied && mark.term == wanted.term && mark.digest == wanted.digest);
+    CHECK(mark.applied > wanted.applied ||
+          (mark.applied == wanted.applied && mark.term == wanted.term && mark.digest == wanted.digest));
     if (raftlog_take_state(contents->log, copy->next.name)) return -ENOSPC;
     copy->old = contents->state;
     contents->state = copy->next.state;
@@ -133,7 +141,7 @@ int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents
     datadir_inside(directory, directory->state_dir, copy->old_path);
     memcpy(directory->state_dir, copy->next.name, sizeof directory->state_dir);
     memcpy(contents->found.state_dir, copy->next.name, sizeof contents->found.state_dir);
-    worker_end(copy->worker);
+    state_copy_wait(copy);
     copy->worker = worker_begin(remove_old, copy);
     return 0;
 }
@@ -146,7 +154,7 @@ void state_copy_cancel(struct state_copy *copy)
 void state_copy_end(struct state_copy *copy)
 {
     state_copy_cancel(copy);
-    if (copy->worker) worker_end(copy->worker);
+    state_copy_wait(copy);
     next_state_drop(&copy->next);
     remove_old(copy);
     free(copy);

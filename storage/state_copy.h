@@ -22,6 +22,8 @@ enum copy_stage {
     COPY_FINISHED /* the copy is in use, and the old state has been removed */
 };
 enum copy_stage state_copy_stage(const struct state_copy *copy);
+/* Waits for the thread, and returns the stage that follows. */
+enum copy_stage state_copy_wait(struct state_copy *copy);
 /* Returns the cause of COPY_FAILED, for the operator. */
 const char *state_copy_error(const struct state_copy *copy);
 /* Returns the copy. Requires COPY_READY. */
@@ -30,7 +32,7 @@ struct state *state_copy_state(struct state_copy *copy);
  * switch. */
 uint64_t state_copy_from(const struct state_copy *copy);
 
-/* Replaces the current state with the copy. Requires COPY_READY, and that both have applied the same
+/* Replaces the current state with the copy. Requires COPY_READY, and that the copy has applied at least the same
  * entries. If it returns 0, the switch is durable and contents->state is the copy. If it returns -ENOSPC,
  * nothing has changed and the call can be retried. */
 int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents);

@@ -8,13 +8,16 @@
 #include "base/check.h"
 #include "base/memory_share.h"
 #include "coord/coord.h"
+#include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
+#include "coord/store/stored.h"
 #include "coordd/clock.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"
 #include "coordd/node/digests.h"
+#include "coordd/node/disk/oversized.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/request/audit.h"
@@ -76,6 +79,14 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
     handle_node_commands(node, apply, command);
 }
 
+static void apply_unbounded(const struct node *node, struct apply *apply, const struct command *command)
+{
+    struct oversized_note note = {node->settings.data_dir, apply->index, apply->term};
+    oversized_note_if_needed(apply->rows, &note);
+    coord_apply(apply, command);
+    rows_limit_buffer(apply->rows, SIZE_MAX, NULL, NULL);
+}
+
 void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool notify)
 {
     uint64_t time_ms = state_mark(state).time_ms;
@@ -89,7 +100,10 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);
         uint64_t began_us = notify ? steady_us() : 0;
-        coord_apply(&apply, &command);
+        if (notify && !rule_holds(&apply, RULE_ENTRY_BYTES))
+            apply_unbounded(node, &apply, &command);
+        else
+            coord_apply(&apply, &command);
         if (notify) {
             uint64_t ended_us = steady_us();
             if (command.operation == operation_deferred)

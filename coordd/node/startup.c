@@ -21,6 +21,7 @@
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/committing.h"
 #include "coordd/node/disk/compacting.h"
+#include "coordd/node/disk/oversized.h"
 #include "coordd/node/disk/saving.h"
 #include "coordd/node/disk/snapshot_receiver.h"
 #include "coordd/node/disk/snapshot_sender.h"
@@ -113,6 +114,10 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     if (!datadir_open(node->directory, &directory_settings, &arena, &node->contents, error, error_size)) {
         arena_free(&arena);
         return node->contents.wrong_name ? node_misconfigured(node) : false;
+    }
+    if (!oversized_resume(node, error, error_size)) {
+        arena_free(&arena);
+        return false;
     }
     struct raftlog_found *found = &node->contents.found;
     struct state_mark mark = state_mark(node->contents.state);

@@ -27,6 +27,8 @@ void stored_delete(struct stored *stored, struct slice key);
  * write buffer exceeds `buffer_max` bytes, so 0 writes every change through, and SIZE_MAX leaves all writing
  * to the owner. */
 struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max);
+/* Replaces `buffer_max`. A put or delete that exceeds it calls `exceeded`, if that is set, instead of rows_flush. */
+void rows_limit_buffer(struct rows *rows, size_t buffer_max, void (*exceeded)(void *context), void *context);
 /* Frees the rows and discards buffered changes. */
 void rows_free(struct rows *rows);
 struct stored *rows_stored(const struct rows *rows);

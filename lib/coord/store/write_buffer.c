@@ -38,6 +38,8 @@ struct rows {
     struct stored *stored;
     struct memtable *tables[STORED]; /* indexed by the layer; they point into `memory` */
     size_t buffer_max;
+    void (*overflow)(void *context); /* called above buffer_max instead of rows_flush, unless it is NULL */
+    void *overflow_context;
     uint64_t digest, seed;
     size_t changes;
     struct undo undo;
@@ -205,6 +207,21 @@ void rows_flush(struct rows *rows)
     rows_drop_frozen(rows);
 }
 
+void rows_limit_buffer(struct rows *rows, size_t buffer_max, void (*exceeded)(void *context), void *context)
+{
+    rows->buffer_max = buffer_max;
+    rows->overflow = exceeded;
+    rows->overflow_context = context;
+}
+
+static void overflow(struct rows *rows)
+{
+    if (rows->overflow)
+        rows->overflow(rows->overflow_context);
+    else
+        rows_flush(rows);
+}
+
 /* --- get, put and delete --- */
 
 struct lookup {
@@ -277,7 +294,7 @@ bool rows_put(struct rows *rows, struct slice key, struct slice value)
     memtable_set(rows->tables[ACTIVE], begin_change(rows, key, &found, present), value, digest);
     rows->digest += digest;
     rows->changes += value.size / PAGE_BYTES;
-    if (rows_buffered(rows) > rows->buffer_max) rows_flush(rows);
+    if (rows_buffered(rows) > rows->buffer_max) overflow(rows);
     return !present;
 }
 
@@ -286,7 +303,7 @@ bool rows_delete(struct rows *rows, struct slice key)
     struct lookup found;
     if (!look_up(rows, key, &found)) return false;
     memtable_delete(rows->tables[ACTIVE], begin_change(rows, key, &found, true));
-    if (rows_buffered(rows) > rows->buffer_max) rows_flush(rows);
+    if (rows_buffered(rows) > rows->buffer_max) overflow(rows);
     return true;
 }
 
