@@ -1,7 +1,7 @@
-/* A turn stops applying after about 25 ms and continues in the next turn, so that a backlog of expensive
+/* A turn stops applying after about 10 ms and continues in the next turn, so that a backlog of expensive
  * entries does not delay heartbeats, votes and the requests of other nodes. Reads, renewals and expiries wait
- * for the entries that were committed when their read round was confirmed. Admission control keeps that backlog
- * short (request/admission.h). */
+ * only for the entries that were committed before them. Admission control keeps that backlog short
+ * (request/admission.h). */
 #include "coordd/node/applying.h"
 
 #include "api/metrics/figures.h"
@@ -35,7 +35,7 @@
 #endif
 
 enum {
-    APPLY_MS = 25,
+    APPLY_MS = 10,
     ENTRY_BYTES = 1024, /* Added to the payload size of each entry in the backlog. */
     /* A small entry can rewrite a large value, and the write buffer's limit is enforced only between turns. One
      * call therefore stops after adding this many pages (8 MiB) to the buffer, however large the backlog is. */

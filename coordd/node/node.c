@@ -29,6 +29,7 @@
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/reads.h"
+#include "coordd/node/request/renewals.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/time/wall_clocks.h"
@@ -63,6 +64,7 @@ static struct mail collect_input(struct node *node)
     node_begin_turn(node, boottime_ms());
     applying_begin_turn(node);
     reads_begin_turn(node);
+    renewals_begin_turn(node);
     wall_clocks_refresh(node);
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         lease_clock_gap(node->leases, node->now_ms - last_ms);

@@ -8,6 +8,7 @@
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/zone_updates.h"
+#include "coordd/node/request/renewals.h"
 #include "coordd/node/time/entry_time.h"
 
 void leader_tasks_propose(struct node *node)
@@ -24,15 +25,17 @@ void leader_tasks_propose(struct node *node)
     zone_updates_propose(node);
 }
 
-/* An unapplied entry may renew a lease, so a round counts only when the entries that were committed at its
- * confirmation are applied. The second iteration covers a leader that has also applied the newest ones. */
+/* An unapplied entry or a postponed batch of renewals may renew a lease, so a confirmed round counts only when
+ * those before it are done. The second iteration covers a leader that has none. */
 void leader_tasks_confirmed(struct node *node)
 {
     struct leader_tasks *tasks = &node->leader.tasks;
     uint64_t round = 0;
     if (tasks->term != node->leader.term) *tasks = (struct leader_tasks){.term = node->leader.term};
     for (int i = 0; i < 2 && node->apply.index >= tasks->index; i++) {
+        if (renewals_await_batch(node, tasks->noted_ms)) break;
         round = tasks->round;
+        tasks->noted_ms = node->now_ms;
         tasks->round = raft_round_confirmed(node->raft);
         tasks->index = raft_committed(node->raft);
     }

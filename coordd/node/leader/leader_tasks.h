@@ -8,6 +8,7 @@ struct node;
 
 struct leader_tasks {
     uint64_t term, round, index; /* The tasks receive this confirmed round once this entry is applied. */
+    uint64_t noted_ms;           /* When the round was found to be confirmed. */
 };
 
 /* Call this in each turn. It does nothing on a follower. */

@@ -108,28 +108,19 @@ static void survey_lease(struct survey *survey, uint64_t lease)
 
 /* --- any operation --- */
 
-static void survey_operation(struct survey *survey, const struct operation *operation, const void *args);
-
-/* Counts the items of batches, and surveys nested operations. */
-static void survey_fields(struct survey *survey, const struct operation *operation, const void *args)
+/* Returns the number of items in the record's lists, including the lists within those items. */
+static uint64_t count_items(const struct record *record, const void *data)
 {
-    for (size_t i = 0; i < operation->args->field_count; i++) {
-        const struct field *field = &operation->args->fields[i];
-        const char *value = (const char *)args + field->offset;
-        struct list list = {0};
-        uint64_t number;
-        if (field->type >= FIELD_TEXTS && field->type <= FIELD_LIST) {
-            memcpy(&list, value, sizeof list);
-            survey->work_us += list.count * OPERATION_US;
-        } else if (field->type == FIELD_UINT && (operation->flags & OPERATION_STARTS_WORK) &&
-                   strcmp(field->name, "max") == 0) {
-            memcpy(&number, value, sizeof number);
-            survey->work_us += number * OPERATION_US;
-        }
+    uint64_t count = 0;
+    for (const struct field *field = record->fields; field < record->fields + record->field_count; field++) {
+        struct list list;
+        if (field->type != FIELD_TEXTS && field->type != FIELD_LEASES && field->type != FIELD_LIST) continue;
+        memcpy(&list, (const char *)data + field->offset, sizeof list);
+        count += list.count;
+        for (size_t i = 0; field->type == FIELD_LIST && i < list.count; i++)
+            count += count_items(field->record, (const char *)list.items + i * field->record->size);
     }
-    const struct operation_item *part;
-    for (size_t i = 0; operation == operation_txn && (part = operation_part(operation, args, i)); i++)
-        survey_operation(survey, part->operation, part->args);
+    return count;
 }
 
 static bool is_kv(const struct operation *operation)
@@ -140,10 +131,15 @@ static bool is_kv(const struct operation *operation)
 static void survey_operation(struct survey *survey, const struct operation *operation, const void *args)
 {
     survey->id = hash_number(survey->id, operation->code);
-    survey->work_us += OPERATION_US;
+    survey->work_us += OPERATION_US * (1 + count_items(operation->args, args));
+    if (operation->flags & OPERATION_STARTS_WORK)
+        survey->work_us += OPERATION_US * record_number(operation->args, args, "max");
     if (survey->apply && operation->rewrites) survey->bytes += operation->rewrites(survey->apply->rows, args);
-    survey_fields(survey, operation, args);
-    if (is_kv(operation)) {
+    if (operation == operation_txn) {
+        const struct operation_item *part;
+        for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+            survey_operation(survey, part->operation, part->args);
+    } else if (is_kv(operation)) {
         survey_kv(survey, operation, args);
     } else if (operation == operation_lease_revoke) {
         survey_lease(survey, record_number(operation->args, args, "id"));
@@ -151,7 +147,8 @@ static void survey_operation(struct survey *survey, const struct operation *oper
         if (record_field(operation->args, SLICE("cursor"))) survey->work_us += PAGE_US;
     } else if (operation->may >= MAY_MANAGE && !(operation->flags & OPERATION_GROWS)) {
         survey->unbounded_us = larger(survey->unbounded_us, MANAGE_US);
-        survey->id = hash_bytes(survey->id, bytes_of(operation, args, "name"));
+        if (operation->args->field_count) /* The first argument names the object. */
+            survey->id = hash_bytes(survey->id, bytes_of(operation, args, operation->args->fields[0].name));
     }
 }
 

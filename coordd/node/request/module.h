@@ -13,6 +13,7 @@
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/reads.h"
+#include "coordd/node/request/renewals.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/request/session.h"
 
@@ -22,6 +23,7 @@ struct request_module {
     struct batching batching;
     struct presence presence;
     struct read_index read_index;
+    struct renewal_batches renewal_batches;
     struct reads reads;
     struct admission admission;
     struct costs costs;

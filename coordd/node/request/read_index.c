@@ -194,7 +194,7 @@ static void open_round(struct node *node, struct read_request *request)
 {
     bool renewal = request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL;
     request->round = raft_read(node->raft);
-    request->confirmed = false;
+    request->index = raft_committed(node->raft);
     if ((renewal || request->kind == READ_SESSION) && !node_is_alone(node)) prepare(node, request);
     if (request->renews) renewals_announce(node, request);
 }
@@ -213,10 +213,11 @@ void read_index_send(struct node *node)
     if (!node_open_term(node)) return;
     for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
         if (node->leader.term) {
-            if (!request->round) open_round(node, request);
+            if (!request->round && !renewals_postpone(node, request, BATCH_BEGIN)) open_round(node, request);
         } else if (is_for_leader(request) && forwarded++ >= forwarded_max(node) && !request->sent_ms) {
             node->request.read_index.holds_back = true;
         } else if (!request->confirmed && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
+            if (!request->sent_ms && renewals_postpone(node, request, BATCH_BEGIN)) continue;
             if (!request->sent_ms) prepare(node, request);
             if (!request->sent_ms || node->now_ms >= request->sent_ms + resend_ms(node))
                 send_to_leader(node, request);
@@ -358,6 +359,7 @@ static void recheck_permission(struct node *node, struct call *call)
 static bool serve_renewal(struct node *node, struct read_request *request)
 {
     struct apply apply;
+    if (renewals_postpone(node, request, BATCH_COMPLETE)) return false;
     begin_apply(node, &apply);
     bool done = renewals_done(node, request, &apply);
     CHECK(!done || apply.answers);
@@ -447,23 +449,17 @@ static bool serve_request(struct node *node, struct read_request *request)
     return true;
 }
 
-/* The leader waits only for the entries that were committed when the round was confirmed. Later entries are
- * concurrent with the request, so a steady stream of writes cannot delay it. */
-static void note_confirmed(struct node *node, struct read_request *request)
-{
-    if (request->confirmed || !request->round || request->round > raft_round_confirmed(node->raft)) return;
-    request->confirmed = true;
-    request->index = raft_committed(node->raft);
-}
-
-static bool is_ready(struct node *node, struct read_request *request)
+/* The leader waits only for the entries that were committed when the round began. Later entries are concurrent
+ * with the request, so a steady stream of writes cannot delay it. */
+static bool is_ready(const struct node *node, const struct read_request *request)
 {
     /* The leader's response need not wait for the local state, unless access control or `since` depends on
      * it. This node's own events will show whether anything changes later. */
     if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
-    if (node->leader.term) note_confirmed(node, request);
-    return request->confirmed && node->apply.index >= request->index;
+    bool confirmed = node->leader.term ? request->round && request->round <= raft_round_confirmed(node->raft)
+                                       : request->confirmed;
+    return confirmed && node->apply.index >= request->index;
 }
 
 static void take_unresolved(struct node *node)
@@ -524,6 +520,7 @@ static bool has_timed_out(struct node *node, struct read_request *request)
     if (request->kind != READ_CALL) return false;
     if (node->now_ms < request->arrived_ms + node->settings.heartbeat_ms) return false;
     if (request->call->operation->kind == OPERATION_RENEWAL) {
+        if (renewals_postpone(node, request, BATCH_COMPLETE)) return request->call->abandoned;
         if (!request->give_up_ms) request->give_up_ms = give_up_ms(node, request);
         return node->now_ms >= request->give_up_ms;
     }

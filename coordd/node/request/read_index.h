@@ -42,8 +42,8 @@ struct read_request {
     struct slice *notes;    /* The heartbeat notes that go with the leases, or NULL. */
     bool *announced;        /* On the leader, whether the round announces the lease (contacts.h). */
     struct answer *answer;  /* The leader's response to a forwarded query. */
-    bool confirmed;         /* The leader has replied, or a quorum has confirmed the leader's round. */
-    uint64_t index;         /* The read index at that time, or the revision of `answer`. */
+    bool confirmed;         /* The leader has replied. */
+    uint64_t index;         /* The read index of the round or the reply, or the revision of `answer`. */
     uint64_t time_ms;       /* The leader's entry time in that reply, or 0. */
     struct arena arena;
 };

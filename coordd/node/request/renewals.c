@@ -5,6 +5,7 @@
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
+#include "coordd/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/lease_handoff.h"
@@ -14,6 +15,37 @@
 #include "coordd/node/wire.h"
 
 enum { RENEWAL_REPLY_LEVEL = 5 };
+
+static bool is_batch(const struct read_request *request)
+{
+    return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
+           request->call->size >= BATCH_BYTES_MIN;
+}
+
+void renewals_begin_turn(struct node *node)
+{
+    node->request.renewal_batches = (struct renewal_batches){0};
+}
+
+bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase)
+{
+    uint64_t *until_us = &node->request.renewal_batches.until_us[phase];
+    if (!is_batch(request)) return false;
+    if (!*until_us) {
+        *until_us = steady_us() + BATCH_BUDGET_US;
+        return false;
+    }
+    if (steady_us() < *until_us) return false;
+    node_run_again(node);
+    return true;
+}
+
+bool renewals_await_batch(const struct node *node, uint64_t by_ms)
+{
+    for (const struct read_request *at = node->request.read_index.first; at; at = at->next)
+        if (is_batch(at) && at->arrived_ms <= by_ms) return true;
+    return false;
+}
 
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
@@ -36,7 +68,6 @@ bool renewals_may_renew(struct node *node, struct read_request *request, size_t 
     if (lease_clock_state(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     request->round = 0;
-    request->confirmed = false;
     node_run_again(node);
     return false;
 }

@@ -7,6 +7,21 @@
 
 struct node;
 
+/* A batch of thousands of renewals takes tens of milliseconds. Each of its two phases therefore gets a time
+ * budget in each turn, so that a burst of batches delays neither single renewals nor Raft. */
+enum batch_phase { BATCH_BEGIN, BATCH_COMPLETE, BATCH_PHASES };
+enum { BATCH_BYTES_MIN = 8 * 1024, BATCH_BUDGET_US = 10000 };
+
+struct renewal_batches {
+    uint64_t until_us[BATCH_PHASES]; /* When the phase's budget ends; 0 if it is unused in this turn. */
+};
+
+void renewals_begin_turn(struct node *node);
+/* Returns true if the request is a large batch and must wait for the next turn. */
+bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase);
+/* Whether a large batch that had arrived by that time is still incomplete. */
+bool renewals_await_batch(const struct node *node, uint64_t by_ms);
+
 /* Puts the leases that the call renews into `apply`, or an error response if the call may not renew them. */
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply);
 /* The leader announces the request's leases with the read round that it has just opened. */

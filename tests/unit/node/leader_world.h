@@ -166,6 +166,7 @@ static inline void turn(void)
     node->status = raft_status(node->raft);
     assert_int_equal(node->status.role, RAFT_LEADER);
     pending_clock(node->pending, node->leases, node->now_ms);
+    renewals_begin_turn(node);
     requests_propose_cancels(node);
     leader_tasks_propose(node);
     read_index_send(node);

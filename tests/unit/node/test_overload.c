@@ -195,7 +195,7 @@ static void slow_reads_take_turns_and_those_of_departed_clients_never_run(void *
     assert_int_equal(reads[3]->outcome, 0);
 }
 
-/* Commits an entry, and confirms the open read rounds, without applying anything. */
+/* Begins the read rounds, commits an entry and confirms the rounds, without applying anything. */
 static void commit_unapplied(const struct operation *operation, const void *args)
 {
     uint64_t index = node_propose(&world.leader, operation, args, 0, 0);
@@ -224,10 +224,30 @@ static void a_renewal_does_not_wait_for_entries_after_its_round(void **state)
     const struct call *renewal = send_renewal(create_lease());
     (void)state;
     commit_unapplied(operation_deferred, &(struct deferred_args){0});
-    apply_committed(&world.leader);
-    commit_unapplied(operation_deferred, &(struct deferred_args){0});
     assert_true(world.leader.apply.index < raft_committed(world.leader.raft));
     assert_int_equal(renewal->outcome, OUTCOME_OK);
+}
+
+/* The last batch arrives just before its lease is due, and is still waiting when the expiry is confirmed. */
+static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **state)
+{
+    uint64_t other = create_lease(), due = create_lease();
+    struct call *batches[CALLS_MAX - 1];
+    (void)state;
+    step_us = BATCH_BUDGET_US;
+    world.leader.saved_ms = lease_clock_next_ms(world.leader.leases) - TURN_MS;
+    lease_clock_renew(world.leader.leases, other, world.leader.saved_ms);
+    world.leader.now_ms = world.leader.saved_ms = lease_clock_next_ms(world.leader.leases) - TURN_MS;
+    for (size_t i = 0; i < CALLS_MAX - 1; i++) {
+        batches[i] = send_renewal(i == CALLS_MAX - 2 ? due : other);
+        batches[i]->size = BATCH_BYTES_MIN;
+    }
+    const struct call *single = send_renewal(other);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !single->outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(single->outcome, OUTCOME_OK);
+    assert_int_equal(batches[CALLS_MAX - 2]->outcome, 0);
+    run_connected(AMPLE_MS);
+    for (size_t i = 0; i < CALLS_MAX - 1; i++) assert_int_equal(batches[i]->outcome, OUTCOME_OK);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
@@ -242,6 +262,7 @@ int main(void)
         TEST(a_burst_of_cheap_commands_speeds_up_and_loses_none),
         TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
         TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
+        TEST(batches_take_turns_and_their_leases_do_not_expire_meanwhile),
         TEST(a_renewal_waits_for_a_committed_revocation),
         TEST(a_renewal_does_not_wait_for_entries_after_its_round),
     };
