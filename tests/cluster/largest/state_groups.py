@@ -7,6 +7,7 @@ from tests.cluster.largest.state_leases import name
 from tests.cluster.largest.trial import BURST
 
 GROUP = "g"  # A short name leaves room for the most heartbeats in one request.
+DELETED_MEMBERS_MAX = 1000  # A group with more live members cannot be deleted.
 
 
 def join(trial, count, id_size, **more):
@@ -47,6 +48,7 @@ def large_group(trial):
     trial.burst([trial.request("group.broadcast", **broadcast)] * limit("GROUP_BROADCASTS_KEPT"),
                 also=lambda response: response.status == 409)
     trial.read("group.broadcasts", group=GROUP, member=members[0]["id"])
+    trial.fill("group.leave", members[DELETED_MEMBERS_MAX:])
     trial.write("group.delete", group=GROUP, force=True)
 
 

@@ -184,7 +184,8 @@ def many_keys(trial):
 @case("etcd.DeleteRange kv.delete_prefix")
 def deleting_watched_keys(trial):
     most, each = limit("KV_BULK_DELETE_MAX"), trial.bound("kv.delete_prefix", "limit")
-    trial.fill("kv.put", ({"key": key("a/", i), "value": "x"} for i in range(most)))
+    size = limit("KV_DELETE_KEY_BYTES_MAX") // most
+    trial.fill("kv.put", ({"key": key("a/", i, size), "value": "x"} for i in range(most)))
     trial.fill("kv.put", ({"key": key(f"b{i // each}/", i, 0), "value": "x"} for i in range(7 * each)))
     trial.write("kv.delete_prefix", prefix="b0/", limit=each, prev=True)
     trial.burst([trial.request("kv.delete_prefix", prefix=f"b{1 + i % 6}/", limit=each, prev=True) for i in range(BURST)])

@@ -158,7 +158,7 @@ def many_workers(trial):
         workers = trial.park_in_batches([trial.request("queue.claim", queue=QUEUE, worker=name(i, size), wait="10m")
                                          for i in range(count)], lambda: trial.call("queue.get", queue=QUEUE)["waiting_claims"])
     with trial.step("queue.enqueue_many", "to the most waiting claims"):
-        enqueue_small(trial, count, payload=text(BODY_MAX // BATCH - 20))
+        enqueue_small(trial, len(workers), payload=text(BODY_MAX // BATCH - 20))
         trial.collect(workers)
     trial.read("queue.list_workers", queue=QUEUE, limit=trial.bound("queue.list_workers", "limit"))
     trial.read("queue.get", queue=QUEUE, minutes=True)

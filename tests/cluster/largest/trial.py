@@ -192,7 +192,9 @@ class Trial(contextlib.ExitStack):
         return connections
 
     def park_in_batches(self, requests, count_waiting):
-        """Like park(), but waits until the cluster counts all requests as waiting, and repeats those that it rejects."""
+        """Like park(), but waits until the cluster counts all requests as waiting, and repeats those that it rejects.
+
+        The memory of the nodes may limit the waiting requests before the object does. At least half of them must fit."""
         parked, remaining = [], list(requests)
         while remaining:
             batch, remaining = remaining[:PARKING_BATCH], remaining[PARKING_BATCH:]
@@ -207,7 +209,9 @@ class Trial(contextlib.ExitStack):
                     remaining.append(request)
                 else:
                     parked.append(connection)
-            assert len(parked) > before, f"only {before} of {len(requests)} requests can wait: {response}"
+            if len(parked) == before:
+                assert 2 * before >= len(requests), f"only {before} of {len(requests)} requests can wait: {response}"
+                break
         return parked
 
     def collect(self, connections):
@@ -314,12 +318,14 @@ class Trial(contextlib.ExitStack):
         self.burst([request] * BURST, f"{manner}, burst".lstrip(", "))
         return response
 
-    def at_the_limit(self, create, count, manner):
-        """Halves `count` until `create(count)` is not rejected as too much work. Returns that request and its response."""
+    def at_the_limit(self, create, count, manner, may_exceed=False):
+        """Halves `count` until `create(count)` is not rejected as too much work. Returns that request and its response.
+
+        With `may_exceed`, even the smallest request may be too much work."""
         with self.step(create(1).name, manner):
             while exceeds_a_limit(response := self.persist(request := create(count), self.followers[0])) and count > 1:
                 count //= 2
-            assert response.ok or count == 1 and exceeds_a_limit(response), f"{request.name}, {manner}: {response}"
+            assert response.ok or may_exceed and exceeds_a_limit(response), f"{request.name}, {manner}: {response}"
         return request, response
 
     def in_transaction(self, operation, items, manner="in a transaction"):
@@ -327,7 +333,7 @@ class Trial(contextlib.ExitStack):
         def create(count):
             return self.request("txn", operation, then=[{"op": operation} | item for item in items[:count]])
 
-        return self.at_the_limit(create, min(len(items), limit("TXN_OPERATIONS_MAX")), manner)
+        return self.at_the_limit(create, min(len(items), limit("TXN_OPERATIONS_MAX")), manner, may_exceed=True)
 
     def read(self, operation, /, manner="", **arguments):
         """Measures a read alone, as a burst, and many times in one transaction. Returns its result."""
