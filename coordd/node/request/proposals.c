@@ -127,11 +127,13 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
 static void drop(struct node *node, struct proposal *proposal)
 {
     ring_remove(proposal);
-    admission_end(node, &proposal->ticket);
     node->request.proposals.count--;
     node->request.proposals.stream_bytes -= proposal->bytes;
     if (proposal->term) map_remove(&node->request.proposals.by_number, proposal->number);
-    if (proposal->call) return;
+    if (proposal->call) {
+        admission_end(node, &proposal->ticket);
+        return;
+    }
     arena_free(&proposal->arena);
     free(proposal);
 }
