@@ -15,10 +15,9 @@ bool event_grace_keeps(struct apply *apply, const struct event_row *oldest, cons
         return false;
     if (!event_row_last(apply->rows, oldest->index, &last)) event_row_damaged();
     uint64_t size = last.total - oldest->total, grace_ms = GRACE_MIN_MS + size / READ_BYTES_PER_MS;
+    const uint64_t kept = (size_t)EVENT_BYTES_KEPT;
     uint64_t until_ms = oldest->time_ms + (grace_ms < GRACE_MAX_MS ? grace_ms : GRACE_MAX_MS);
-    if (size <= EVENT_BYTES_KEPT / 2 || newest->total - last.total > EVENT_BYTES_KEPT ||
-        apply->time_ms >= until_ms)
-        return false;
+    if (size <= kept / 2 || newest->total - last.total > kept || apply->time_ms >= until_ms) return false;
     timer_set(apply, until_ms, WATCH_CODE, slice_of(NULL, 0));
     return true;
 }

@@ -133,7 +133,8 @@ def test_a_bookmark_ends_a_revision_whose_remaining_events_are_no_longer_permitt
     with node.grpc(token=ADMIN) as admin:
         for i in range(20):
             admin.put(b"a/%02d" % i, VALUE)
-        with Stream(node.port, "/v1/watch?prefix=/kv/a/", "ndjson", {"Authorization": f"Bearer {token}"}, receive_buffer=65536) as stream:
+        as_app = {"Authorization": f"Bearer {token}"}
+        with Stream(node.port, "/v1/watch?prefix=/kv/a/", "ndjson", as_app, receive_buffer=65536) as stream:
             stream.head()
             revision = admin.call("DeleteRange", **prefix_range(b"a/")).header.revision
             assert stream.event()["more"]
