@@ -1,24 +1,18 @@
 /* The script of `sim --handoffs`: three nodes without random faults, one client that frees an object, and one
  * that waits for it. It counts the commits in series of each handoff, for every placement of the two clients,
  * and then lets clients and nodes vanish at the worst moments. The usual checkers run as well. */
-#include "tests/sim/clients/clients.h"
+#include "tests/sim/clients/script.h"
 
 #include "base/check.h"
 #include "coord/level.h"
 #include "tests/sim/world/schemes.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
-enum { NODES = 3, MOMENT_MS = 10, QUIET_MS = 300, LIMIT_MS = 30000, SESSION_OVER_MS = SESSION_TTL_MS + 5000 };
+enum { MOMENT_MS = 10, SESSION_OVER_MS = SESSION_TTL_MS + 5000 };
 
 typedef unsigned long long number;
 
-struct actor {
-    struct connection connection;
-    enum outcome outcome; /* The remaining fields describe the last response. */
-    uint64_t revision, token, lease;
-};
 static struct actor holder, waiter, other;
 
 static const struct kind {
@@ -33,97 +27,10 @@ static const struct kind {
     {"queue.claim", "", "queue.enqueue", true, false},
 };
 
-/* --- requests --- */
-
-static void told(struct connection *connection, const struct call *call)
-{
-    struct actor *actor = connection->owner;
-    actor->outcome = call->outcome;
-    actor->revision = call->revision;
-    actor->token = call->shape ? record_number(call->shape, call->result, "token") : 0;
-    actor->lease = call->shape ? record_number(call->shape, call->result, "lease") : 0;
-}
-
-static void lost(struct connection *connection)
-{
-    ((struct actor *)connection->owner)->outcome = OUTCOME_OUTCOME_UNKNOWN;
-}
-
-static void open_actor(struct actor *actor)
-{
-    actor->connection = (struct connection){.who = new_name(), .told = told, .lost = lost, .owner = actor};
-    connection_open(&actor->connection);
-}
-
-__attribute__((format(printf, 2, 3))) static struct call *call_of(const char *operation, const char *format,
-                                                                  ...)
-{
-    char line[200];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(line, sizeof line, format, arguments);
-    va_end(arguments);
-    struct call *call = make_call(operation, line);
-    if (call->operation->flags & OPERATION_WAITS)
-        call->wait_ms = operation_wait_ms(call->operation, call->args);
-    return call;
-}
-
-static void run_for(uint64_t duration_ms)
-{
-    for (uint64_t until_ms = world.now_ms + duration_ms; world.now_ms < until_ms;) sim_step();
-}
-
-static void await_success(const struct actor *actor)
-{
-    while (actor->connection.call) sim_step();
-    if (!outcome_is_good(actor->outcome)) sim_fail("a request failed with outcome %d", (int)actor->outcome);
-}
-
-static void ask(struct actor *actor, struct sim_node *at, struct call *call)
-{
-    connection_ask_at(&actor->connection, at, call);
-    await_success(actor);
-}
-
 /* After a linearizable read, the node has just heard from its peers. */
 static void read_at(struct sim_node *at)
 {
     ask(&other, at, call_of("lock.list", "prefix=none"));
-}
-
-/* --- the cluster --- */
-
-static uint64_t level_now(void)
-{
-    return level_of(judge_rows());
-}
-
-static struct sim_node *leader(void)
-{
-    for (size_t n = 1; n <= NODES; n++)
-        if (nodes[n].node && nodes[n].node->leader.term) return &nodes[n];
-    return NULL;
-}
-
-/* Place 0 is the leader, and the other places are the followers. */
-static struct sim_node *node_at(size_t place)
-{
-    return &nodes[1 + (leader()->number - 1 + place) % NODES];
-}
-
-static bool is_ready(void)
-{
-    bool ready = leader() && level_now() == schemes_level(&nodes[1]);
-    for (size_t n = 1; n <= NODES; n++) ready &= nodes[n].node && nodes[n].node->request.session.id;
-    return ready;
-}
-
-static void await_cluster(void)
-{
-    for (uint64_t limit_ms = world.now_ms + LIMIT_MS; !is_ready(); sim_step())
-        if (world.now_ms >= limit_ms) sim_fail("the cluster does not become ready");
-    run_for(QUIET_MS);
 }
 
 /* --- one handoff --- */

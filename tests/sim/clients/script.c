@@ -1,0 +1,93 @@
+/* See script.h. */
+#include "tests/sim/clients/script.h"
+
+#include "coord/level.h"
+#include "tests/sim/world/schemes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+/* --- requests --- */
+
+static void told(struct connection *connection, const struct call *call)
+{
+    struct actor *actor = connection->owner;
+    actor->outcome = call->outcome;
+    actor->revision = call->revision;
+    actor->token = call->shape ? record_number(call->shape, call->result, "token") : 0;
+    actor->lease = call->shape ? record_number(call->shape, call->result, "lease") : 0;
+}
+
+static void lost(struct connection *connection)
+{
+    ((struct actor *)connection->owner)->outcome = OUTCOME_OUTCOME_UNKNOWN;
+}
+
+void open_actor(struct actor *actor)
+{
+    actor->connection = (struct connection){.who = new_name(), .told = told, .lost = lost, .owner = actor};
+    connection_open(&actor->connection);
+}
+
+struct call *call_of(const char *operation, const char *format, ...)
+{
+    char line[200];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    struct call *call = make_call(operation, line);
+    if (call->operation->flags & OPERATION_WAITS)
+        call->wait_ms = operation_wait_ms(call->operation, call->args);
+    return call;
+}
+
+void run_for(uint64_t duration_ms)
+{
+    for (uint64_t until_ms = world.now_ms + duration_ms; world.now_ms < until_ms;) sim_step();
+}
+
+void await_success(const struct actor *actor)
+{
+    while (actor->connection.call) sim_step();
+    if (!outcome_is_good(actor->outcome)) sim_fail("a request failed with outcome %d", (int)actor->outcome);
+}
+
+void ask(struct actor *actor, struct sim_node *at, struct call *call)
+{
+    connection_ask_at(&actor->connection, at, call);
+    await_success(actor);
+}
+
+/* --- the cluster --- */
+
+uint64_t level_now(void)
+{
+    return level_of(judge_rows());
+}
+
+struct sim_node *leader(void)
+{
+    for (size_t n = 1; n <= NODES; n++)
+        if (nodes[n].node && nodes[n].node->leader.term) return &nodes[n];
+    return NULL;
+}
+
+struct sim_node *node_at(size_t place)
+{
+    return &nodes[1 + (leader()->number - 1 + place) % NODES];
+}
+
+static bool is_ready(void)
+{
+    bool ready = leader() && level_now() == schemes_level(&nodes[1]);
+    for (size_t n = 1; n <= NODES; n++) ready &= nodes[n].node && nodes[n].node->request.session.id;
+    return ready;
+}
+
+void await_cluster(void)
+{
+    for (uint64_t limit_ms = world.now_ms + LIMIT_MS; !is_ready(); sim_step())
+        if (world.now_ms >= limit_ms) sim_fail("the cluster does not become ready");
+    run_for(QUIET_MS);
+}
