@@ -19,6 +19,7 @@ add_executable(sim ${sim_sources} ${node_sources} ${kept_sources} ${shared_sourc
 target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_BYTES_MAX=600 APPLY_ENTRIES=2 READS_PER_TURN=2 ADMISSION_WINDOW_US=600 INCARNATION_MS=10000 ROWS_HELD_MAX=4000)
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib)
+target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c
 
 # The tiers run consecutive ranges of seeds. With -c, clients must have succeeded with every operation and option,
 # which takes about 500 seeds. A run of 1,000 seeds or more must also have seen every mark.
@@ -27,4 +28,5 @@ add_tier_test(sim.next_seeds quick compute CORES 2 $<TARGET_FILE:sim> 9 22 1 2)
 add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> 31 50 1 2)
 add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 81 5000 1 2)
 add_tier_test(sim.handoffs quick compute $<TARGET_FILE:sim> --handoffs 1 2)
+add_tier_test(sim.largest full compute $<TARGET_FILE:sim> --largest 1 3)
 add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -P ${CMAKE_CURRENT_SOURCE_DIR}/same.cmake)

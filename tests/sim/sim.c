@@ -1,15 +1,17 @@
 /* The simulator's main loop and command line:
  *
- *   sim [-v | -c | --digest] [--handoffs] [SEED [COUNT [FAILURES [JOBS]]]]
+ *   sim [-v | -c | --digest] [--handoffs | --largest] [SEED [COUNT [FAILURES [JOBS]]]]
  *
  * It runs COUNT seeds from SEED on, each in its own process, until FAILURES of them have failed, and prints
  * the command that replays each failure. The exit status is 1 if a seed failed, or if 1,000 or more seeds
  * never reached one of the marks. -v prints the trace. -c lists the operations and options with which no
  * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run.
- * --handoffs replaces the random clients and faults with the script in clients/handoffs.c. */
+ * --handoffs and --largest replace the random clients and faults with the script of that name in clients/. */
+#include "tests/sim/clients/largest.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/digest.h"
+#include "tests/sim/judges/judge_size.h"
 #include "tests/sim/world/schemes.h"
 
 #include "base/check.h"
@@ -227,6 +229,7 @@ static void start(struct sim_node *sim)
                                      .join = sim->joins ? sim->join : NULL};
     sim_current = sim;
     sim->lag_ms = 0;
+    judge_size_begin_turn();
     int how = setjmp(sim->death);
     if (how == DEATH_NONE) {
         sim->offset_ms = draw(1000000) + 1000;
@@ -255,6 +258,7 @@ static void turn(struct sim_node *sim)
 {
     sim_current = sim;
     sim->lag_ms = 0;
+    judge_size_begin_turn();
     int how = setjmp(sim->death);
     if (how == DEATH_NONE) {
         if (!node_turn(sim->node)) sim_fail("%s stopped by itself", sim->name);
@@ -318,14 +322,14 @@ static uint64_t nodes_next_ms(void)
 void sim_step(void)
 {
     uint64_t next_ms = nodes_next_ms();
-    uint64_t others[] = {network_next_ms(), world.scripted ? connections_next_ms() : clients_next_ms(),
+    uint64_t others[] = {network_next_ms(), world.script ? connections_next_ms() : clients_next_ms(),
                          world.calm ? UINT64_MAX : world.fault_at_ms};
     for (size_t i = 0; i < 3; i++)
         if (others[i] < next_ms) next_ms = others[i];
     if (next_ms == UINT64_MAX) sim_fail("nothing happens any more");
     if (next_ms > world.now_ms) world.now_ms = next_ms;
     network_step();
-    if (world.scripted)
+    if (world.script)
         connections_step();
     else
         clients_step();
@@ -433,7 +437,10 @@ static void run_script(void)
     world.rise_ms = UINT64_MAX;
     open_nodes();
     judge_open();
-    handoffs_run();
+    if (strcmp(world.script, "--handoffs") == 0)
+        handoffs_run();
+    else
+        largest_run();
 }
 
 static void live(void)
@@ -496,7 +503,7 @@ static bool run_seed(uint64_t seed, struct totals *totals)
         world.seed = seed;
         world.random = seed * 0x9e3779b97f4a7c15u + 0x2545f4914f6cdd1du;
         for (int i = 0; i < 8; i++) draw(2);
-        if (world.scripted)
+        if (world.script)
             run_script();
         else
             live();
@@ -508,7 +515,7 @@ static bool run_seed(uint64_t seed, struct totals *totals)
     int status = 1;
     waitpid(child, &status, 0);
     if (status != 0)
-        fprintf(stderr, "again: sim -v %s%llu\n", world.scripted ? "--handoffs " : "",
+        fprintf(stderr, "again: sim -v %s%s%llu\n", world.script ? world.script : "", world.script ? " " : "",
                 (unsigned long long)seed);
     return status == 0;
 }
@@ -548,9 +555,11 @@ int main(int argc, char **argv)
         argc--;
         argv++;
     }
-    world.scripted = argc > 1 && strcmp(argv[1], "--handoffs") == 0;
-    argc -= world.scripted;
-    argv += world.scripted;
+    if (argc > 1 && (strcmp(argv[1], "--handoffs") == 0 || strcmp(argv[1], "--largest") == 0)) {
+        world.script = argv[1];
+        argc--;
+        argv++;
+    }
     uint64_t from = number(argc, argv, 1, 1), count = number(argc, argv, 2, 1),
              most = number(argc, argv, 3, 1);
     uint64_t jobs = number(argc, argv, 4, 1);

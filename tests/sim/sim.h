@@ -59,7 +59,7 @@ struct world {
     uint64_t fault_at_ms;
     uint64_t acked; /* newest revision that a client was told */
     bool verbose, digests;
-    bool scripted;       /* Only the clients of handoffs.c exist, and nothing fails unless they arrange it. */
+    const char *script;  /* The option that selects a script (clients/script.h), or NULL in a random run. */
     uint64_t counts[32]; /* faults injected, by kind */
 };
 extern struct world world;
@@ -227,6 +227,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(COMMIT_RETRIED)                                                                                        \
     X(COMMIT_SURVIVED_CRASH)                                                                                 \
     X(COMMIT_AWAITED)                                                                                        \
+    X(LARGE_WORK)                                                                                            \
     X(SAVE_HELD)                                                                                             \
     X(FLUSHED_BESIDE)
 

@@ -8,6 +8,7 @@
 #include "coord/access.h"
 #include "coord/primitive/auth.h"
 #include "coord/primitive/txn.h"
+#include "tests/sim/clients/largest.h"
 #include "tests/support/arguments.h"
 
 enum { TRIES = 9, TRIES_EACH = 3, WAIT_MS = 6000 };
@@ -335,7 +336,7 @@ struct call *generator_call(const struct memory *memory)
         if (!operation) operation = draw_operation(draw_primitive(), false, false);
         struct call *call = generator_call_to(memory, operation);
         if (!call) continue;
-        if (blindly || trial_succeeds(operation, call->args)) return call;
+        if (blindly || trial_succeeds(operation, call->args)) return largest_sometimes(call);
         call_free(call);
     }
     return NULL;

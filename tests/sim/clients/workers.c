@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "tests/sim/clients/largest.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -100,7 +101,7 @@ static struct call *enqueue(char queue)
     char line[LINE];
     snprintf(line, sizeof line, "queue=%c payload=1", queue);
     describe(line, queue == 'o');
-    return make_call("queue.enqueue", line);
+    return largest_sometimes(make_call("queue.enqueue", line));
 }
 
 static struct call *enqueue_many(char queue)

@@ -12,6 +12,7 @@
 #include "coord/primitive/watch.h"
 #include "coord/primitive/txn_read.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
@@ -232,6 +233,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         judge_level(&command);
         apply_begin(&apply, judge.rows, &judge.arena, entry->index, entry->term, command.time_ms);
         coord_apply(&apply, &command);
+        ending_leases_begin_entry(&apply, &command);
         note_request(&command, entry->index);
         note_answers(&apply);
         check_expiry(&apply, &command);
@@ -244,6 +246,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         judge_access_entry(&apply, &command);
         judge_commit_entry(&apply, &command);
         judge_time_set(&command);
+        ending_leases_end_entry(&apply);
         if (command.operation == operation_deferred) mark(MARK_PULSE_DONE);
         if (command.operation == operation_digest) mark(MARK_DIGEST_COMPARED);
     }

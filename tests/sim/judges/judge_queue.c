@@ -15,6 +15,7 @@
 #include "coord/coord.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/primitive/txn.h"
+#include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/queue_model.h"
 
 #include <stdio.h>
@@ -411,8 +412,8 @@ static void judge_ended_claim(const struct apply *apply, const struct command *c
         model_not_claimed(task);
         return;
     }
-    if (lease_ended(apply, task->left_lease)) {
-        bool on_purpose = command->operation != operation_lease_expire;
+    if (lease_ended(apply, task->left_lease) || ending_leases_include(task->left_lease)) {
+        bool on_purpose = !entry_is_expiry(command);
         task->releases += on_purpose;
         if (!on_purpose) judge_lost(apply, task);
         return;
@@ -434,7 +435,7 @@ static void judge_tasks(const struct apply *apply, const struct command *command
                      (number)apply->index);
         if (task->most && task->claims - task->releases > task->most)
             sim_fail("task %llu is handed out the %lluth time", (number)task->id, (number)task->claims);
-        if (apply->lease_changes && lease_ended(apply, task->lease))
+        if (apply->lease_changes && lease_ended(apply, task->lease) && !ending_leases_include(task->lease))
             sim_fail("lease L%llx has ended, but task %llu is still claimed by it", (number)task->lease,
                      (number)task->id);
     }

@@ -13,6 +13,7 @@
 #include "coord/primitive/simple_object.h"
 #include "coord/primitive/txn.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/kept.h"
 #include "tests/sim/judges/queue_model.h"
@@ -384,7 +385,7 @@ static void task_event(const struct apply *apply, const struct command *command,
         uint64_t how = of_event(event, "outcome");
         const struct grant *grant = ledger_thing(event->path)->newest;
         if (grant && grant->over) return; /* one entry may take it through several states */
-        bool lost = how == ATTEMPT_LOST && command->operation == operation_lease_expire;
+        bool lost = how == ATTEMPT_LOST && entry_is_expiry(command);
         bool undone = how == ATTEMPT_RELEASED && !is_order(command);
         end(apply, ledger_thing(event->path), of_event(event, "token"), !lost && !undone);
     }
@@ -400,7 +401,7 @@ static void once_event(const struct apply *apply, const struct command *command,
         grant->lease = of_event(event, "lease");
         judge_fit(grant);
     } else if (strcmp(name, "reopened") != 0 && thing->newest && !thing->newest->over) {
-        bool died = strcmp(name, "abandoned") == 0 && command->operation == operation_lease_expire;
+        bool died = strcmp(name, "abandoned") == 0 && entry_is_expiry(command);
         end(apply, thing, of_event(event, "token"), !died);
     }
 }

@@ -207,7 +207,7 @@ int disk_sync(int descriptor)
     maybe_crash();
     if (fails()) return -EIO;
     /* The script counts commits, and a flush at the wrong moment would delay a confirmation. */
-    if (!world.scripted) disk_block(draw(3) + slow_ms(file) + stalls_ms());
+    if (!world.script) disk_block(draw(3) + slow_ms(file) + stalls_ms());
     forget_writes(file);
     maybe_crash();
     return 0;

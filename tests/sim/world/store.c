@@ -9,13 +9,12 @@
 #include "storage/datadir_internal.h"
 #include "storage/state_view.h"
 #include "storage/worker.h"
+#include "tests/sim/clients/largest.h"
 #include "tests/support/rows_memory.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { SEGMENT_BYTES = RAFTLOG_SEGMENT_BYTES_MIN };
 
 struct state {
     struct sim_image *image;
@@ -406,7 +405,7 @@ static bool create(struct datadir *directory, const struct datadir_settings *set
     struct raftlog_creation creation = {.identity = {settings->bootstrap->cluster, directory->node, ""},
                                         .config = settings->bootstrap->config,
                                         .state_dir = "state-1",
-                                        .segment_bytes = SEGMENT_BYTES};
+                                        .segment_bytes = largest_segment_bytes()};
     snprintf(creation.identity.name, sizeof creation.identity.name, "%s", settings->name);
     datadir_inside(directory, "state-1", path);
     datadir_remove(path);
