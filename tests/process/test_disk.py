@@ -369,6 +369,8 @@ def test_a_failed_flush_of_the_state_ends_the_process_although_the_disk_is_nearl
     fail = tmp_path / "fail"
     node = shimmed(tmp_path, data=small_disk / "data", fail=fail, state_only=1).start()
     try:
+        with open(node.data / "state-1/data.mdb", "ab") as state:  # With free pages, the commit is expected to fit.
+            state.write(bytes(4 << 20))
         assert node.request("PUT", "/v1/kv/a", "x")[0] == 201
         with node.client() as client:
             until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
