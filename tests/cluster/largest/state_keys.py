@@ -82,9 +82,15 @@ def large_values(trial):
     put_large_values(trial, "a/", count)
     trial.read("kv.get", key=key("a/", 0))
     trial.read("kv.list", prefix="a/", limit=trial.bound("kv.list", "limit"))
-    trial.read("kv.range", "sorted by value", prefix="a/", order="value", limit=1)
-    compare = {"op": "kv.compare", "prefix": "a/", "result": "greater", "value": VALUE[:BODY_MAX // ITEMS - 100]}
-    trial.at_the_limit(lambda n: trial.request("txn", "kv.compare", **{"if": [compare] * n}), ITEMS, "values")
+
+    def first_keys(n):
+        return {"from": "a/", "to": key("a/", n)}
+
+    sort = {"op": "kv.range", "order": "value", "limit": 1}
+    request, _ = trial.at_the_limit(lambda n: trial.request("txn", "kv.range", then=[sort | first_keys(n)]), count, "by value")
+    trial.burst([request] * BURST, "by value, burst")
+    compare = {"op": "kv.compare", "result": "greater", "value": VALUE[:BODY_MAX - 2 * KEY_MAX]}
+    trial.at_the_limit(lambda n: trial.request("txn", "kv.compare", **{"if": [compare | first_keys(n)]}), count, "values")
     trial.in_transaction("kv.put", [{"key": key("a/", i), "ignore_value": True} for i in range(count)], "keeping the values")
     for name, transport in TRANSPORTS.items():
         def first(n, **more):
