@@ -1229,6 +1229,7 @@ type GuardPutArgs struct {
 	Prefix   string `json:"prefix"`
 	Lock     string `json:"lock,omitempty"`
 	Election string `json:"election,omitempty"`
+	IfMatch  *int64 `json:"if_match,omitempty"`
 }
 
 type IssuerDeleteArgs struct {
@@ -1242,8 +1243,9 @@ type IssuerGetArgs struct {
 }
 
 type IssuerBinding struct {
-	Claims   json.RawMessage `json:"claims"`
-	Policies []string        `json:"policies"`
+	Claims     json.RawMessage `json:"claims"`
+	Policies   []string        `json:"policies"`
+	ScopeMatch string          `json:"scope_match"`
 }
 
 type IssuerKeyStatus struct {
@@ -1286,8 +1288,9 @@ type Issuers struct {
 }
 
 type IssuerPutArgsBindingsItem struct {
-	Claims   any      `json:"claims"`
-	Policies []string `json:"policies"`
+	Claims     any      `json:"claims"`
+	Policies   []string `json:"policies"`
+	ScopeMatch string   `json:"scope_match,omitempty"`
 }
 
 type IssuerPutArgs struct {
@@ -1295,6 +1298,8 @@ type IssuerPutArgs struct {
 	Issuer   string                      `json:"issuer"`
 	Audience string                      `json:"audience"`
 	Keys     any                         `json:"keys"`
+	Revision *int64                      `json:"revision,omitempty"`
+	IfMatch  *int64                      `json:"if_match,omitempty"`
 	Bindings []IssuerPutArgsBindingsItem `json:"bindings,omitempty"`
 }
 
@@ -2038,8 +2043,9 @@ type PolicyPutArgsRulesItem struct {
 }
 
 type PolicyPutArgs struct {
-	Name  string                   `json:"name"`
-	Rules []PolicyPutArgsRulesItem `json:"rules,omitempty"`
+	Name    string                   `json:"name"`
+	IfMatch *int64                   `json:"if_match,omitempty"`
+	Rules   []PolicyPutArgsRulesItem `json:"rules,omitempty"`
 }
 
 type QueueCancelArgs struct {

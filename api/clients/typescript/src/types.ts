@@ -140,17 +140,17 @@ export interface GuardGetArgs { prefix: string | Uint8Array; consistency?: "line
 export interface Guard { prefix: string | { base64: string }; lock: string | null; since: string | null; revision: number; election: string | null; warning?: string }
 export interface GuardListArgs { prefix?: string | Uint8Array | undefined; limit?: number | undefined; cursor?: string | Uint8Array | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface Guards { guards: Array<Guard>; cursor: string | { base64: string } | null; revision: number; warning?: string }
-export interface GuardPutArgs { prefix: string | Uint8Array; lock?: string | undefined; election?: string | undefined }
+export interface GuardPutArgs { prefix: string | Uint8Array; lock?: string | undefined; election?: string | undefined; if_match?: number | undefined }
 export interface IssuerDeleteArgs { name: string }
 export interface IssuerGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
-export interface IssuerBinding { claims: unknown; policies: Array<string> }
-export interface IssuerKeyStatus { kid: string | null; algorithm: "RS256" | "ES256" | "EdDSA" | null; ignored: string | null }
+export interface IssuerBinding { claims: unknown; policies: Array<string>; scope_match: "exact" | "list" | null }
+export interface IssuerKeyStatus { kid: string | null; algorithm: "RS256" | "ES256" | "EdDSA" | "RS384" | "RS512" | "PS256" | "PS384" | "PS512" | "ES384" | "ES512" | null; ignored: string | null }
 export interface Issuer { name: string; issuer: string; audience: string; keys: unknown; bindings: Array<IssuerBinding>; key_status: Array<IssuerKeyStatus>; revision: number; warning?: string }
 export interface IssuerListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface IssuerSummary { name: string; issuer: string; audience: string; revision: number }
 export interface Issuers { issuers: Array<IssuerSummary>; cursor: string | null; revision: number; warning?: string }
-export interface IssuerPutArgsBindingsItem { claims: unknown; policies: ReadonlyArray<string> }
-export interface IssuerPutArgs { name: string; issuer: string; audience: string; keys: unknown; bindings?: ReadonlyArray<IssuerPutArgsBindingsItem> | undefined }
+export interface IssuerPutArgsBindingsItem { claims: unknown; policies: ReadonlyArray<string>; scope_match?: "exact" | "list" | undefined }
+export interface IssuerPutArgs { name: string; issuer: string; audience: string; keys: unknown; revision?: number | undefined; if_match?: number | undefined; bindings?: ReadonlyArray<IssuerPutArgsBindingsItem> | undefined }
 export interface JournalListArgs { since?: number | undefined; kind?: "leader" | "member" | "level" | "disk" | "backup" | "action" | undefined; limit?: number | undefined; cursor?: string | undefined; wait?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface JournalEntry { revision: number; time: string | null; kind: "leader" | "member" | "level" | "disk" | "backup" | "action" | null; path: string | { base64: string }; operation: string | null; by: string | null; address: string | null; reason: string | null; request: string | null; detail: string | null; arguments: unknown }
 export interface Journal { events: Array<JournalEntry>; cursor: string | null; revision: number; warning?: string }
@@ -237,7 +237,7 @@ export interface Policy { name: string; rules: Array<AccessRule>; revision: numb
 export interface PolicyListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface Policies { policies: Array<Policy>; cursor: string | null; revision: number; warning?: string }
 export interface PolicyPutArgsRulesItem { path: string | Uint8Array; may: ReadonlyArray<string> }
-export interface PolicyPutArgs { name: string; rules?: ReadonlyArray<PolicyPutArgsRulesItem> | undefined }
+export interface PolicyPutArgs { name: string; if_match?: number | undefined; rules?: ReadonlyArray<PolicyPutArgsRulesItem> | undefined }
 export interface QueueCancelArgs { queue: string; id: string; reason?: string | undefined; grace?: Duration | undefined; token?: number | undefined; if_unclaimed?: boolean | undefined }
 export interface TaskTold { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; attempts: number; failures: number; losses: number; releases: number; not_before: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; warning?: string }
 export interface QueueClaimArgs { queue: string; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
