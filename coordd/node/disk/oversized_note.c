@@ -29,12 +29,10 @@ static void note_and_exit(void *context)
     int file = disk_open(path, true), error = file < 0 ? file : disk_sync_directory(note->directory);
     if (error)
         fatal("log entry %llu changes more data than fits into memory, and %s cannot be created (%s); start "
-              "the "
-              "node with a higher memory limit",
+              "the node with a higher memory limit",
               note->index, path, strerror(-error));
     fatal("log entry %llu changes more data than fits into memory; no data is lost: start the node again, "
-          "and it "
-          "applies the entry on disk",
+          "and it applies the entry on disk",
           note->index);
 }
 
