@@ -299,7 +299,9 @@ static void issuer_list(struct apply *apply, const void *args)
     struct arena scratch = {0};
     struct slice name;
     while (page_next(page, &name)) {
-        CHECK(issuer_load(&(struct apply){.rows = apply->rows, .arena = &scratch}, name, &row));
+        struct apply reading = {.rows = apply->rows, .arena = &scratch};
+        CHECK(issuer_load(&reading, name, &row));
+        budget_move(apply, reading.bytes_moved);
         items[page->items.count++] = (struct issuer){.name = name,
                                                      .issuer = arena_copy(apply->arena, row.issuer),
                                                      .audience = arena_copy(apply->arena, row.audience),
