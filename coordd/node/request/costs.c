@@ -128,6 +128,12 @@ static bool is_kv(const struct operation *operation)
     return strncmp(operation->name, "kv.", 3) == 0;
 }
 
+/* These commands can visit every member of a group. */
+static bool is_group_wide(const struct operation *operation)
+{
+    return strcmp(operation->name, "group.broadcast") == 0 || strcmp(operation->name, "group.put") == 0;
+}
+
 static void survey_operation(struct survey *survey, const struct operation *operation, const void *args)
 {
     survey->id = hash_number(survey->id, operation->code);
@@ -143,6 +149,9 @@ static void survey_operation(struct survey *survey, const struct operation *oper
         survey_kv(survey, operation, args);
     } else if (operation == operation_lease_revoke) {
         survey_lease(survey, record_number(operation->args, args, "id"));
+    } else if (is_group_wide(operation)) {
+        survey->unbounded_us = SCAN_US;
+        survey->id = hash_bytes(survey->id, bytes_of(operation, args, "group"));
     } else if (operation->kind == OPERATION_QUERY) {
         if (record_field(operation->args, SLICE("cursor"))) survey->work_us += PAGE_US;
     } else if (operation->may >= MAY_MANAGE && !(operation->flags & OPERATION_GROWS)) {
