@@ -4,6 +4,7 @@ import base64
 import contextlib
 import random
 import re
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.conftest import SLOW
-from tests.cluster.test_disk_clock import founding, mounted
+from tests.cluster.test_disk_clock import fill as add_filler, founding, mounted
 from tests.cluster.test_upgrade import RELEASES, run
 from tests.support.cluster import Cluster
 from tests.support.node import Node, until
@@ -183,6 +184,22 @@ def test_a_failed_commit_has_taken_the_space_of_the_next_log_segment(tmp_path):
             while True:
                 state.write(bytes(1 << 20))
         check_recovers(node.start())
+
+
+@campaign
+def test_the_memory_stays_bounded_if_deletes_cannot_free_the_disk(tmp_path):
+    """Another file takes the reserve, and level 5 cannot trim the history. The deletes therefore pile up in memory."""
+    with mounted(tmp_path / "disk", "96m") as disk:
+        node = Node(tmp_path, "--max-level", "5", data=disk / "data")
+        node.launcher = ["prlimit", f"--data={192 << 20}"]
+        with node, lock_is_kept(node):
+            fill(node, small_keys())
+            (node.data / "ballast").unlink(missing_ok=True)
+            add_filler(disk)
+            while (response := node.request("DELETE", "/v1/kv?prefix=k/&limit=10000"))[0] != 507:
+                assert response[0] in (503, 504) or response[2]["more"]
+            subprocess.run(["mount", "-o", "remount,size=400m", str(disk)], check=True)
+            check_recovers(node)
 
 
 @contextlib.contextmanager

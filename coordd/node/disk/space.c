@@ -34,6 +34,13 @@ bool space_is_needed(const struct operation *operation, const void *args)
     return has_flag(operation, args, OPERATION_GROWS);
 }
 
+/* A request with an idempotency key or a fence is wrapped in an internal command. */
+static bool is_client_request(const struct operation *operation, const void *args)
+{
+    const struct operation_item *first = operation_part(operation, args, 0);
+    return operation->method || (first && is_client_request(first->operation, first->args));
+}
+
 /* Voters that are full soon cannot append to their logs. Without a quorum, not even deletes would commit. */
 static bool quorum_has_space(const struct node *node)
 {
@@ -54,7 +61,7 @@ const char *space_refusal(struct node *node, const struct operation *operation, 
 {
     if (node->disk.health.map_critical && has_flag(operation, args, OPERATION_STARTS_WORK))
         return space_detail(SPACE_MAP_FULL);
-    if (operation->method && space_is_exhausted(node))
+    if (space_is_exhausted(node) && is_client_request(operation, args))
         return "the disk is too full even to store deletes; enlarge it, or remove other files from it";
     if (!space_is_needed(operation, args)) return NULL;
     enum space space = space_of(node);
