@@ -92,6 +92,11 @@ static void add_warning(struct argument *argument, const char *name, struct slic
                             warning->size ? "; " : "", SLICE_ARGS(path), SLICE_ARGS(text));
 }
 
+void argument_warn_of(struct argument *argument, const char *name, struct slice text)
+{
+    add_warning(argument, name, text);
+}
+
 void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms)
 {
     unsigned long long number = bare_ms;

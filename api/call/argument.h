@@ -37,6 +37,9 @@ bool argument_text(struct argument *argument, const struct field *field, struct 
 void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms);
 /* Like argument_text, but finds the field by its name, which may be dotted, as in "claim.max". */
 bool argument_named(struct argument *argument, struct slice name, struct slice text);
+/* Adds a warning about the named field to the response. */
+void argument_warn_of(struct argument *argument, const char *name, struct slice text);
+
 /* Applies the defaults and checks the required fields, including those of records that argument_named has
  * started. Call it after all input has been read. */
 bool argument_done(struct argument *argument);

@@ -1,6 +1,7 @@
 /* Bodies into arguments: walks the tables of the records beside the text. */
 #include "api/call/body.h"
 
+#include "api/call/empty_put.h"
 #include "api/call/form.h"
 #include "base/base64.h"
 #include "base/json_read.h"
@@ -145,7 +146,9 @@ static bool set_operation(struct argument *argument, const struct field *field, 
         .shown = operation->shown,
         .problem = argument->problem,
     };
-    return set_members(&nested, value) && argument_done(&nested);
+    if (!set_members(&nested, value) || !argument_done(&nested)) return false;
+    empty_put_warn_nested(operation, &nested);
+    return true;
 }
 
 /* A text, or a number where a text is wanted: "id":7 is "7". False: it is neither. */

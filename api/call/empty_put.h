@@ -10,6 +10,9 @@
  * the path had been read. */
 void empty_put_warn(struct call *call, const struct argument *argument, uint64_t path_fields);
 
+/* Warns about such an operation in a transaction or an on_expire, even if it then creates its object. */
+void empty_put_warn_nested(const struct operation *operation, struct argument *argument);
+
 /* Returns the warning for the response to a call. It omits that of empty_put_warn if the call has failed or
  * has created its object, because no settings were lost then. */
 struct slice call_warning(const struct call *call);

@@ -121,3 +121,10 @@ def test_if_match_does_not_bring_back_what_was_deleted(upload):
     outdated = upload.read()
     assert upload.client.request("DELETE", upload.path)[0] < 300
     assert upload.send(outdated, f"?if_match={outdated['revision']}") == (412, "")
+
+
+def test_an_empty_upload_in_a_transaction_gets_a_warning(client, name):
+    for operation in ({"op": "policy.put", "name": name, "rules": None}, {"op": "queue.put", "queue": name}):
+        assert "no settings or rules" in client.request("POST", "/v1/txn", {"then": [operation]})[2]["warning"]
+    on_purpose = {"op": "policy.put", "name": name, "rules": []}
+    assert "warning" not in client.request("POST", "/v1/txn", {"then": [on_purpose]})[2]
