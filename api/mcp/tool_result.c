@@ -79,10 +79,11 @@ static void advise_held(struct slice document, struct arena *arena, struct buffe
     if (owner.size > 2) buffer_printf(advice, " The holder has the owner name %.*s.", SLICE_ARGS(owner));
     if (remaining.size)
         buffer_printf(advice, " Its grant ends in %llu seconds unless it is renewed.", seconds_of(remaining));
-    advise(advice, "If an earlier call gave you a token for this lock, pass it to lock_renew; if that "
-                   "succeeds, you are the holder. Otherwise do not start the work, even if the owner name is "
-                   "yours. Call again with wait, or do something else first. If you need several locks, "
-                   "release yours and call lock_acquire_many.");
+    advise(advice, "If your own lock_acquire or lock_acquire_many returned a token for this lock, pass it to "
+                   "lock_renew; if that succeeds, you are the holder. Use no token from any other tool. "
+                   "Otherwise do not start the work, even if the owner name is yours. Call again with "
+                   "wait, or do something else first. If you need several locks, release yours and call "
+                   "lock_acquire_many.");
 }
 
 static void advise_error(enum outcome outcome, struct slice document, struct arena *arena,
@@ -144,7 +145,7 @@ static bool is_empty_claim(const struct operation *operation, struct slice docum
 static bool shows_tokens(const struct operation *operation)
 {
     return !strcmp(operation->name, "lock.get") || !strcmp(operation->name, "lock.list") ||
-           !strcmp(operation->name, "queue.get_task");
+           !strcmp(operation->name, "queue.get_task") || !strcmp(operation->name, "group.members");
 }
 
 static void advise_success(const struct operation *operation, struct slice document, struct arena *arena,

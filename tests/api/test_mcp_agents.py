@@ -105,6 +105,7 @@ def test_errors_hide_the_token_and_advise_the_holder_too(node, name):
     token = tool(node, "lock_acquire", name=name, owner="writer")["token"]
     refused = tool(node, "lock_acquire", name=name, owner="writer")
     assert "lock_renew" in refused["next"] and "not yours" not in refused["next"]
+    assert "your own lock_acquire" in refused["next"], "lock_get also returns a token that lock_renew accepts"
     for error in (refused, tool(node, "lock_acquire_many", names=[name]), tool(node, "lock_renew", name=name, token=token + 1),
                   tool(node, "lock_release", name=name, token=token + 1)):
         assert (error["token"], error["holder"]["token"], error["holder"]["owner"]) == (None, None, "writer")
