@@ -115,3 +115,10 @@ def test_an_unsafe_example_is_detected(node, tmp_path, acquire, token, fault):
 def test_a_rejected_script_stops_or_tries_again(node, tmp_path, script):
     _, later = run_with_rival(node, tmp_path, f"sh '{TOP}/deploy/examples/{script}' {SCRIPTS[script]}")
     assert all(ACQUIRES.search(request) for request in later)
+
+
+def test_no_acquiring_example_has_a_fixed_idempotency_key():
+    """Two copies of such an example would get the same grant. rival_curl.sh cannot show that, because it changes the key."""
+    fixed = re.compile(r"Idempotency-Key: [^$'\"]+['\"]")
+    assert not [line for page in PAGES for line in page.read_text().splitlines()
+                if "curl" in line and ACQUIRES.search(line) and fixed.search(line)]
