@@ -203,7 +203,7 @@ static void a_task_that_is_redriven_before_its_copy_is_made_gets_none(void **sta
 
 /* --- a lease that ends over several entries --- */
 
-static void an_ending_lease_cannot_be_used_and_runs_its_actions_last(void **state)
+static void an_ending_lease_cannot_be_used_and_has_run_its_actions(void **state)
 {
     (void)state;
     unsigned long long token,
@@ -218,10 +218,41 @@ static void an_ending_lease_cannot_be_used_and_runs_its_actions_last(void **stat
                      OUTCOME_CLAIM_LOST);
     run("lease.list", "{}");
     SAYS("\"leases\":[]");
-    assert_int_not_equal(run("kv.get", "{\"key\":\"done\"}"), OUTCOME_OK);
-    finish_work();
-    assert_int_equal(run("kv.get", "{\"key\":\"done\"}"), OUTCOME_OK);
+    assert_true(coord_has_deferred(world->rows));
     assert_int_equal(run("once.begin", "{\"name\":\"o\"}"), OUTCOME_CREATED);
+
+    /* The actions must not overwrite what a successor writes. */
+    assert_int_equal(run("kv.put", "{\"key\":\"done\",\"value\":\"successor\"}"), OUTCOME_OK);
+    finish_work();
+    run("kv.get", "{\"key\":\"done\"}");
+    SAYS("successor");
+    expect_count("dead", "ready", TASKS);
+}
+
+static void a_transaction_revokes_a_lease_completely(void **state)
+{
+    (void)state;
+    unsigned long long lease = new_lease("{}");
+    run("lock.acquire", "{\"name\":\"a\",\"lease\":\"L%llx\"}", lease);
+    run("queue.enqueue", "{\"queue\":\"q\",\"payload\":\"%.*s\"}", MIB - 2, filler);
+    assert_int_equal(run("txn",
+                         "{\"if\":[%s],\"then\":[{\"op\":\"lease.revoke\",\"id\":\"L%llx\"},"
+                         "{\"op\":\"lock.acquire\",\"name\":\"a\"}]}",
+                         list_of("{\"op\":\"queue.get_task\",\"queue\":\"q\",\"id\":\"1\"}", 9), lease),
+                     OUTCOME_OK);
+    SAYS("\"succeeded\":true");
+}
+
+static void a_transaction_that_cannot_revoke_a_lease_completely_changes_nothing(void **state)
+{
+    (void)state;
+    unsigned long long lease = new_lease("{}");
+    for (unsigned i = 0; i < 9900; i++)
+        run("lock.acquire", "{\"name\":\"l%u\",\"lease\":\"L%llx\",\"meta\":\"%.*s\"}", i, lease, 4000,
+            filler);
+    limit = (struct usage){.allocated = 96 * MIB, .written = 96 * MIB, .read = 200 * MIB};
+    assert_int_not_equal(run("txn", "{\"then\":[{\"op\":\"lease.revoke\",\"id\":\"L%llx\"}]}", lease), OUTCOME_OK);
+    assert_int_equal(run("lease.get", "{\"id\":\"L%llx\"}", lease), OUTCOME_OK);
 }
 
 static void locks_with_large_metadata_are_released_over_several_entries(void **state)
@@ -234,7 +265,14 @@ static void locks_with_large_metadata_are_released_over_several_entries(void **s
         run("lock.acquire", "{\"name\":\"l%u\",\"lease\":\"L%llx\",\"meta\":\"%.*s\"}", i, lease, 4000,
             filler);
     unsigned long long last_token = world->index;
+    run("election.campaign", "{\"name\":\"e\",\"candidate\":\"c\",\"lease\":\"L%llx\"}", lease);
     run("lease.revoke", "{\"id\":\"L%llx\"}", lease);
+    assert_int_equal(run("lock.check", "{\"name\":\"l9899\",\"token\":%llu}", last_token), OUTCOME_FENCED);
+    assert_int_equal(run("election.check", "{\"name\":\"e\",\"token\":%llu}", last_token + 1), OUTCOME_FENCED);
+    assert_int_equal(run("lock.transfer", "{\"name\":\"l9899\",\"token\":%llu,\"to\":\"x\"}", last_token),
+                     OUTCOME_STALE_TOKEN);
+    assert_int_equal(run("election.proclaim", "{\"name\":\"e\",\"token\":%llu,\"value\":1}", last_token + 1),
+                     OUTCOME_NOT_LEADER);
     assert_int_equal(coord_world_guarded(world, NULL, "l9899", last_token, "kv.put", "{\"key\":\"fenced\"}"),
                      OUTCOME_FENCED);
     for (bool keys_remain = true; keys_remain; keys_remain = !coord_world_says(world, "\"count\":0")) {
@@ -389,7 +427,9 @@ int main(void)
         CASE(tasks_whose_deadlines_pass_together_are_copied_over_several_entries),
         CASE(tasks_that_fail_in_one_request_stay_until_they_are_copied),
         CASE(a_task_that_is_redriven_before_its_copy_is_made_gets_none),
-        CASE(an_ending_lease_cannot_be_used_and_runs_its_actions_last),
+        CASE(an_ending_lease_cannot_be_used_and_has_run_its_actions),
+        CASE(a_transaction_revokes_a_lease_completely),
+        CASE(a_transaction_that_cannot_revoke_a_lease_completely_changes_nothing),
         CASE(locks_with_large_metadata_are_released_over_several_entries),
         CASE(the_most_small_locks_still_end_in_one_entry),
         CASE(a_purge_in_a_transaction_deletes_the_payloads_later),

@@ -11,7 +11,8 @@ static bool leads(struct election *election, struct apply *apply, struct slice n
 {
     election_load(election, apply, name);
     const struct term *term = election->row.leader;
-    if (term && term->token == token) return access_is_own(apply, election_by(election), term->token);
+    if (term && term->token == token && !lease_is_ending(apply, term->lease))
+        return access_is_own(apply, election_by(election), term->token);
     apply_answer(apply, OUTCOME_NOT_LEADER, &election_held_record, election_facts_of_token(election, token));
     return false;
 }

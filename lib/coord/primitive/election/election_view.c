@@ -94,7 +94,8 @@ void election_check_token(struct apply *apply, const void *arguments)
     const struct election_token_args *args = arguments;
     struct election election;
     election_load(&election, apply, args->name);
-    if (election.row.leader && election.row.leader->token == args->token)
+    const struct term *leader = election.row.leader;
+    if (leader && leader->token == args->token && !lease_is_ending(apply, leader->lease))
         apply_answer(apply, OUTCOME_OK, &election_check_record, leader_of(&election));
     else
         apply_answer_detail(

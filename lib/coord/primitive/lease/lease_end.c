@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
+#include "coord/primitive/queue/queue.h"
 #include "coord/store/key.h"
 
 static struct key key_of_lease(enum key_kind kind, uint64_t lease)
@@ -40,42 +41,48 @@ static bool attachment_from(struct apply *apply, uint64_t lease, uint8_t code, s
     return rows_seek(apply->rows, key_slice(&from), key, &value) && slice_starts_with(*key, head);
 }
 
-/* The lease's own attachment, which stands for its on_expire actions, comes last. The actions then run in the
- * entry that has released everything else. */
-static bool next_attachment(struct apply *apply, uint64_t lease, struct slice *key)
+/* A transaction stays atomic: above MOVED_REJECT it is rolled back, including the lease's end. */
+static bool budget_is_spent(const struct apply *apply)
 {
-    struct slice other;
-    if (!attachment_from(apply, lease, 0, key)) return false;
-    *key = arena_copy(apply->arena, *key);
-    if (key->data[ATTACHMENT_HEAD - 1] == lease_primitive.code && rule_holds(apply, RULE_ENTRY_BYTES) &&
-        attachment_from(apply, lease, lease_primitive.code + 1, &other))
-        *key = arena_copy(apply->arena, other);
-    return true;
+    return budget_moved_over(apply, apply->in_txn ? MOVED_REJECT : MOVED_DEFER);
 }
 
 /* A timer is never split: it has few attachments, and a renewal would take its absence for "no limit". */
 static bool may_pause_before(const struct lease_row *lease, const struct primitive *next,
                              const struct primitive *previous)
 {
-    return lease->kind != LEASE_DELAY && next != &lease_primitive &&
-           !(next == previous && next->ends_together);
+    return lease->kind != LEASE_DELAY && !(next == previous && next->ends_together);
 }
 
-/* Returns false if attachments remain. */
+/* Returns false if attachments remain.
+ *
+ * The lease's own attachment stands for its on_expire actions, and precedes everything that the lease holds.
+ * The actions must run before a successor can write, and after the locks and keys are gone. From that attachment
+ * on, only task claims can therefore be left to a later entry. */
 static bool release(struct apply *apply, const struct lease_row *lease, enum end_reason reason)
 {
     const struct primitive *previous = NULL;
-    for (struct slice key; next_attachment(apply, lease->id, &key);) {
+    bool has_actions = false, complete = true;
+    uint8_t from = 0;
+    for (struct slice key; attachment_from(apply, lease->id, from, &key);) {
+        key = arena_copy(apply->arena, key);
         const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
         CHECK(primitive && primitive->lease_ended);
-        if (budget_moved_over(apply, MOVED_DEFER) && may_pause_before(lease, primitive, previous))
-            return false;
+        if (budget_is_spent(apply) && may_pause_before(lease, primitive, previous)) {
+            if (!has_actions) return false;
+            if (primitive->code == QUEUE_CODE) {
+                complete = false;
+                from = QUEUE_CODE + 1;
+                continue;
+            }
+        }
+        has_actions |= primitive == &lease_primitive && reason == END_EXPIRED;
         budget_move(apply, MOVED_INSPECTED);
         rows_delete(apply->rows, key);
         primitive->lease_ended(apply, lease->id, slice_skip(key, ATTACHMENT_HEAD), reason);
         previous = primitive;
     }
-    return true;
+    return complete;
 }
 
 static void continue_later(struct apply *apply, struct lease_row *lease, enum end_reason reason)

@@ -73,7 +73,7 @@ void lock_transfer(struct apply *apply, const void *arguments)
     struct list cycle;
     bool waits;
     lock_load(&lock, apply, args->name);
-    if (!lock_holder(&lock, args->token, &holder)) {
+    if (!lock_holder(&lock, args->token, &holder) || lease_is_ending(apply, holder.lease)) {
         apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
     } else if (!lock_is_own(&lock, &holder)) {
         return;

@@ -128,7 +128,7 @@ void lock_check_token(struct apply *apply, const void *arguments)
     struct lock lock;
     struct holder_row holder;
     lock_load(&lock, apply, args->name);
-    if (!lock_holder(&lock, args->token, &holder)) {
+    if (!lock_holder(&lock, args->token, &holder) || lease_is_ending(apply, holder.lease)) {
         apply_answer(apply, OUTCOME_FENCED, &lock_held_record, lock_facts_of_token(&lock, args->token));
         return;
     }
