@@ -141,6 +141,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(ALL_JWT_KEYS, 6, "an issuer can have SPIFFE keys, and keys for RS, PS and ES in all sizes")            \
     X(JWT_SCOPES_SPLIT, 6, "a new binding matches a scope among the others in a JWT's list")                 \
     X(CERTIFICATE_ACCOUNTS, 6, "the audit account of a certificate is a cryptographic hash of its name")     \
+    X(CHALLENGER_RIGHTS, 6, "a candidate that has lost its rights no longer asks the leader to yield")       \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 
 enum rule {

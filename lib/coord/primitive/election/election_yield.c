@@ -4,9 +4,20 @@
  * A request by election.yield is stored in the election's row. A request by a campaign with `ask_to_yield` is
  * derived from the queue instead, so it ends when the candidate leaves, and it applies to any later leader. */
 #include "base/check.h"
+#include "coord/access_later.h"
+#include "coord/level.h"
 #include "coord/primitive/election/election.h"
 
 static const char outranked_reason[] = "a candidate of higher priority is waiting";
+
+/* The check gets a context of its own, because the caller of this request is not the candidate. */
+static bool has_lost_rights(const struct apply *apply, const struct candidacy *candidacy)
+{
+    struct apply check;
+    if (!rule_holds(apply, RULE_CHALLENGER_RIGHTS)) return false;
+    apply_begin(&check, apply->rows, apply->arena, apply->index, apply->term, apply->time_ms);
+    return access_wait_refusal(&check, candidacy->answer_index) != 0;
+}
 
 /* The challenger is the first candidate in the queue, if it outranks the leader and asks it to yield. */
 static bool find_challenger(struct election *election, struct candidacy *challenger)
@@ -14,7 +25,7 @@ static bool find_challenger(struct election *election, struct candidacy *challen
     const struct term *leader = election->row.leader;
     struct slice place = {0};
     return leader && election_next(election, &place, challenger) && challenger->asks_to_yield &&
-           challenger->priority > leader->priority;
+           challenger->priority > leader->priority && !has_lost_rights(election->apply, challenger);
 }
 
 struct slice election_outranked_by(struct election *election)
