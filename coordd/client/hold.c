@@ -39,7 +39,7 @@ static enum renewal renew(struct run *run, struct client *client, uint64_t until
     const char *successor = response_string(&response, "outranked_by");
     if (renewal == RENEWAL_OK && *successor) {
         snprintf(run->lease.failure, sizeof run->lease.failure,
-                 "preempted by %.255s, which has a higher priority", successor);
+                 "yielded to %.255s, which has a higher priority", successor);
         renewal = RENEWAL_LOST;
     }
     response_free(&response);

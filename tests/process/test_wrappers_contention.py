@@ -88,7 +88,7 @@ def test_the_leader_keeps_its_term_if_the_preempting_candidate_leaves(node, clie
 
 
 @pytest.mark.timing
-def test_a_preempted_wrapper_stops_and_names_its_successor(client, tmp_path):
+def test_a_wrapper_that_yields_stops_and_names_its_successor(client, tmp_path):
     script = "trap 'sleep 0.2; exit' TERM; echo $$ >pids; sleep 1000 & wait"
     old = client("elect", "db", "--ttl", "3s", "--", "sh", "-c", script)
     pid = pids(tmp_path, 1)[0]
