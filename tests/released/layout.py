@@ -50,9 +50,22 @@ def lay_out_as_old(new):
             operation["requestBody"]["required"] = False  # The node still accepts these arguments in the query string.
 
 
+def without_presentation(document):
+    """Removes the examples of responses, and replaces each reference to a shared response with that response."""
+    shared = document["components"].get("responses", {})
+    for methods in document["paths"].values():
+        for responses in (operation["responses"] for operation in methods.values()):
+            for status, response in responses.items():
+                if "$ref" in response:
+                    responses[status] = shared[response["$ref"].rsplit("/", 1)[1]]
+                for content in response.get("content", {}).values():
+                    content.pop("example", None)
+    return document
+
+
 def comparable(old, new):
     old, new = copy.deepcopy(old), copy.deepcopy(new)
     if "requestBodies" not in old["components"]:
         correct_old(old)
         lay_out_as_old(new)
-    return old, new
+    return without_presentation(old), without_presentation(new)
