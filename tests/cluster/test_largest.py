@@ -17,9 +17,8 @@ from tests.cluster.largest import state_groups, state_keys, state_leases, state_
 
 ALL = example_cases() + LARGE_STATES
 SELECTED = set(os.environ.get("LARGEST_OPERATIONS", "").split()) or {name for case in ALL for name in case.operations}
-# The sample has every operation with short bursts, and one case each for the work of an entry, of a watch and of a burst.
-SAMPLE = example_cases(copies=4) + [
-    case for case in LARGE_STATES if case.name in ("dead_worker", "deleting_watched_keys", "counting_keys")]
+# The sample has every operation with short bursts, and one case each for the work of an entry and of a burst.
+SAMPLE = example_cases(copies=4) + [case for case in LARGE_STATES if case.name in ("dead_worker", "counting_keys")]
 ETCD_KV = {f"etcd.{name}" for name, method in METHODS.items() if method.grpc_path.startswith("/etcdserverpb.KV/")}
 
 
