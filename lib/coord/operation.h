@@ -209,6 +209,8 @@ struct primitive {
     void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
     /* Whether one entry must release all attachments that this primitive has on a lease. Each must be cheap. */
     bool ends_together;
+    /* Whether its attachments may still be released after the lease's on_expire actions have run. */
+    bool may_end_after_actions;
     /* Called after a batch of leases has ended, so that the primitive can store what it cached between the
      * calls of lease_ended. May be NULL. */
     void (*leases_ended)(struct apply *apply);

@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/primitive/queue/queue.h"
 #include "coord/store/key.h"
 
 static struct key key_of_lease(enum key_kind kind, uint64_t lease)
@@ -70,9 +69,9 @@ static bool release(struct apply *apply, const struct lease_row *lease, enum end
         CHECK(primitive && primitive->lease_ended);
         if (budget_is_spent(apply) && may_pause_before(lease, primitive, previous)) {
             if (!has_actions) return false;
-            if (primitive->code == QUEUE_CODE) {
+            if (primitive->may_end_after_actions) {
                 complete = false;
-                from = QUEUE_CODE + 1;
+                from = primitive->code + 1;
                 continue;
             }
         }

@@ -479,6 +479,7 @@ const struct primitive queue_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = queue_lease_ended,
+    .may_end_after_actions = true,
     .wait_ended = queue_wait_ended,
     .path = queue_tag_path,
     .is_wait = is_wait,
