@@ -336,7 +336,7 @@ def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
         node = cluster.make("n2", "--join", cluster.address("n1"), "--second-cluster-secret-file", str(cluster.secret))
         node.flags[node.flags.index("--cluster-secret-file") + 1] = str(tmp_path / "newer")
         cluster.restart("n2")
-        until(lambda: "a link is up" in cluster["n1"].log_text(), "the released node has dialled, too")
+        until(lambda: "connected to a peer" in cluster["n1"].log_text(), "the released node has dialled, too")
         assert node.request("PUT", "/v1/kv/a", "x")[0] == 201
 
 

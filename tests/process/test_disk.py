@@ -214,7 +214,8 @@ def delete_much(client):
     assert client.request("PUT", "/v1/kv/stays", b"here")[0] == 201
     for number in range(200):
         assert client.request("PUT", f"/v1/kv/big{number}", value)[0] == 201
-    assert client.request("DELETE", "/v1/kv?prefix=big")[0] == 200
+    for _ in range(8):  # A revision above 32 MiB would stay in the history for a grace period.
+        assert client.request("DELETE", "/v1/kv?prefix=big&limit=25")[2]["deleted"] == 25
 
 
 def states(node):
