@@ -2,6 +2,7 @@
 
 #include "api/etcd/kv.h"
 #include "api/etcd/watch.h"
+#include "base/check.h"
 #include "coord/apply.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
@@ -122,6 +123,7 @@ static bool is_access_on(struct rpc *rpc)
 static void wake_up(struct rpc *rpc, struct rpc_call **ended)
 {
     struct contender *contender = rpc_state(rpc);
+    CHECK(contender);
     for (size_t i = 0; i < 2; i++)
         if (&contender->watches[i] != ended) rpc_cancel(contender->watches[i]);
     if (is_access_on(rpc) && !created_its_key(contender))

@@ -59,7 +59,8 @@ static void step(void)
 {
     if (kept_lease && !keeper.connection.call && world.now_ms >= renew_at_ms) {
         await_success(&keeper);
-        connection_ask_at(&keeper.connection, leader(), call_of("lease.renew", "id=L%llx", (number)kept_lease));
+        connection_ask_at(&keeper.connection, leader(),
+                          call_of("lease.renew", "id=L%llx", (number)kept_lease));
         renew_at_ms = world.now_ms + RENEW_MS;
     }
     sim_step();
@@ -88,7 +89,8 @@ static uint64_t task_count(const char *line, const char *state)
 static bool is_settled(void)
 {
     bool settled = !coord_has_deferred(judge_rows());
-    for (size_t n = 1; n <= NODES; n++) settled &= nodes[n].node && nodes[n].node->apply.index == judge_last();
+    for (size_t n = 1; n <= NODES; n++)
+        settled &= nodes[n].node && nodes[n].node->apply.index == judge_last();
     return settled;
 }
 

@@ -23,7 +23,7 @@ static int set_up(void **state)
     coord_world_set_up(state);
     world = *state;
     world->is_large = true;
-    limit = (struct usage){.allocated = 32 * MIB, .written = 20 * MIB, .read = 72 * MIB};
+    limit = (struct usage){.allocated = 32UL * MIB, .written = 20UL * MIB, .read = 72UL * MIB};
     memset(filler, 'x', sizeof filler);
     return 0;
 }
@@ -250,8 +250,9 @@ static void a_transaction_that_cannot_revoke_a_lease_completely_changes_nothing(
     for (unsigned i = 0; i < 9900; i++)
         run("lock.acquire", "{\"name\":\"l%u\",\"lease\":\"L%llx\",\"meta\":\"%.*s\"}", i, lease, 4000,
             filler);
-    limit = (struct usage){.allocated = 96 * MIB, .written = 96 * MIB, .read = 200 * MIB};
-    assert_int_not_equal(run("txn", "{\"then\":[{\"op\":\"lease.revoke\",\"id\":\"L%llx\"}]}", lease), OUTCOME_OK);
+    limit = (struct usage){.allocated = 96UL * MIB, .written = 96UL * MIB, .read = 200UL * MIB};
+    assert_int_not_equal(run("txn", "{\"then\":[{\"op\":\"lease.revoke\",\"id\":\"L%llx\"}]}", lease),
+                         OUTCOME_OK);
     assert_int_equal(run("lease.get", "{\"id\":\"L%llx\"}", lease), OUTCOME_OK);
 }
 
@@ -268,7 +269,8 @@ static void locks_with_large_metadata_are_released_over_several_entries(void **s
     run("election.campaign", "{\"name\":\"e\",\"candidate\":\"c\",\"lease\":\"L%llx\"}", lease);
     run("lease.revoke", "{\"id\":\"L%llx\"}", lease);
     assert_int_equal(run("lock.check", "{\"name\":\"l9899\",\"token\":%llu}", last_token), OUTCOME_FENCED);
-    assert_int_equal(run("election.check", "{\"name\":\"e\",\"token\":%llu}", last_token + 1), OUTCOME_FENCED);
+    assert_int_equal(run("election.check", "{\"name\":\"e\",\"token\":%llu}", last_token + 1),
+                     OUTCOME_FENCED);
     assert_int_equal(run("lock.transfer", "{\"name\":\"l9899\",\"token\":%llu,\"to\":\"x\"}", last_token),
                      OUTCOME_STALE_TOKEN);
     assert_int_equal(run("election.proclaim", "{\"name\":\"e\",\"token\":%llu,\"value\":1}", last_token + 1),
@@ -343,8 +345,8 @@ static void a_batch_that_replaces_too_much_changes_nothing(void **state)
     enqueue_large("\"key\":\"k%u\",");
     uint64_t digest = rows_digest(world->rows);
     /* The rollback reads and writes again what was replaced. */
-    limit.written = 40 * MIB;
-    limit.read = 128 * MIB;
+    limit.written = 40UL * MIB;
+    limit.read = 128UL * MIB;
     const char *tasks = list_of("{\"key\":\"k%u\",\"duplicate\":\"replace\"}", TASKS);
     assert_int_equal(run("queue.enqueue_many", "{\"queue\":\"q\",\"tasks\":[%s]}", tasks),
                      OUTCOME_BUDGET_EXCEEDED);
@@ -386,8 +388,8 @@ static void scans_of_large_members_keep_no_copies(void **state)
         run("group.join",
             "{\"group\":\"g\",\"id\":\"m%u\",\"ttl\":\"1h\",\"weight\":0,\"tags\":[%s],\"meta\":\"%.*s\"}", i,
             tags, 4000, filler);
-    limit.allocated = 8 * MIB;
-    limit.read = 80 * MIB;
+    limit.allocated = 8UL * MIB;
+    limit.read = 80UL * MIB;
     assert_int_equal(run("group.broadcast", "{\"group\":\"g\",\"name\":\"n\"}"), OUTCOME_CREATED);
     assert_int_equal(run("group.nginx", "{\"group\":\"g\"}"), OUTCOME_OK);
     assert_int_equal(run("group.http_sd", "{\"group\":\"g\"}"), OUTCOME_OK);
