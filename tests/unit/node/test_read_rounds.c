@@ -131,6 +131,7 @@ static void a_lease_that_was_renewed_in_time_survives_a_slow_quorum(void **state
 {
     (void)state;
     uint64_t lease = create_lease();
+    send_read(); /* A leader expires nothing before its first confirmed round. */
     run_connected(TTL_MS - AMPLE_MS);
     const struct call *renewal = send_renewal(lease);
     run_delayed(TTL_MS / 2);
