@@ -187,12 +187,14 @@ static bool trim(struct apply *apply, const struct event_row *newest, uint64_t r
 {
     bool budget = rule_holds(apply, RULE_HISTORY_TRIM_DEFERRED),
          later = budget && newest->index < apply->index;
-    uint64_t most = budget ? TRIM_SLICE : TRIM_MOST, first_total = 0;
+    uint64_t most = budget ? TRIM_SLICE : TRIM_MOST, first_total = 0, previous_total = 0;
     struct event_row row;
     while (rows_max-- && event_row_from(apply->rows, 0, 0, &row)) {
         if (newest->total - row.total <= EVENT_BYTES_KEPT) return false;
         if (row.index == newest->index && !later) return budget;
-        if (event_grace_keeps(apply, &row, newest)) return false;
+        bool may_continue = row.total - previous_total >= ROW_BYTES; /* A smaller row ends its revision. */
+        if (may_continue && event_grace_keeps(apply, &row, newest)) return false;
+        previous_total = row.total;
         if (!first_total) first_total = row.total;
         if (row.total - first_total > most) return true;
         event_row_drop(apply, &row);
