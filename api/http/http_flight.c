@@ -75,18 +75,17 @@ static void end_lingering(struct connection *connection)
     connection->write(socket, NULL); /* This closes the connection. */
 }
 
-/* MSG_TRUNC discards TCP data without a buffer, but a Unix socket has to be read. */
 static void on_linger_read(h2o_socket_t *socket, const char *error)
 {
-    enum { PER_PASS = 4 * 1024 * 1024 };
-    const struct connection *connection = socket->on_close.data;
+    enum { READS_PER_PASS = 64 };
     char discarded[64 * 1024];
     (void)error;
-    ssize_t got = connection->local
-                      ? recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT)
-                      : recv(h2o_socket_get_fd(socket), NULL, PER_PASS, MSG_TRUNC | MSG_DONTWAIT);
-    if (got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR))) return;
-    end_lingering(socket->on_close.data);
+    for (int i = 0; i < READS_PER_PASS; i++) {
+        ssize_t got = recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT);
+        if (got > 0) continue;
+        if (got == 0 || (errno != EAGAIN && errno != EINTR)) end_lingering(socket->on_close.data);
+        return;
+    }
 }
 
 void flight_linger(struct connection *connection, h2o_socket_cb then)
