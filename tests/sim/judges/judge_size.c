@@ -20,14 +20,15 @@ enum {
     CHANGES_MAX = 20 * MIB / CHANGE_BYTES,
     SEEKS_MAX = 150000,
     /* A turn may apply entries for half an election timeout, and then runs one more entry and some reads. */
-    TURN_MS_MAX = 800
+    TURN_MS_MAX = 800,
+    READS_MS_MAX = 12 /* No read begins after the reads of its turn have taken this long. */
 };
 
 struct work {
     size_t allocated, read, changes, seeks;
 };
 
-static uint64_t turn_ms;
+static uint64_t turn_ms, reads_ms;
 
 static struct work work_so_far(const struct apply *apply)
 {
@@ -62,9 +63,18 @@ static void judge_work(const struct apply *apply, const char *operation, struct 
     check(apply, operation, "ms of work behind it in one turn", turn_ms, TURN_MS_MAX);
 }
 
+static void judge_read(const struct apply *apply, const char *operation, struct work before)
+{
+    uint64_t began_ms = turn_ms;
+    judge_work(apply, operation, before);
+    if (turn_ms == began_ms) return;
+    check(apply, operation, "ms of reads before it in one turn", reads_ms, READS_MS_MAX);
+    reads_ms += turn_ms - began_ms;
+}
+
 void judge_size_begin_turn(void)
 {
-    turn_ms = 0;
+    turn_ms = reads_ms = 0;
 }
 
 uint64_t judge_size_turn_ms(void)
@@ -90,12 +100,12 @@ void __wrap_coord_query(struct apply *apply, const struct operation *operation, 
 {
     struct work before = work_so_far(apply);
     __real_coord_query(apply, operation, args);
-    judge_work(apply, operation->name, before);
+    judge_read(apply, operation->name, before);
 }
 
 void __wrap_txn_read(struct apply *apply, void *args, const struct guarded_args *guard)
 {
     struct work before = work_so_far(apply);
     __real_txn_read(apply, args, guard);
-    judge_work(apply, "txn", before);
+    judge_read(apply, "txn", before);
 }
