@@ -69,6 +69,7 @@ static struct read_request *add(struct node *node, enum read_request_kind kind)
 
 static void discard(struct node *node, struct read_request *request)
 {
+    if (node->request.read_index.holds_back) node_run_again(node);
     map_remove(&node->request.read_index.by_number, request->number);
     arena_free(&request->arena);
     free(request);
@@ -208,18 +209,19 @@ static size_t forwarded_max(struct node *node)
 
 void read_index_send(struct node *node)
 {
-    size_t forwarded = 0;
+    size_t forwarded = 0, window_bytes = 0;
     node->request.read_index.holds_back = false;
     if (!node_open_term(node)) return;
     for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
+        bool begins = renewals_may_begin(node, request, &window_bytes);
+        if (window_bytes >= BATCH_WINDOW_BYTES) node->request.read_index.holds_back = true;
         if (node->leader.term) {
-            if (!request->round && !renewals_postpone(node, request, BATCH_BEGIN)) open_round(node, request);
+            if (begins) open_round(node, request);
         } else if (is_for_leader(request) && forwarded++ >= forwarded_max(node) && !request->sent_ms) {
             node->request.read_index.holds_back = true;
         } else if (!request->confirmed && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
-            if (!request->sent_ms && renewals_postpone(node, request, BATCH_BEGIN)) continue;
-            if (!request->sent_ms) prepare(node, request);
-            if (!request->sent_ms || node->now_ms >= request->sent_ms + resend_ms(node))
+            if (begins) prepare(node, request);
+            if (begins || (request->sent_ms && node->now_ms >= request->sent_ms + resend_ms(node)))
                 send_to_leader(node, request);
         }
     }
@@ -414,7 +416,6 @@ static bool serve_request(struct node *node, struct read_request *request)
     if (!node->leader.term && request->confirmed) age_remaining_ttls(node, request);
     if (request->answer) {
         deliver_forwarded_response(node, request);
-        if (node->request.read_index.holds_back) node_run_again(node);
         return true;
     }
     switch (request->kind) {

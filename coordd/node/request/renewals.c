@@ -40,6 +40,15 @@ bool renewals_postpone(struct node *node, const struct read_request *request, en
     return true;
 }
 
+bool renewals_may_begin(struct node *node, const struct read_request *request, size_t *window_bytes)
+{
+    bool begun = node->leader.term ? request->round : request->sent_ms;
+    if (!is_batch(request)) return !begun;
+    bool fits = *window_bytes < BATCH_WINDOW_BYTES;
+    *window_bytes += request->call->size;
+    return !begun && fits && !renewals_postpone(node, request, BATCH_BEGIN);
+}
+
 bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 {
     for (const struct read_request *at = node->request.read_index.first; at; at = at->next)

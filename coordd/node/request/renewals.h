@@ -8,9 +8,10 @@
 struct node;
 
 /* A batch of thousands of renewals takes tens of milliseconds. Each of its two phases therefore gets a time
- * budget in each turn, so that a burst of batches delays neither single renewals nor Raft. */
+ * budget in each turn, so that a burst of batches delays neither single renewals nor Raft. The window limits the
+ * batches between the phases, and thus the work that a follower sends to the leader. */
 enum batch_phase { BATCH_BEGIN, BATCH_COMPLETE, BATCH_PHASES };
-enum { BATCH_BYTES_MIN = 8 * 1024, BATCH_BUDGET_US = 10000 };
+enum { BATCH_BYTES_MIN = 8 * 1024, BATCH_WINDOW_BYTES = 1024 * 1024, BATCH_BUDGET_US = 10000 };
 
 struct renewal_batches {
     uint64_t until_us[BATCH_PHASES]; /* When the phase's budget ends; 0 if it is unused in this turn. */
@@ -19,6 +20,9 @@ struct renewal_batches {
 void renewals_begin_turn(struct node *node);
 /* Returns true if the request is a large batch and must wait for the next turn. */
 bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase);
+/* Returns true if the request may begin now. Call it for the requests in their order of arrival, also for those
+ * that have begun, with the same `window_bytes`, which starts at 0. */
+bool renewals_may_begin(struct node *node, const struct read_request *request, size_t *window_bytes);
 /* Whether a large batch that had arrived by that time is still incomplete. */
 bool renewals_await_batch(const struct node *node, uint64_t by_ms);
 

@@ -250,6 +250,32 @@ static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **s
     for (size_t i = 0; i < CALLS_MAX - 1; i++) assert_int_equal(batches[i]->outcome, OUTCOME_OK);
 }
 
+static size_t begun_count(void)
+{
+    size_t count = 0;
+    for (const struct read_request *at = world.leader.request.read_index.first; at; at = at->next)
+        count += at->round != 0;
+    return count;
+}
+
+/* A batch that has begun holds a copy of its leases and notes, and delays the rounds of other renewals. */
+static void only_a_few_large_batches_are_in_flight(void **state)
+{
+    uint64_t lease = create_lease();
+    struct call *batches[CALLS_MAX];
+    (void)state;
+    step_us = 0;
+    for (size_t i = 0; i < CALLS_MAX; i++) {
+        batches[i] = send_renewal(lease);
+        batches[i]->size = BATCH_WINDOW_BYTES / 2;
+    }
+    read_index_send(&world.leader);
+    read_index_send(&world.leader);
+    assert_int_equal(begun_count(), 2);
+    run_connected(AMPLE_MS);
+    for (size_t i = 0; i < CALLS_MAX; i++) assert_int_equal(batches[i]->outcome, OUTCOME_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -263,6 +289,7 @@ int main(void)
         TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
         TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
         TEST(batches_take_turns_and_their_leases_do_not_expire_meanwhile),
+        TEST(only_a_few_large_batches_are_in_flight),
         TEST(a_renewal_waits_for_a_committed_revocation),
         TEST(a_renewal_does_not_wait_for_entries_after_its_round),
     };
