@@ -23,16 +23,9 @@ struct tool_argument {
     bool required;
 };
 
-/* What a call may learn if an earlier call had the same idempotency key and the same arguments. */
-enum tool_replay {
-    TOOL_REPLAY_OWN,    /* the result, because the earlier call came from the same agent */
-    TOOL_REPLAY_MARKED, /* the result, with a warning that it may be that of another agent */
-    TOOL_REPLAY_HIDDEN, /* only that there was such a call, because its success excludes other agents */
-};
-
 /* The arguments of a call that affect only how its result is written. They own no memory. */
 struct tool_options {
-    enum tool_replay replay;
+    bool invented_key; /* coordd has not issued the idempotency key, so other agents may use it too. */
     uint64_t max_bytes;
     /* The cursor of a tool that returns one object. If `field` is set, the result is a part of that field. */
     const struct field *field;

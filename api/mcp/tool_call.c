@@ -101,21 +101,8 @@ static struct guarded_args *guard_of(struct call *call)
     return guard;
 }
 
-/* Two agents can send identical calls, even in one session. Only a key that coordd has issued, or a token that
- * the arguments repeat, shows that a retry comes from the same agent. A fence does not, because the stored
- * request does not include it. */
-static enum tool_replay replay_of(struct slice object, struct call *call, struct slice key)
-{
-    const struct operation *operation = call->operation;
-    if (handle_is_valid(key) || record_number(operation->args, call->args, "token")) return TOOL_REPLAY_OWN;
-    struct slice if_none_match = json_member(object, "if_none_match", &call->arena);
-    bool conditional = is_filled(json_member(object, "if_match", &call->arena)) ||
-                       (is_filled(if_none_match) && !slice_is(if_none_match, "false"));
-    return operation->undo || conditional ? TOOL_REPLAY_HIDDEN : TOOL_REPLAY_MARKED;
-}
-
-/* The node undoes such a grant if its response is not delivered. The key is therefore replaced by one under
- * which neither /v1 nor an older node finds the grant, because they would replay it. */
+/* A grant under an invented key is never replayed, so the node undoes it if its response is not delivered.
+ * The key is replaced by one under which neither /v1 nor an older node finds the grant. */
 static void hide_grant(struct call *call)
 {
     struct guarded_args *guard = guard_of(call);
@@ -151,8 +138,8 @@ bool tool_read_arguments(struct slice object, struct call *call, struct tool_opt
         !conditions_apply(&conditions, operation, &argument, call) || !argument_done(&argument) ||
         !read_options(object, call, options, problem))
         return false;
-    if (conditions.retry_key.size) options->replay = replay_of(object, call, conditions.retry_key);
-    if (options->replay == TOOL_REPLAY_HIDDEN && operation->undo) hide_grant(call);
+    options->invented_key = conditions.retry_key.size && !handle_is_valid(conditions.retry_key);
+    if (options->invented_key && operation->undo) hide_grant(call);
     call->warning = problem->warning;
     return record_number(operation->args, call->args, "wait") <= TOOL_WAIT_MAX_MS ||
            argument_refuse(&argument, SLICE("wait"),

@@ -6,10 +6,10 @@
 #include "base/json_read.h"
 
 /* It is not in the table of outcomes, because no operation responds with it. */
-#define ALREADY_SUCCEEDED                                                                                    \
-    "{\"type\":\"urn:coordd:already_succeeded\",\"title\":\"an earlier call used this idempotency key\","    \
+#define ALREADY_SUCCEEDED_FIELDS                                                                             \
+    "\"type\":\"urn:coordd:already_succeeded\",\"title\":\"an earlier call used this idempotency key\","     \
     "\"status\":409,\"code\":\"already_succeeded\",\"detail\":\"an earlier call with this idempotency_key "  \
-    "and these arguments succeeded, but it may have come from another agent\",\"retryable\":false}"
+    "and these arguments succeeded, but it may have come from another agent\",\"retryable\":false"
 #define USE_NEW_KEY "call again with a key from " TOOL_CREATE_KEY "."
 
 /* Returns the field of an object, or an empty slice if the value is no object or the field is null. */
@@ -184,14 +184,24 @@ static void advise_size(const struct operation *operation, const struct fitted *
                        "after. If you lack that tool, call queue_release and claim with a larger max_bytes.");
 }
 
-static void write_hidden_replay(const struct operation *operation, struct json *json)
+/* Two agents can send identical calls, even in one session, so this call may be a retry or a first attempt.
+ * A retry may need the earlier result, such as a task's ID, but no agent may learn of another's grant. */
+static void write_ambiguous_replay(const struct operation *operation, struct slice earlier,
+                                   struct arena *arena, struct json *json)
 {
-    write_result(operation->undo
-                     ? SLICE("This call got nothing. If you made the earlier call and have its token, "
-                             "continue with that token. Otherwise do not start the work, and " USE_NEW_KEY)
-                     : SLICE("This call changed nothing. If you made the earlier call, do not repeat it. "
-                             "Otherwise read the current state, and " USE_NEW_KEY),
-                 SLICE(ALREADY_SUCCEEDED), false, true, json);
+    if (operation->undo) {
+        write_result(SLICE("This call got nothing. If you made the earlier call and have its token, continue "
+                           "with that token. Otherwise do not start the work, and " USE_NEW_KEY),
+                     SLICE("{" ALREADY_SUCCEEDED_FIELDS "}"), false, true, json);
+        return;
+    }
+    earlier = tool_fit_object(earlier, TOOL_BYTES_MIN - TOOL_ADVICE_BYTES, arena).document;
+    write_result(
+        SLICE("This call changed nothing. If you made the earlier call yourself, it succeeded with "
+              "earlier_result, so do not repeat it. Otherwise that result is another agent's: check "
+              "whether your change is still needed, and if so, " USE_NEW_KEY),
+        arena_printf(arena, "{" ALREADY_SUCCEEDED_FIELDS ",\"earlier_result\":%.*s}", SLICE_ARGS(earlier)),
+        false, true, json);
 }
 
 static void write_document(const struct operation *operation, const struct tool_options *options,
@@ -207,10 +217,6 @@ static void write_document(const struct operation *operation, const struct tool_
                            json);
         return;
     }
-    if (replayed && options->replay == TOOL_REPLAY_MARKED)
-        advise(&advice, "This call changed nothing. The result is that of an earlier call with the same "
-                        "idempotency_key, which may have come from another agent. If you did not make that "
-                        "call, " USE_NEW_KEY);
     advise_success(operation, document, arena, &advice);
     advise_size(operation, &fitted, &advice);
     write_result(buffer_slice(&advice), fitted.document, replayed, false, json);
@@ -224,9 +230,8 @@ void tool_write_success(const struct operation *operation, const struct tool_opt
     struct buffer text = {0};
     call_result_json(call, &text);
     struct slice document = json_trim(buffer_slice(&text));
-    if (call->replayed && options->replay == TOOL_REPLAY_HIDDEN &&
-        (call_is_truncated(call) || !is_empty_claim(operation, document, &arena)))
-        write_hidden_replay(operation, json);
+    if (call->replayed && options->invented_key)
+        write_ambiguous_replay(operation, document, &arena, json);
     else
         write_document(operation, options, document, call->replayed, &arena, json);
     buffer_free(&text);

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from test_mcp import ADMIN, rpc, tool
+from test_mcp import ADMIN, rpc, tool, tools
 from tests.support.node import read_answer, until
 
 
@@ -93,12 +93,36 @@ def test_an_invented_key_never_replays_a_conditional_write(node, name):
     assert "idempotency_key_create" in tool(node, "kv_put", **update | {"value": "7"})["next"]
 
 
-def test_other_replays_have_no_effect_and_are_marked(node, name):
-    first, second = (tool(node, "queue_enqueue", queue=name, payload=1, idempotency_key=name) for _ in range(2))
-    assert second["id"] == first["id"] and second["replayed"] and "another agent" in second["next"]
-    finish = {"queue": name, "id": first["id"], "token": tool(node, "queue_claim", queue=name)["token"]}
-    again = [tool(node, "queue_fail", **finish, idempotency_key=f"{name}-2") for _ in range(2)][1]
-    assert again["replayed"] and again["failures"] == 1 and "next" not in again, "the token shows whose call it was"
+def test_an_invented_key_never_replays_any_other_success(node, name):
+    covered = set()
+
+    def twice(tool_name, **arguments):
+        covered.add(tool_name)
+        key = f"{name}-{next(numbers)}"
+        first, second = (tool(node, tool_name, **arguments, idempotency_key=key) for _ in range(2))
+        assert "code" not in first and second["code"] == "already_succeeded" and "idempotency_key_create" in second["next"]
+        first.pop("next", None)
+        assert second.get("earlier_result") == (None if tool_name in GRANTING.args[1] else first)
+        return first
+
+    numbers = itertools.count()
+    assert not twice("queue_claim", queue=name)["tasks"]
+    for count, finish in enumerate(("queue_complete", "queue_fail", "queue_release"), 1):
+        task = twice("queue_enqueue", queue=name, payload=1, priority=3 - count)["id"]
+        assert tool(node, "queue_get", queue=name)["totals"]["enqueued"] == count
+        twice(finish, queue=name, id=task, token=twice("queue_claim", queue=name)["token"])
+    twice("kv_put", key=name, value="1")
+    twice("kv_delete", key=name)
+    twice("lock_release", name=name, token=twice("lock_acquire", name=name)["token"])
+    grant = twice("lock_acquire_many", names=[name])
+    twice("lock_release_many", lease=grant["lease"], token=grant["token"])
+    assert covered == {each for each, listed in tools(node).items() if "idempotency_key" in listed["inputSchema"]["properties"]}
+
+
+def test_an_issued_key_replays_a_write(node, name):
+    key = new_key(node)
+    first, again = (tool(node, "queue_enqueue", queue=name, payload=1, idempotency_key=key) for _ in range(2))
+    assert again == first | {"replayed": True}
 
 
 def test_errors_hide_the_token_and_advise_the_holder_too(node, name):
