@@ -91,8 +91,10 @@ struct fitted tool_fit(const struct operation *operation, const struct tool_opti
 struct fitted tool_fit_object(struct slice object, size_t bytes, struct arena *arena);
 /* Parses the cursor of a tool that reads one object. Returns false if it is invalid. */
 bool tool_parse_cursor(const struct operation *operation, struct slice cursor, struct tool_options *options);
-/* Returns a copy of a JSON object in which that field, if it exists, has a different value. */
-struct slice tool_replace_field(struct slice object, const char *name, struct slice value,
-                                struct arena *arena);
+
+/* --- tool_tokens.c --- */
+
+/* Returns a copy of a record's JSON in which every fencing token is null. `record` may be NULL. */
+struct slice tool_without_tokens(const struct record *record, struct slice document, struct arena *arena);
 
 #endif

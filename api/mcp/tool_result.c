@@ -80,7 +80,7 @@ static void advise_held(struct slice document, struct arena *arena, struct buffe
     if (remaining.size)
         buffer_printf(advice, " Its grant ends in %llu seconds unless it is renewed.", seconds_of(remaining));
     advise(advice, "If your own lock_acquire or lock_acquire_many returned a token for this lock, pass it to "
-                   "lock_renew; if that succeeds, you are the holder. Use no token from any other tool. "
+                   "lock_renew; if that succeeds, you are the holder. "
                    "Otherwise do not start the work, even if the owner name is yours. Call again with "
                    "wait, or do something else first. If you need several locks, release yours and call "
                    "lock_acquire_many.");
@@ -110,22 +110,12 @@ static void advise_error(enum outcome outcome, struct slice document, struct are
                        "yours ends before you can renew it, stop that work.");
 }
 
-/* The token in an error is that of the holder. An agent that had it could renew or release that grant. */
-static struct slice without_tokens(struct slice document, struct arena *arena)
-{
-    struct slice holder = field_of(document, "holder", arena);
-    if (holder.size && holder.data[0] == '{')
-        document = tool_replace_field(document, "holder",
-                                      tool_replace_field(holder, "token", SLICE("null"), arena), arena);
-    return tool_replace_field(document, "token", SLICE("null"), arena);
-}
-
 void tool_write_problem(const struct problem *problem, struct json *json)
 {
     struct arena arena = {0};
     struct buffer text = {0}, advice = {0};
     problem_json(problem, &text);
-    struct slice document = without_tokens(json_trim(buffer_slice(&text)), &arena);
+    struct slice document = tool_without_tokens(problem->shape, json_trim(buffer_slice(&text)), &arena);
     advise_error(problem->outcome, document, &arena, &advice);
     document = tool_fit_object(document, TOOL_BYTES_MIN - TOOL_ADVICE_BYTES, &arena).document;
     write_result(buffer_slice(&advice), document, false, true, json);
@@ -142,10 +132,11 @@ static bool is_empty_claim(const struct operation *operation, struct slice docum
     return operation->tool->without_grant && !field_of(document, "token", arena).size;
 }
 
-static bool shows_tokens(const struct operation *operation)
+/* Returns how a holder learns that a grant in the result is its own, or NULL if there are no such grants. */
+static const char *renewal_tool(const struct operation *operation)
 {
-    return !strcmp(operation->name, "lock.get") || !strcmp(operation->name, "lock.list") ||
-           !strcmp(operation->name, "queue.get_task") || !strcmp(operation->name, "group.members");
+    if (!strcmp(operation->name, "lock.get") || !strcmp(operation->name, "lock.list")) return "lock_renew";
+    return !strcmp(operation->name, "queue.get_task") ? "queue_extend" : NULL;
 }
 
 static void advise_success(const struct operation *operation, struct slice document, struct arena *arena,
@@ -163,9 +154,11 @@ static void advise_success(const struct operation *operation, struct slice docum
         buffer_printf(advice, "Your grant ends in %llu seconds. %s", seconds_of(remaining), tool->with_grant);
     else if (slice_is(field_of(document, "deduplicated", arena), "true"))
         advise(advice, "No task was added, because this task already has that key.");
-    else if (shows_tokens(operation))
-        advise(advice, "Never use a token from this result: it may belong to another agent, even one with "
-                       "your name.");
+    else if (renewal_tool(operation))
+        buffer_printf(advice,
+                      "Tokens are hidden here, and another agent may use your name. You are the holder only "
+                      "if %s succeeds with a token that your own call returned.",
+                      renewal_tool(operation));
 }
 
 static void advise_size(const struct operation *operation, const struct fitted *fitted, struct buffer *advice)
@@ -230,6 +223,7 @@ void tool_write_success(const struct operation *operation, const struct tool_opt
     struct buffer text = {0};
     call_result_json(call, &text);
     struct slice document = json_trim(buffer_slice(&text));
+    if (operation->kind == OPERATION_QUERY) document = tool_without_tokens(call->shape, document, &arena);
     if (call->replayed && options->invented_key)
         write_ambiguous_replay(operation, document, &arena, json);
     else

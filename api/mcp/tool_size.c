@@ -88,14 +88,6 @@ static void replace(struct members members, const char *name, struct slice value
         if (slice_is(json_unquote(members.items[i].name, arena), name)) members.items[i].value = value;
 }
 
-struct slice tool_replace_field(struct slice object, const char *name, struct slice value,
-                                struct arena *arena)
-{
-    struct members members = members_of(object, arena);
-    replace(members, name, value, arena);
-    return object_of(members, arena);
-}
-
 /* Returns the largest field that was omitted, or NULL. A leading string is the object's name, and stays. */
 static const struct member *omit_largest(struct members members, size_t size, size_t bytes)
 {

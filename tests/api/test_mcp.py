@@ -84,7 +84,7 @@ def test_a_lock_tells_the_model_what_to_do_next(node, name):
     assert refused["code"] == "lock_held" and '"agent \\"a\\""' in refused["next"] and "wait" in refused["next"]
     assert "takeover" not in json.dumps(refused), "agents often choose the same name, and must not be told to take over"
     assert "lock_renew" in tool(node, "lock_renew", name=name, token=grant["token"])["next"]
-    assert tool(node, "lock_get", name=name)["holders"][0]["token"] == grant["token"]
+    assert tool(node, "lock_get", name=name)["holders"][0]["lease"] == grant["lease"]
     assert [lock["name"] for lock in tool(node, "lock_list", prefix=name)["locks"]][:1] == [name]
     assert "code" not in tool(node, "lock_release", name=name, token=grant["token"])
     assert "Stop" in tool(node, "lock_renew", name=name, token=grant["token"])["next"]

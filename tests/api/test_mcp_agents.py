@@ -129,11 +129,47 @@ def test_errors_hide_the_token_and_advise_the_holder_too(node, name):
     token = tool(node, "lock_acquire", name=name, owner="writer")["token"]
     refused = tool(node, "lock_acquire", name=name, owner="writer")
     assert "lock_renew" in refused["next"] and "not yours" not in refused["next"]
-    assert "your own lock_acquire" in refused["next"], "lock_get also returns a token that lock_renew accepts"
+    assert "your own lock_acquire" in refused["next"]
     for error in (refused, tool(node, "lock_acquire_many", names=[name]), tool(node, "lock_renew", name=name, token=token + 1),
                   tool(node, "lock_release", name=name, token=token + 1)):
         assert (error["token"], error["holder"]["token"], error["holder"]["owner"]) == (None, None, "writer")
-    assert "Never use a token" in tool(node, "lock_get", name=name)["next"]
+
+
+def tokens_in(value):
+    if isinstance(value, dict):
+        return [each for key, each in value.items() if "token" in key and each] + tokens_in(list(value.values()))
+    return [token for each in value for token in tokens_in(each)] if isinstance(value, list) else []
+
+
+def test_no_read_shows_a_token_but_the_holder_can_check_its_grant(node, name):
+    tool(node, "lock_release", name=name, token=tool(node, "lock_acquire", name=name)["token"])
+    grant, task = tool(node, "lock_acquire", name=name), tool(node, "queue_enqueue", queue=name, payload=1)["id"]
+    tool(node, "queue_release", queue=name, id=task, token=tool(node, "queue_claim", queue=name)["token"])
+    claim = tool(node, "queue_claim", queue=name)
+    tool(node, "kv_put", key=name, value="1")
+    node.request("PUT", f"/v1/groups/{name}/members/m?ttl=1h")
+    reads = {"lock_get": {"name": name}, "queue_get_task": {"queue": name, "id": task}, "queue_get": {"queue": name},
+             "group_members": {"group": name}, "kv_get": {"key": name}, "idempotency_key_create": {}}
+    reads |= {each: {"prefix": name} for each in ("lock_list", "queue_list", "kv_list")}
+    assert set(reads) == {each for each, listed in tools(node).items() if listed["annotations"].get("readOnlyHint")}
+    results = {each: tool(node, each, **arguments) for each, arguments in reads.items()}
+    assert not any("code" in each for each in results.values()) and not tokens_in(results)
+    assert not tokens_in([tool(node, "lock_get", name=name, cursor=each) for each in ("holders", "history")])
+    assert tool(node, "lock_get", name=name, cursor="token")["part"] == "null"
+    assert not tokens_in(tool(node, "queue_complete", queue=name, id=task, token=claim["token"] + 1))
+    for token in (None, 0):
+        assert "code" in tool(node, "lock_release_many", lease=grant["lease"], token=token)
+    assert "lock_renew" in results["lock_get"]["next"] and "queue_extend" in results["queue_get_task"]["next"]
+    assert "code" not in tool(node, "lock_renew", name=name, token=grant["token"])
+    assert "code" not in tool(node, "queue_extend", queue=name, id=task, token=claim["token"])
+
+
+def test_a_field_called_token_in_a_clients_data_stays(node, name):
+    data = {"token": 7, "holder": {"token": 8}}
+    task = tool(node, "queue_enqueue", queue=name, payload=data)["id"]
+    assert tool(node, "queue_get_task", queue=name, id=task)["payload"] == data
+    node.request("POST", f"/v1/locks/{name}/acquire", {"meta": data})
+    assert tool(node, "lock_get", name=name)["holders"][0]["meta"] == data
 
 
 def test_several_locks_are_taken_renewed_and_released_together(node, name):

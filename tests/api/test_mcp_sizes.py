@@ -69,9 +69,9 @@ def test_the_other_lists_continue(node, name):
 
 
 def test_the_holders_of_a_lock_come_in_parts(node, name):
-    tokens = [node.request("POST", f"/v1/locks/{name}/acquire", {"mode": "shared", "ttl": "1h", "meta": "m" * 1000})[2]["token"]
+    leases = [node.request("POST", f"/v1/locks/{name}/acquire", {"mode": "shared", "ttl": "1h", "meta": "m" * 1000})[2]["lease"]
               for _ in range(20)]
-    assert [each["token"] for page in pages(node, "lock_get", name=name) for each in page["part"]] == tokens
+    assert [each["lease"] for page in pages(node, "lock_get", name=name) for each in page["part"]] == leases
 
 
 @pytest.mark.parametrize("arguments, field", [
