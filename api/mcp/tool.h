@@ -10,7 +10,7 @@ enum {
     TOOL_WAIT_MAX_MS = 50 * 1000,
     TOOL_BYTES_DEFAULT = 20000, /* the size of a result, unless the call sets max_bytes */
     TOOL_BYTES_MIN = 8000,      /* It leaves space for the longest key and for a cursor that repeats it. */
-    TOOL_ADVICE_BYTES = 1000,   /* the part of a result that is reserved for `next` */
+    TOOL_ADVICE_BYTES = 1500,   /* the part of a result that is reserved for `next` */
 };
 
 /* The only tool that is not an operation. */
@@ -77,6 +77,8 @@ void tool_write_problem(const struct problem *problem, struct json *json);
 void tool_write_new_key(struct json *json);
 
 /* --- tool_size.c --- */
+
+/* Sizes count a document as it appears in a result: once as JSON, and once more as a JSON string. */
 
 struct fitted {
     struct slice document; /* a JSON object in the arena, or the original one; empty if the cursor is stale */

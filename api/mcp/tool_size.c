@@ -7,9 +7,10 @@
 
 enum {
     SMALL_FIELD_BYTES = 100, /* Omitting a smaller field would save nothing. */
-    OMITTED_NOTE_BYTES = 32, /* the null and the entry in `omitted`, without the field's name */
-    PART_HEAD_BYTES = 200,   /* the fields around `part` */
-    PAGE_ITEMS_MIN = 10,     /* Items lose their large fields so that a page has space for this many. */
+    OMITTED_NOTE_BYTES = 64, /* the null and the entry in `omitted`, without the field's name */
+    PART_HEAD_BYTES = 400,   /* the fields around `part` */
+    PART_BYTES_MIN = 16,     /* A part must have space for any one character. */
+    PAGE_ITEMS_MIN = 5,      /* Items lose their large fields so that a page has space for this many. */
 };
 
 struct member {
@@ -27,6 +28,20 @@ static struct slice finish(struct buffer *buffer, struct arena *arena)
     struct slice text = arena_copy(arena, buffer_slice(buffer));
     buffer_free(buffer);
     return text;
+}
+
+static size_t escaped_size(uint8_t byte)
+{
+    bool short_escape = byte == '"' || byte == '\\' || byte == '\n' || byte == '\r' || byte == '\t';
+    return short_escape ? 2 : byte < ' ' || byte == 0x7f ? 6 : 1;
+}
+
+/* Returns the bytes that JSON text takes in a result. Some hosts give the model both of its copies. */
+static size_t cost_of(struct slice text)
+{
+    size_t cost = text.size;
+    for (size_t i = 0; i < text.size; i++) cost += escaped_size(text.data[i]);
+    return cost;
 }
 
 /* --- objects --- */
@@ -102,7 +117,7 @@ static const struct member *omit_largest(struct members members, size_t size, si
         }
         if (!largest) break;
         largest->omitted = true;
-        size = size - largest->value.size + largest->name.size + OMITTED_NOTE_BYTES;
+        size = size - cost_of(largest->value) + cost_of(largest->name) + OMITTED_NOTE_BYTES;
         if (!first) first = largest;
     }
     return first;
@@ -110,9 +125,10 @@ static const struct member *omit_largest(struct members members, size_t size, si
 
 struct fitted tool_fit_object(struct slice object, size_t bytes, struct arena *arena)
 {
-    if (object.size <= bytes) return (struct fitted){.document = object};
+    size_t cost = cost_of(object);
+    if (cost <= bytes) return (struct fitted){.document = object};
     struct members members = members_of(object, arena);
-    bool omits = omit_largest(members, object.size, bytes) != NULL;
+    bool omits = omit_largest(members, cost, bytes) != NULL;
     return (struct fitted){.document = object_of(members, arena), .omits = omits};
 }
 
@@ -140,12 +156,14 @@ static struct page take_items(struct slice inside, size_t item_bytes, size_t byt
     struct buffer out = {0};
     struct json json = {&out, false};
     struct slice item;
+    size_t used = 0;
     json_open(&json, '[');
     while (json_next(&inside, NULL, &item)) {
         struct fitted fitted = tool_fit_object(item, item_bytes, arena);
         struct slice fields = json_inside(item), name, value = {0};
         json_next(&fields, &name, &value);
-        page.more = page.count && out.size + fitted.document.size + value.size > bytes;
+        used += cost_of(fitted.document) + cost_of(SLICE(","));
+        page.more = page.count && used + cost_of(value) > bytes;
         if (page.more) break;
         json_raw(&json, fitted.document);
         page.omits |= fitted.omits;
@@ -164,7 +182,7 @@ static struct fitted fit_list(struct slice document, size_t bytes, struct arena 
     struct member *list = members.items, *end = members.items + members.count;
     while (list < end && list->value.data[0] != '[') list++;
     size_t count = list < end ? count_items(json_inside(list->value)) : 0;
-    size_t rest = count ? document.size - list->value.size : bytes;
+    size_t rest = count ? cost_of(document) - cost_of(list->value) : bytes;
     if (rest >= bytes) return tool_fit_object(document, bytes, arena);
     bytes -= rest;
     struct page page = take_items(json_inside(list->value),
@@ -204,14 +222,15 @@ static bool continues_character(struct slice text, size_t at)
     return at < text.size && (text.data[at] & 0xc0) == 0x80;
 }
 
-/* Returns the size of the longest prefix of whole characters whose JSON string has at most `bytes`. */
+/* Returns the size of the longest prefix of whole characters whose JSON string costs at most `bytes`. */
 static size_t prefix_size(struct slice text, size_t bytes)
 {
     size_t size = 0;
     for (size_t used = 0; size < text.size; size++) {
         uint8_t byte = text.data[size];
-        bool short_escape = byte == '"' || byte == '\\' || byte == '\n' || byte == '\r' || byte == '\t';
-        used += short_escape ? 2 : byte < ' ' || byte == 0x7f ? 6 : 1;
+        size_t escaped = escaped_size(byte);
+        /* The second copy escapes the backslash of an escape again, and also an escaped quote or backslash. */
+        used += 2 * escaped + (escaped > 1) + (byte == '"' || byte == '\\');
         if (used > bytes) break;
     }
     while (continues_character(text, size)) size--;
@@ -273,15 +292,16 @@ static struct fitted fit_parts(const struct operation *operation, struct tool_op
     json_open(&json, '{');
     if (!from.field) {
         struct members members = members_of(document, arena);
-        const struct member *largest = omit_largest(members, document.size, bytes / 2);
+        const struct member *largest = omit_largest(members, cost_of(document), bytes / 2);
         write_members(members, &json);
         if (largest) from.field = record_field(operation->result, json_unquote(largest->name, arena));
         fitted.omits = largest != NULL;
     }
-    fitted.has_part = from.field && out.size + PART_HEAD_BYTES < bytes;
+    size_t used = cost_of(buffer_slice(&out)) + PART_HEAD_BYTES;
+    fitted.has_part = from.field && used + PART_BYTES_MIN <= bytes;
     if (fitted.has_part)
-        current = write_part(&from, json_member(document, from.field->name, arena),
-                             bytes - out.size - PART_HEAD_BYTES, arena, &json);
+        current =
+            write_part(&from, json_member(document, from.field->name, arena), bytes - used, arena, &json);
     json_close(&json, '}');
     fitted.document = finish(&out, arena);
     return current ? fitted : (struct fitted){0};
@@ -291,7 +311,7 @@ struct fitted tool_fit(const struct operation *operation, const struct tool_opti
                        struct slice document, struct arena *arena)
 {
     size_t bytes = options->max_bytes - TOOL_ADVICE_BYTES;
-    if (document.size <= bytes && !options->field) return (struct fitted){.document = document};
+    if (cost_of(document) <= bytes && !options->field) return (struct fitted){.document = document};
     if (tool_reads_parts(operation)) return fit_parts(operation, *options, document, bytes, arena);
     if (tool_lists(operation) || (operation->flags & OPERATION_STARTS_WORK))
         return fit_list(document, bytes, arena);

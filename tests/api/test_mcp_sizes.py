@@ -4,15 +4,16 @@ import json
 
 import pytest
 
-from test_mcp import tool
+from test_mcp import rpc, tool
 
 TEXT = 'ü"\\\n😀\x01 a note. ' * 5000
 
 
 def limited(node, tool_name, **arguments):
-    result = tool(node, tool_name, **arguments)
-    assert len(json.dumps(result, ensure_ascii=False, separators=(",", ":")).encode()) <= arguments.get("max_bytes", 20000)
-    return result
+    """The limit covers the whole response, because some hosts give a model the text and the structured content."""
+    _, headers, response = rpc(node, "tools/call", {"name": tool_name, "arguments": arguments})
+    assert int(headers["Content-Length"]) <= arguments.get("max_bytes", 20000)
+    return response["result"]["structuredContent"]
 
 
 def pages(node, tool_name, **arguments):
@@ -34,6 +35,17 @@ def test_a_large_value_comes_in_parts(node, name):
         assert tool(node, "kv_get", key=name, cursor=f"{field}:{offset}:{checksum}")["code"] == "precondition_failed"
     tool(node, "kv_put", key=name, value=TEXT.replace("note", "mote"))
     assert tool(node, "kv_get", key=name, cursor=first["cursor"])["code"] == "precondition_failed"
+
+
+@pytest.mark.parametrize("character", ["a", '"', "\\", "\n", "\x01", "\x7f", "😀"], ids=range(7))
+def test_the_limit_counts_escapes_and_both_copies(node, name, character):
+    for length in (1000, 3000, 9000, 19000):
+        tool(node, "kv_put", key=f"{name}/{length}", value=character * length)
+        limited(node, "kv_get", key=f"{name}/{length}")
+        tool(node, "queue_enqueue", queue=name, payload=character * length)
+        assert limited(node, "queue_claim", queue=name)["token"]
+    limited(node, "kv_list", prefix=f"{name}/")
+    assert "".join(each["part"] for each in pages(node, "kv_get", key=f"{name}/19000")) == character * 19000
 
 
 def test_a_large_payload_keeps_the_claim_and_is_read_from_the_task(node, name):
