@@ -190,9 +190,16 @@ static void warn_of_lost_update(struct argument *argument)
 {
     const struct record *record = argument->setting.record;
     const struct field *condition = record_field(record, SLICE("if_match"));
-    if (!argument->revision_ignored ||
-        (condition && record_number(record, argument->setting.data, "if_match")))
+    if (!argument->sent_back || (condition && record_number(record, argument->setting.data, "if_match")))
         return;
+    if (!record_field(argument->shown, SLICE("revision"))) {
+        /* Only a group member has no revision. */
+        add_warning(argument, "token",
+                    SLICE("does not show whether the member has changed, so this request overwrites any "
+                          "changes since you read it; to update a member, send its token and all current "
+                          "details instead of a saved response"));
+        return;
+    }
     add_warning(argument, "revision",
                 arena_printf(argument->setting.arena,
                              "not checked, so this request overwrites any changes since that revision; %s",

@@ -16,7 +16,7 @@ struct argument {
     const char *skipped; /* a JSON key that is ignored because it is not a field, or NULL */
     /* The result of the corresponding GET, whose fields a client may send back. It may be NULL. */
     const struct record *shown;
-    bool revision_ignored; /* The body is such a result, and has the `revision` at which it was read. */
+    bool sent_back; /* The body is such a result, which may be outdated. */
     /* records that are set through dotted names, such as "claim.max" */
     struct argument *nested, *next_nested;
 };

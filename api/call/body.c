@@ -353,8 +353,10 @@ static enum taken take_shown(struct argument *argument, struct slice object, str
     if (!field && setting) return set_shown(argument, setting, value) ? TAKEN : TAKEN_REFUSED;
     if (!field && slice_is(name, "config") && record_field(argument->shown, name) && value.data[0] == OBJECT)
         return set_members(argument, value) ? TAKEN : TAKEN_REFUSED;
-    if (!repeats(argument, field, value) && !only_tells(argument, object, name, value)) return TAKEN_NOT;
-    if (slice_is(name, "revision")) argument->revision_ignored = true;
+    if (repeats(argument, field, value)) return TAKEN;
+    if (!only_tells(argument, object, name, value)) return TAKEN_NOT;
+    if (slice_is(name, "revision") || !record_field(argument->shown, SLICE("revision")))
+        argument->sent_back = true;
     return TAKEN;
 }
 

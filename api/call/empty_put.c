@@ -15,13 +15,22 @@ static bool is_setting(const struct field *field)
     return true;
 }
 
+/* A member's address and other details are reset even if the request sets how its membership starts. */
+static bool is_membership_option(const struct operation *operation, const struct field *field)
+{
+    return strcmp(operation->name, "group.join") == 0 &&
+           (strcmp(field->name, "ttl") == 0 || strcmp(field->name, "initial_health") == 0);
+}
+
 void empty_put_warn(struct call *call, const struct argument *argument, uint64_t path_fields)
 {
     const struct operation *operation = call->operation;
     if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
     uint64_t given = argument->setting.given & ~path_fields;
-    for (size_t i = 0; i < operation->args->field_count; i++)
-        if ((given >> i & 1) && is_setting(&operation->args->fields[i])) return;
+    for (size_t i = 0; i < operation->args->field_count; i++) {
+        const struct field *field = &operation->args->fields[i];
+        if ((given >> i & 1) && is_setting(field) && !is_membership_option(operation, field)) return;
+    }
     call->warning = SLICE(WARNING);
 }
 
@@ -39,8 +48,19 @@ void empty_put_warn_nested(const struct operation *operation, struct argument *a
     argument_warn_of(argument, "op", SLICE("has no settings or rules, so it resets any earlier ones"));
 }
 
+/* A join creates a membership even if it replaces a member, so its result has a hidden field for that. */
+static bool has_replaced(const struct call *call)
+{
+    if (call->outcome != OUTCOME_CREATED) return call->outcome == OUTCOME_OK;
+    for (size_t i = 0; call->shape && i < call->shape->field_count; i++) {
+        const struct field *field = &call->shape->fields[i];
+        if (field->type == FIELD_BOOL && strcmp(field->name, "replaced") == 0)
+            return *(const bool *)((const char *)call->result + field->offset);
+    }
+    return false;
+}
+
 struct slice call_warning(const struct call *call)
 {
-    return call->outcome != OUTCOME_OK && slice_is(call->warning, WARNING) ? (struct slice){0}
-                                                                           : call->warning;
+    return slice_is(call->warning, WARNING) && !has_replaced(call) ? (struct slice){0} : call->warning;
 }

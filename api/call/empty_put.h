@@ -14,7 +14,7 @@ void empty_put_warn(struct call *call, const struct argument *argument, uint64_t
 void empty_put_warn_nested(const struct operation *operation, struct argument *argument);
 
 /* Returns the warning for the response to a call. It omits that of empty_put_warn if the call has failed or
- * has created its object, because no settings were lost then. */
+ * has replaced nothing, because no settings were lost then. */
 struct slice call_warning(const struct call *call);
 
 #endif

@@ -11,7 +11,7 @@ BODIES = {
     "breaker.put": ({"percent": 10}, {"percent": 20}),
     "policy.put": ({"rules": [{"path": "/kv/*", "may": ["read"]}]}, {"rules": [{"path": "/kv/a", "may": ["read"]}]}),
 }
-# These write a value or a membership. test_jwt.py covers issuers, whose keys and names are required.
+# These write a value, or a member, which has its own tests below. test_jwt.py covers issuers, whose keys and names are required.
 OTHERS = {"kv.put", "counter.set", "latch.set", "group.join", "issuer.put"}
 
 
@@ -82,6 +82,29 @@ def test_a_policy_can_be_emptied_on_purpose(client, name):
 def test_a_member_that_updates_itself_with_nothing_gets_a_warning(client, name):
     token = client.request("PUT", f"/v1/groups/{name}/members/m?address=a:1&ttl=10m")[2]["token"]
     assert "no settings or rules" in client.request("PUT", f"/v1/groups/{name}/members/m?token={token}")[2]["warning"]
+
+
+@pytest.mark.parametrize("query", ["", "?ttl=10m", "?initial_health=fail"])
+@pytest.mark.parametrize("details", [{"address": "a:1"}, {"zone": "z"}, {"version": "1"}, {"meta": 1}, {"tags": ["t"]},
+                                     {"weight": 0}])
+def test_an_empty_join_gets_a_warning_if_the_member_loses_details(client, name, details, query):
+    member = Upload(client, f"/v1/groups/{name}/members/m", {"put": {"parameters": []}}, (None, None))
+    assert [member.send(body, query) for body in (b"", b"", details)] == [(201, "")] * 3
+    for _ in range(2):
+        status, warning = member.send(b"", query, headers={"Idempotency-Key": name})
+        assert status == 201 and "no settings or rules" in warning
+
+
+def test_an_outdated_member_is_applied_with_a_warning(client, name):
+    path = f"/v1/groups/{name}/members/m"
+    token = client.request("PUT", path, {"address": "a:1", "ttl": "10m"})[2]["token"]
+    outdated = client.request("GET", path)[2]
+    assert "warning" not in client.request("PUT", path, {"id": "m", "address": "a:2", "token": token})[2]
+    assert "overwrites any changes" in client.request("PUT", path, outdated)[2]["warning"]
+    assert client.request("GET", path)[2]["address"] == "a:1"
+    nested = outdated | {"op": "group.join", "group": name}
+    assert client.request("POST", "/v1/txn", {"then": [nested]})[2]["warning"].startswith("then[0].token: ")
+    assert "no settings or rules" in client.request("PUT", path, {"token": token, "ttl": "10m"})[2]["warning"]
 
 
 @pytest.mark.parametrize("kind", ["counters", "latches", "auth/issuers"])

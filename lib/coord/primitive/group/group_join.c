@@ -136,6 +136,7 @@ const struct record group_join_record = RECORD("group_join", join_args, join_fie
 struct joined {
     struct slice group, id;
     uint64_t token, lease, state, ttl_ms, heartbeat_ms, expires_in_ms;
+    bool replaced; /* An earlier member with this ID had details. The API warns if the join had none. */
 };
 static const struct field joined_fields[] = {
     FIELD(1, NAME, joined, group, "group", .about = "Name of the group."),
@@ -153,10 +154,11 @@ static const struct field joined_fields[] = {
     FIELD(8, REMAINING, joined, expires_in_ms, "expires_in_ms",
           .about = "Milliseconds until the membership expires without another heartbeat, counted from when "
                    "the request was sent."),
+    FIELD(9, BOOL, joined, replaced, "replaced", .flags = FIELD_HIDDEN, .level = 6),
 };
 const struct record group_joined_record = RECORD("group_member_joined", joined, joined_fields);
 
-static const void *joined(struct group *group, const struct member *member)
+static struct joined *joined(struct group *group, const struct member *member)
 {
     struct joined *result = arena_alloc(group->apply->arena, sizeof *result);
     struct member_totals member_totals = group_totals(group->apply);
@@ -238,6 +240,9 @@ static void join_anew(struct group *group, struct member *member, bool known, co
     } else if (!known && !make_room(group)) {
         group_refuse(group, NULL, OUTCOME_GROUP_FULL, slice_of(NULL, 0));
     } else {
+        bool had_details =
+            known && (member->address.size || member->zone.size || member->version.size ||
+                      member->meta.size || member->tags.count || member->weight != GROUP_WEIGHT_DEFAULT);
         member->id = args->id;
         member->ttl_ms = args->ttl_ms ? args->ttl_ms : group->config.ttl_ms;
         member->caller = NULL;
@@ -248,7 +253,9 @@ static void join_anew(struct group *group, struct member *member, bool known, co
                              : MEMBER_JOINED,
                      args->health ? (enum member_health)args->health : HEALTH_PASS);
         if (!alive) group_forget_refresh(group); /* the one that went first may be another */
-        apply_answer(group->apply, OUTCOME_CREATED, &group_joined_record, joined(group, member));
+        struct joined *result = joined(group, member);
+        result->replaced = had_details;
+        apply_answer(group->apply, OUTCOME_CREATED, &group_joined_record, result);
     }
 }
 
