@@ -153,6 +153,12 @@ static void add_grant_request(struct buffer *target, const struct held *held, co
     if (cli_option(held->args, "ask-to-yield") || cli_option(held->args, "preempt")) {
         target_parameter(target, "ask_to_yield");
         buffer_add_text(target, "true");
+        const char *priority = cli_option(held->args, "priority");
+        if (!priority || priority[strspn(priority, "0")] == '\0')
+            cli_message(held->args,
+                        "warning: --%s has no effect at priority 0, because only a leader of lower priority "
+                        "is asked; set --priority above the leader's",
+                        cli_option(held->args, "ask-to-yield") ? "ask-to-yield" : "preempt");
     }
     if (hold->takes_meta) nesting_add_meta(target);
     if (cli_option(held->args, hold->holder[1])) return;

@@ -234,3 +234,10 @@ def test_an_alarm_follows_its_latest_setting(earlier_delay):
         assert await asyncio.wait_for(rung, 120) > due - 0.001
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("options, warns", [({"ask_to_yield": True}, True), ({"preempt": True}, True),
+                                            ({"ask_to_yield": True, "priority": 1}, False), ({}, False)])
+def test_a_candidate_that_cannot_outrank_any_leader_gets_a_warning(c, caplog, options, warns):
+    with c.campaign("outrank", ttl=600, **options):
+        assert ("no effect at priority 0" in caplog.text) == warns

@@ -41,6 +41,15 @@ describe("the TypeScript library", { concurrency: true }, () => {
     assert.deepEqual(await holders("cancelled"), []);
   });
 
+  it("warns about a candidate that cannot outrank any leader", async () => {
+    const cases = [[{ askToYield: true }, 1], [{ preempt: true }, 1], [{ askToYield: true, priority: 1 }, 0], [{}, 0]];
+    for (const [options, count] of cases) {
+      const warnings = [];
+      await (await client(warnings).campaign("outrank", { ttl, ...options })).release();
+      assert.equal(warnings.filter((each) => each.includes("no effect at priority 0")).length, count);
+    }
+  });
+
   it("asks only the right lock of a batch of renewals to yield", async () => {
     const [asked, other] = [await c.lock("asked", { ttl }), await c.lock("not asked", { ttl })];
     await c.call("lock.yield", { name: "asked" });

@@ -95,3 +95,10 @@ def test_a_wrapper_that_yields_stops_and_names_its_successor(client, tmp_path):
     new = client("elect", "db", "--candidate", "primary", "--priority", 1, "--ask-to-yield", "--", "sh", "-c", f"! kill -0 {pid}")
     code, _, said = ended(old)
     assert code == 120 and "primary" in said and not alive(pid) and ended(new)[0] == 0
+
+
+@pytest.mark.parametrize("options, warns", [("--ask-to-yield", True), ("--preempt", True), ("--ask-to-yield --priority 0", True),
+                                            ("--ask-to-yield --priority 10", False), ("--priority 0", False)])
+def test_a_candidate_that_cannot_outrank_any_leader_gets_a_warning(client, options, warns):
+    code, _, said = ended(client("elect", "db", *options.split(), "--", "true"))
+    assert code == 0 and ("set --priority" in said) == warns

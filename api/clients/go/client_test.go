@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -291,5 +292,19 @@ func TestInvalidArgumentsSendNothing(t *testing.T) {
 		errorOf(coordd.New(coordd.Config{URLs: config.URLs, TokenFile: os.DevNull})),
 	} {
 		expect(t, err, coordd.ErrInvalid)
+	}
+}
+
+func TestCandidateThatCannotOutrankAnyLeaderGetsAWarning(t *testing.T) {
+	var log bytes.Buffer
+	c := connect(t, coordd.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	for i, options := range []coordd.LeadOptions{{AskToYield: true}, {Preempt: true}, {AskToYield: true, Priority: 1}, {}} {
+		log.Reset()
+		term, err := c.Campaign(background, "outrank", options)
+		expect(t, err)
+		expect(t, term.Release())
+		if strings.Contains(log.String(), "no effect at priority 0") != (i < 2) {
+			t.Errorf("with %+v, the log is %q", options, log.String())
+		}
 	}
 }

@@ -26,6 +26,9 @@ func (c *Client) Campaign(ctx context.Context, name string, options LeadOptions)
 	if options.Takeover && options.Candidate == "" {
 		return nil, invalid("Takeover needs a Candidate that stays the same when the program restarts")
 	}
+	if (options.AskToYield || options.Preempt) && options.Priority == 0 {
+		c.log().Warn("coordd: AskToYield and Preempt have no effect at priority 0; set Priority above the leader's", "election", name)
+	}
 	arguments := withoutZeros(api.Args{
 		"name": name, "value": optionalDocument(options.Value), "candidate": either(options.Candidate, processName()),
 		"ttl": either(options.TTL, defaultTTL), "priority": options.Priority, "preempt": options.Preempt,

@@ -216,6 +216,8 @@ def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -
         if arguments["on_conflict"] == "takeover":
             raise ValueError('on_conflict="takeover" needs a candidate name that stays the same when the program restarts')
         arguments["candidate"] = process_name()
+    if (arguments["ask_to_yield"] or arguments["preempt"]) and not arguments["priority"]:
+        log.warning("election %r: ask_to_yield and preempt have no effect at priority 0; set priority above the leader's", name)
     return Acquisition(nodes, "election", name, arguments | {"name": name}, wait)
 
 

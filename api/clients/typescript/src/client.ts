@@ -227,6 +227,10 @@ export class Coordd implements AsyncDisposable {
 
   async #campaign(name: string, options: api.CampaignOptions): Promise<TermHandle> {
     const goal = this.#goal("election", name, { name }, options, "candidate");
+    if ((options.askToYield || options.preempt) && !options.priority) {
+      const advice = "askToYield and preempt have no effect at priority 0; set priority above the leader's";
+      this.#keeper.warn(`election ${JSON.stringify(name)}: ${advice}`);
+    }
     return new TermHandle(this.#keeper, await acquire(this.#keeper, goal, { signal: options.signal }));
   }
 
