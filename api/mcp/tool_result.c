@@ -80,10 +80,9 @@ static void advise_held(struct slice document, struct arena *arena, struct buffe
     if (remaining.size)
         buffer_printf(advice, " Its grant ends in %llu seconds unless it is renewed.", seconds_of(remaining));
     advise(advice, "If your own lock_acquire or lock_acquire_many returned a token for this lock, pass it to "
-                   "lock_renew; if that succeeds, you are the holder. "
-                   "Otherwise do not start the work, even if the owner name is yours. Call again with "
-                   "wait, or do something else first. If you need several locks, release yours and call "
-                   "lock_acquire_many.");
+                   "lock_renew; if that succeeds, you are the holder. Otherwise do not start the work, even "
+                   "if the owner name is yours. Call again with wait, or do something else first. If you "
+                   "need several locks, release yours and call lock_acquire_many.");
 }
 
 static void advise_error(enum outcome outcome, struct slice document, struct arena *arena,
