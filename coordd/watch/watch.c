@@ -1,5 +1,5 @@
 /* Streams from their opening to their end: credit, signs of life, last events. */
-#include "coordd/watch/watch_internal.h"
+#include "coordd/watch/watch_outline.h"
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -26,6 +26,7 @@ static void free_watcher(struct watches *watches, struct watcher *watcher)
 {
     hold_let_go(watches, watcher);
     watch_memory_done(watches, watcher);
+    outline_release(watches, watcher->outline);
     link_remove(&watcher->of_state);
     link_remove(&watcher->of_topic);
     link_remove(&watcher->of_slot);
@@ -55,6 +56,7 @@ void watches_free(struct watches *watches)
     }
     shared_free(watches);
     topics_free(&watches->topics);
+    map_free(&watches->outlines);
     map_free(&watches->readers);
     map_free(&watches->watchers);
     map_free(&watches->waiters);

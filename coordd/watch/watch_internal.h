@@ -94,6 +94,7 @@ struct topic {
     struct link watchers, polls;
     struct reader *reader; /* the reader of all of its watchers */
     uint64_t hash;
+    uint64_t serial; /* It is never 0, and never reused. */
     bool prefix;
     size_t type_count;
     struct slice *types;
@@ -114,6 +115,7 @@ struct topics {
     uint32_t lengths[EVENT_PATH_MAX + 1]; /* the number of prefix topics for each length of prefix */
     uint16_t used[EVENT_PATH_MAX + 1];    /* the lengths that are in use, in ascending order */
     size_t used_count, count;
+    uint64_t serial; /* of the newest topic */
 };
 
 /* Finds or creates a topic. `reader` is NULL for long polls, which are only woken and see no events. */
@@ -144,6 +146,7 @@ enum watcher_state {
 };
 
 struct initial;
+struct outline;
 
 struct watcher {
     struct link of_state, of_topic, of_slot, of_holders;
@@ -163,7 +166,8 @@ struct watcher {
      * events before `first_ordinal`. */
     struct event_place place;
     size_t first_ordinal;
-    uint64_t starved_ms; /* since when it has been denied memory; 0: it has not */
+    struct outline *outline; /* of that revision once it is sent in parts, or NULL */
+    uint64_t starved_ms;     /* since when it has been denied memory; 0: it has not */
     struct initial *initial;
     struct held *held;   /* the grant of a hold stream, or NULL */
     bool keys;           /* It follows the rules of watch.keys (coord/primitive/watch_keys.h). */
@@ -237,6 +241,8 @@ struct watches {
     size_t live_revisions;  /* the revisions with events in this iteration */
     uint64_t live_spent_ms; /* the time that live deliveries have taken in this iteration */
     struct shared_chunks shared;
+    struct map outlines;     /* by revision */
+    uint64_t rights_serial;  /* It increases when the permissions of readers change. */
     struct watcher *favored; /* It may exceed the budget, and no other may until `favored_until_ms`. */
     uint64_t favored_until_ms, starved_retry_ms;
     struct chunk *bookmarks[STREAM_FORMS]; /* the cached bookmark for the revision in `bookmarked` */

@@ -1,6 +1,6 @@
 /* Sends a large revision from the history in parts. Each watcher has its own position, and the watchers take
  * turns. A part is one chunk with many events, and all watchers that need the same part share that chunk. */
-#include "coordd/watch/watch_internal.h"
+#include "coordd/watch/watch_outline.h"
 
 enum { PARTS_PER_TURN = 4096 };
 
@@ -14,26 +14,17 @@ void parts_begin(struct watches *watches, struct watcher *watcher, uint64_t revi
 
 /* --- choosing the events of a part --- */
 
-static bool is_in_scope(const struct topic *topic, struct slice path)
-{
-    if (topic->range.to.size)
-        return slice_compare(path, topic->range.from) >= 0 && slice_compare(path, topic->range.to) < 0;
-    return topic->prefix ? slice_starts_with(path, topic->path) : slice_equal(path, topic->path);
-}
-
-static bool next_wanted(const struct watcher *watcher, struct event_cursor *cursor)
-{
-    while (event_cursor_next(cursor))
-        if (cursor->place.ordinal >= watcher->first_ordinal &&
-            is_in_scope(watcher->topic, cursor->event.path) && topic_wants(watcher->topic, &cursor->event))
-            return true;
-    return false;
-}
-
 static void toggle(struct part *part, size_t ordinal)
 {
     size_t bit = ordinal - part->first_ordinal;
     part->events[bit / 64] ^= UINT64_C(1) << bit % 64;
+}
+
+static bool is_empty(const struct part *part)
+{
+    for (size_t i = 0; i < PART_EVENTS / 64; i++)
+        if (part->events[i]) return false;
+    return true;
 }
 
 /* Returns the part that begins at the cursor's event, and sets `next` to the watcher's event after it.
@@ -43,12 +34,12 @@ static void toggle(struct part *part, size_t ordinal)
 static struct part choose(const struct watcher *watcher, struct event_cursor cursor, struct event_place *next)
 {
     struct event_place first = cursor.place, last;
-    struct part part = {.revision = first.revision, .first_ordinal = first.ordinal, .form = watcher->form};
+    struct part part = {.revision = first.revision, .first_ordinal = first.ordinal};
     bool joins = watcher->topic->prefix || watcher->topic->range.to.size;
     do {
         last = cursor.place;
         toggle(&part, last.ordinal);
-        part.more = next_wanted(watcher, &cursor);
+        part.more = outline_next(watcher->outline, watcher->topic, &cursor);
     } while (part.more && joins && cursor.place.part == first.part &&
              cursor.place.ordinal < first.ordinal + PART_EVENTS);
     *next = cursor.place;
@@ -60,35 +51,59 @@ static struct part choose(const struct watcher *watcher, struct event_cursor cur
     return part;
 }
 
+/* Only the first watcher of a topic that gets to an event reads the history. The others reuse its choice. */
+static const struct choice *choice_of(struct watches *watches, struct watcher *watcher)
+{
+    const struct topic *topic = watcher->topic;
+    size_t ordinal =
+        watcher->place.ordinal > watcher->first_ordinal ? watcher->place.ordinal : watcher->first_ordinal;
+    if (!watcher->outline) watcher->outline = outline_hold(watches, watcher->place.revision);
+    struct choice *choice = outline_choice(watcher->outline, topic, ordinal);
+    if (choice->topic_serial == topic->serial && choice->rights_serial == watches->rights_serial &&
+        choice->ordinal == ordinal)
+        return choice;
+    struct event_cursor cursor;
+    *choice = (struct choice){
+        .topic_serial = topic->serial, .rights_serial = watches->rights_serial, .ordinal = ordinal};
+    choice->found =
+        outline_seek(watcher->outline, topic, watches->view.rows, watcher->place, ordinal, &cursor);
+    if (!choice->found) return choice;
+    choice->first = cursor.place;
+    choice->part = choose(watcher, cursor, &choice->next);
+    return choice;
+}
+
 /* --- sending --- */
 
-static void encode(struct watches *watches, struct part part, struct event_cursor cursor, struct buffer *out)
+static void encode(struct watches *watches, struct part part, struct event_place place, struct buffer *out)
 {
     size_t header_size = stream_encoders[part.form].header_size;
     struct buffer text = {0};
-    do {
+    struct event_cursor cursor;
+    event_cursor_open(&cursor, watches->view.rows, place);
+    for (struct part left = part; !is_empty(&left) && event_cursor_next(&cursor);) {
         size_t bit = cursor.place.ordinal - part.first_ordinal;
         if (!(part.events[bit / 64] >> bit % 64 & 1)) continue;
+        toggle(&left, cursor.place.ordinal);
         text.size = 0;
         bool first = !out->size;
         send_event_text(watches, &watches->arena, event_cursor_load(&cursor, &watches->arena), part.more,
                         (enum stream_form)part.form, first ? out : &text);
         if (!first) buffer_add_slice(out, slice_skip(buffer_slice(&text), header_size));
         arena_reset(&watches->arena);
-    } while (event_cursor_next(&cursor) && cursor.place.ordinal < part.first_ordinal + PART_EVENTS);
+    }
     buffer_free(&text);
 }
 
 /* Returns NULL if there is no memory for the chunk. The etcd API returns credit for the parts that it collects,
  * so the window does not bound those, however small they are. */
-static struct chunk *chunk_of(struct watches *watches, struct watcher *watcher, const struct part *part,
-                              const struct event_cursor *cursor)
+static struct chunk *chunk_of(struct watches *watches, struct watcher *watcher, const struct part *part)
 {
     struct chunk *chunk = shared_find(watches, part);
     bool collected = watcher->keys && part->more;
     if (chunk || (collected && !watch_memory_admits(watches, watcher))) return chunk;
     struct buffer text = {0};
-    encode(watches, *part, *cursor, &text);
+    encode(watches, *part, watcher->place, &text);
     bool large = text.size > WATCH_SMALL_BYTES;
     if (!large || collected || watch_memory_admits(watches, watcher)) chunk = chunk_new(buffer_slice(&text));
     if (chunk && (large || part->more)) shared_add(watches, part, chunk);
@@ -100,25 +115,26 @@ static void finish(struct watches *watches, struct watcher *watcher)
 {
     watcher->seen = watcher->place.revision;
     watcher->place.revision = 0;
+    outline_release(watches, watcher->outline);
+    watcher->outline = NULL;
     watch_memory_done(watches, watcher);
     watcher_enter(watches, watcher, WATCHER_WAITING);
 }
 
 static void send_part(struct watches *watches, struct watcher *watcher)
 {
-    struct event_cursor cursor;
-    struct event_place next;
     uint64_t revision = watcher->place.revision;
-    event_cursor_open(&cursor, watches->view.rows, watcher->place);
-    if (!next_wanted(watcher, &cursor)) {
+    const struct choice *choice = choice_of(watches, watcher);
+    if (!choice->found) {
         /* The permission for the remaining events was revoked, so a bookmark must end the revision. */
         if (watcher_is_within_revision(watcher)) watcher_send_bookmark(watches, watcher, revision);
         finish(watches, watcher);
         return;
     }
-    watcher->place = cursor.place;
-    struct part part = choose(watcher, cursor, &next);
-    struct chunk *chunk = chunk_of(watches, watcher, &part, &cursor);
+    watcher->place = choice->first;
+    struct part part = choice->part;
+    part.form = watcher->form;
+    struct chunk *chunk = chunk_of(watches, watcher, &part);
     if (!chunk) {
         watch_memory_await(watches, watcher);
         return;
@@ -127,8 +143,10 @@ static void send_part(struct watches *watches, struct watcher *watcher)
     chunk_release(chunk);
     watcher->sent_revision = revision;
     watcher->starved_ms = 0;
-    watcher->place = next;
-    if (part.more) return;
+    if (part.more) {
+        watcher->place = choice->next;
+        return;
+    }
     watcher->resume_revision = revision;
     finish(watches, watcher);
 }

@@ -170,6 +170,7 @@ void watches_expire(struct watches *watches, uint64_t time_ms)
 
 void watches_access(struct watches *watches)
 {
+    watches->rights_serial++;
     for (size_t i = 0; i < watches->readers.capacity; i++)
         for (struct reader *reader = watches->readers.slots[i].value; reader; reader = reader->next)
             identify(watches, reader);

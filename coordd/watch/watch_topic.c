@@ -101,6 +101,7 @@ struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope
     if (topic) return topic;
     topic = topic_new(scope, types, reader);
     topic->hash = hash;
+    topic->serial = ++topics->serial;
     topics->count++;
     topics_show(topics, topic);
     return topic;

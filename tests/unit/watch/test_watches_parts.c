@@ -4,6 +4,7 @@
 #include "base/memory_share.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
+#include "coord/store/stored.h"
 
 #define OTHER_PRIMITIVE &kv_primitive
 #include "tests/unit/watch/watches_test.h"
@@ -272,6 +273,69 @@ static void the_catch_up_outruns_any_rate_of_entries(void **state)
     buffer_free(&stream.text);
 }
 
+/* Emits events in the order of their names, and returns the size of the history. */
+static size_t tell_sorted(struct world *world, size_t count)
+{
+    begin(world);
+    for (size_t i = 0; i < count; i++)
+        tell_large(world, (const char *)arena_printf(&world->arena, "%05zu", i).data, told_count++, KIND_GONE,
+                   1000);
+    size_t before = rows_memory_bytes_written;
+    end(world);
+    rows_flush(world->rows);
+    return rows_memory_bytes_written - before;
+}
+
+static size_t bytes_read_for(struct world *world, size_t count)
+{
+    struct client *clients = memory_new(count * sizeof *clients);
+    for (size_t i = 0; i < count; i++) {
+        open_client(world, &clients[i], "", world->view.applied);
+        clients[i].next = told_count;
+    }
+    tell_sorted(world, MANY);
+    size_t before = rows_memory_bytes_read;
+    read_to_the_end(world, clients, count);
+    size_t bytes = rows_memory_bytes_read - before;
+    for (size_t i = 0; i < count; i++) watches_gone(world->watches, clients[i].call->number);
+    deliver(world);
+    free(clients);
+    return bytes;
+}
+
+static void more_watchers_of_a_topic_do_not_read_more_of_the_history(void **state)
+{
+    size_t alone = bytes_read_for(*state, 1);
+    assert_in_range(bytes_read_for(*state, 20), 1, 2 * alone);
+}
+
+static void a_watcher_of_few_paths_reads_little_of_a_large_revision(void **state)
+{
+    struct world *world = *state;
+    enum { CLIENTS = 200, EVENTS = 30000, ROWS_EACH = 6, ROW_EVENTS = 256 };
+    struct client clients[CLIENTS];
+    char names[CLIENTS][8];
+    for (size_t i = 0; i < CLIENTS; i++) {
+        size_t first = i * (EVENTS / CLIENTS);
+        snprintf(names[i], sizeof names[i], i % 2 ? "%05zu" : "%04zu", i % 2 ? first : first / 10);
+        clients[i] = (struct client){.next = first, .step = 1};
+        clients[i].call = open_now(world, &clients[i].stream, names[i], i % 2 ? EXACT : 0);
+    }
+    clock_step_ms = 1000; /* The live delivery runs out of time after its first event. */
+    size_t size = tell_sorted(world, EVENTS), before = rows_memory_bytes_read;
+    clock_step_ms = 0;
+    assert_int_equal(watches_counts(world->watches).live, 0);
+    turn(world);
+    assert_in_range(rows_memory_bytes_read - before, 1,
+                    size + size / (EVENTS / ROW_EVENTS) * ROWS_EACH * CLIENTS);
+    for (size_t i = 0; i < CLIENTS; i++) {
+        uint64_t first = clients[i].next;
+        read_and_credit(world, &clients[i]);
+        assert_int_equal(clients[i].next - first, i % 2 ? 1 : 10);
+        assert_int_equal(clients[i].complete, 1);
+    }
+}
+
 static void woken_long_polls_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
@@ -379,6 +443,8 @@ int main(void)
         TEST(a_slow_turn_leaves_the_rest_to_later_turns),
         TEST(live_deliveries_share_the_time_of_a_turn),
         TEST(the_catch_up_outruns_any_rate_of_entries),
+        TEST(more_watchers_of_a_topic_do_not_read_more_of_the_history),
+        TEST(a_watcher_of_few_paths_reads_little_of_a_large_revision),
         TEST(woken_long_polls_share_the_time_of_a_turn),
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
         TEST(above_the_budget_one_watcher_finishes_before_another_begins),
