@@ -11,7 +11,10 @@ enum {
     FRAGMENT_BYTES = 1536 * 1024, /* A client that accepts fragments gets at most this much, or one event. */
     /* The node sends a bookmark every 5 s. It is passed on if the watch has been idle for most of that time. */
     NOTIFY_IDLE_MS = 4000,
+    RESPONSE_FACTOR = 2, /* A response in JSON is up to about this many times as large as its chunks. */
     CAPACITY_RETRY_MS = 10,
+    RETRY_BYTES_PER_MS =
+        128 * 1024, /* Larger responses retry less often, so smaller ones get free capacity first. */
     NEXT_PASS_MS = 1,
 };
 
@@ -251,15 +254,23 @@ static size_t bytes_to_copy(const struct watch *watch)
     return bytes;
 }
 
-/* Returns how long the delivery must wait, or 0. Large responses leave a quarter of the node's capacity to
- * requests. */
+/* A client that does not read keeps its response in memory. Above half of the capacity, where such clients are
+ * disconnected, a response must therefore fit within three quarters of it. That leaves room for requests, and
+ * for the smaller responses of other watches. */
+static bool has_capacity(const struct capacity *capacity, size_t bytes)
+{
+    size_t used = capacity_bytes_used(capacity), unused = capacity_bytes_free(capacity);
+    return used <= unused || used + RESPONSE_FACTOR * bytes <= (used + unused) / 4 * 3;
+}
+
+/* Returns how long the delivery must wait, or 0. */
 static uint64_t delay_ms(const struct watch_rpc *state, const struct watch *watch)
 {
     struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
     size_t bytes = bytes_to_copy(watch);
     if (bytes < STREAM_PACED_BYTES) return 0;
-    const struct capacity *capacity = dispatcher->shared->capacity;
-    if (capacity_bytes_free(capacity) <= capacity_bytes_used(capacity) / 3) return CAPACITY_RETRY_MS;
+    if (!has_capacity(dispatcher->shared->capacity, bytes))
+        return CAPACITY_RETRY_MS + bytes / RETRY_BYTES_PER_MS;
     return stream_pace_take(dispatcher, bytes) ? 0 : NEXT_PASS_MS;
 }
 

@@ -1,7 +1,10 @@
 """Revisions and events that are too large to send at once, through both APIs, on a node with 384 MiB."""
 
+import base64
 import contextlib
+import json
 import os
+import socket
 
 import pytest
 
@@ -106,6 +109,34 @@ def test_a_delete_that_exceeds_the_history_reaches_the_watchers_that_can_take_it
         canceled = whole.receive()
         assert canceled.canceled and not canceled.events and canceled.compact_revision == revision + 1
         assert "fragment=true" in canceled.cancel_reason
+
+
+def stalled_gateway_watchers(stack, node, count, prefix):
+    """Opens etcd watches with previous values, whose clients read nothing."""
+    request = {name: base64.b64encode(value).decode() for name, value in prefix_range(prefix).items()}
+    body = json.dumps({"create_request": request | {"prev_kv": True}}).encode()
+    for _ in range(count):
+        connection = stack.enter_context(socket.socket())
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        connection.connect(("127.0.0.1", node.etcd_port))
+        connection.sendall(b"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+    until(lambda: metric(node, "watches") >= count, "the watches are open", pause_s=0.02)
+
+
+def test_unread_large_revisions_leave_room_for_the_events_of_other_watches(node):
+    with contextlib.ExitStack() as stack:
+        client = stack.enter_context(node.grpc())
+        for i in range(8):
+            client.put(b"a/%d" % i, VALUE)
+        stalled_gateway_watchers(stack, node, 10, b"a/")
+        reader = stack.enter_context(watch(client, key=b"other"))
+        client.call("DeleteRange", **prefix_range(b"a/"))
+        half = metric(node, "http_bytes_in_flight_max") / 2
+        until(lambda: metric(node, "http_bytes_in_flight") > half, "the unread responses are in memory", pause_s=0.02)
+        for _ in range(20):
+            revision = client.put(b"other", VALUE[:100_000])
+            assert reader.receive().events[0].kv.mod_revision == revision
+        assert metric(node, "watches") == 11, "the events had to wait until a stalled client was disconnected"
 
 
 def test_clients_that_do_not_read_their_initial_state_take_bounded_memory(node):
