@@ -309,6 +309,25 @@ static void more_watchers_of_a_topic_do_not_read_more_of_the_history(void **stat
     assert_in_range(bytes_read_for(*state, 20), 1, 2 * alone);
 }
 
+static size_t bytes_read_to_complete(struct world *world, struct client *client)
+{
+    size_t before = rows_memory_bytes_read;
+    for (read_and_credit(world, client); !client->complete; read_and_credit(world, client)) turn(world);
+    return rows_memory_bytes_read - before;
+}
+
+static void parts_are_chosen_again_after_permissions_have_changed(void **state)
+{
+    struct world *world = *state;
+    struct client clients[3];
+    for (size_t i = 0; i < 3; i++) open_client(world, &clients[i], "", 0);
+    tell_sorted(world, MANY);
+    bytes_read_to_complete(world, &clients[0]);
+    size_t reused = bytes_read_to_complete(world, &clients[1]);
+    watches_access(world->watches);
+    assert_true(bytes_read_to_complete(world, &clients[2]) > reused);
+}
+
 static void a_watcher_of_few_paths_reads_little_of_a_large_revision(void **state)
 {
     struct world *world = *state;
@@ -444,6 +463,7 @@ int main(void)
         TEST(live_deliveries_share_the_time_of_a_turn),
         TEST(the_catch_up_outruns_any_rate_of_entries),
         TEST(more_watchers_of_a_topic_do_not_read_more_of_the_history),
+        TEST(parts_are_chosen_again_after_permissions_have_changed),
         TEST(a_watcher_of_few_paths_reads_little_of_a_large_revision),
         TEST(woken_long_polls_share_the_time_of_a_turn),
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
