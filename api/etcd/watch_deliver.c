@@ -263,15 +263,24 @@ static bool has_capacity(const struct capacity *capacity, size_t bytes)
     return used <= unused || used + RESPONSE_FACTOR * bytes <= (used + unused) / 4 * 3;
 }
 
-/* Returns how long the delivery must wait, or 0. */
-static uint64_t delay_ms(const struct watch_rpc *state, const struct watch *watch)
+/* Returns how long a delivery that copies these bytes must wait, or 0. */
+static uint64_t delay_ms(struct dispatcher *dispatcher, size_t bytes)
 {
-    struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
-    size_t bytes = bytes_to_copy(watch);
     if (bytes < STREAM_PACED_BYTES) return 0;
     if (!has_capacity(dispatcher->shared->capacity, bytes))
         return CAPACITY_RETRY_MS + bytes / RETRY_BYTES_PER_MS;
     return stream_pace_take(dispatcher, bytes) ? 0 : NEXT_PASS_MS;
+}
+
+/* The transport counts a response only when it is complete. Other threads must see a large one sooner, or they
+ * would all build one at the same time. */
+static void process_counted(struct watch_rpc *state, struct watch *watch, size_t bytes)
+{
+    struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
+    size_t counted = bytes > FRAGMENT_BYTES ? RESPONSE_FACTOR * bytes : 0;
+    if (counted) capacity_resize(dispatcher->shared->capacity, dispatcher->metrics, 0, counted);
+    process_delivery(state, watch);
+    if (counted) capacity_resize(dispatcher->shared->capacity, dispatcher->metrics, counted, 0);
 }
 
 void watch_deliver(struct watch_rpc *state)
@@ -280,13 +289,14 @@ void watch_deliver(struct watch_rpc *state)
         if (!state->fragmenting) watch_progress_step(state);
         struct watch *watch = state->fragmenting ? state->fragmenting : TAILQ_FIRST(&state->ready);
         if (!watch || watch->queue != &state->ready || rpc_is_congested(state->rpc)) return;
-        uint64_t delay = delay_ms(state, watch);
+        size_t bytes = bytes_to_copy(watch);
+        uint64_t delay = delay_ms(rpc_dispatcher(state->rpc), bytes);
         if (delay) {
             rpc_set_timer(state->rpc, delay);
             return;
         }
         watch_enqueue(watch, NULL);
-        process_delivery(state, watch);
+        process_counted(state, watch, bytes);
     }
 }
 

@@ -139,6 +139,20 @@ def test_unread_large_revisions_leave_room_for_the_events_of_other_watches(node)
         assert metric(node, "watches") == 11, "the events had to wait until a stalled client was disconnected"
 
 
+def test_api_threads_do_not_all_build_a_large_response_at_the_same_time(tmp_path):
+    with SmallNode(tmp_path / "node", "--api-threads", "8") as node, contextlib.ExitStack() as stack:
+        client = stack.enter_context(node.grpc())
+        for i in range(24):
+            client.put(b"a/%d" % i, VALUE)
+        with contextlib.ExitStack() as stalled:
+            stalled_gateway_watchers(stalled, node, 32, b"a/")
+            reader = stack.enter_context(watch(client, **prefix_range(b"a/"), prev_kv=True, fragment=True))
+            client.call("DeleteRange", **prefix_range(b"a/"))
+            until(lambda: metric(node, "http_bytes_in_flight") > 24 * len(VALUE), "a response is in memory", pause_s=0.02)
+        assert len(fragments(reader)[1]) == 24
+        until(lambda: metric(node, "watches") == 1, "the stalled watches have ended", pause_s=0.02)
+
+
 def test_clients_that_do_not_read_their_initial_state_take_bounded_memory(node):
     with contextlib.ExitStack() as stalled, node.grpc() as client:
         for i in range(12):
