@@ -448,9 +448,8 @@ uint64_t watches_next_ms(const struct watches *watches)
 {
     bool woken = !link_is_empty(&watches->woken);
     bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
-                watches->state_counts[WATCHER_IN_PARTS] || (woken && !response_backlog_is_full()) ||
-                watches->due || !link_is_empty(&watches->over) || watches->ended ||
-                pending_has_granted(watches->pending);
+                parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due ||
+                !link_is_empty(&watches->over) || watches->ended || pending_has_granted(watches->pending);
     if (busy) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);

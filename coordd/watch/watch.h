@@ -39,6 +39,7 @@ struct watches_view {
     uint64_t now_ms;
     uint64_t latest_ms; /* the latest clock reading of this iteration; after now_ms if a flush took long */
     uint64_t no_leader_since_ms; /* since when no leader has been known; 0 while one is known */
+    bool awaits_quorum; /* This node is the leader, and its followers are late. Large revisions then wait. */
 };
 void watches_see(struct watches *watches, const struct watches_view *view);
 

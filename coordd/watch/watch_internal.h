@@ -111,9 +111,10 @@ struct topic {
 
 struct topics {
     struct ranges ranges;
-    struct map by_hash;                   /* chains of topics */
-    uint32_t lengths[EVENT_PATH_MAX + 1]; /* the number of prefix topics for each length of prefix */
-    uint16_t used[EVENT_PATH_MAX + 1];    /* the lengths that are in use, in ascending order */
+    struct map by_hash;                         /* chains of topics */
+    uint32_t lengths[EVENT_PATH_MAX + 1];       /* the number of prefix topics for each length of prefix */
+    uint16_t used[EVENT_PATH_MAX + 1];          /* the lengths that are in use, in ascending order */
+    uint32_t exact_lengths[EVENT_PATH_MAX + 1]; /* the number of topics of a single path, by its length */
     size_t used_count, count;
     uint64_t serial; /* of the newest topic */
 };
@@ -307,6 +308,8 @@ void holds_catch_up(struct watches *watches);
 /* watch_parts.c */
 /* Sends the watcher its events of this revision from the history, beginning with the one at `ordinal`. */
 void parts_begin(struct watches *watches, struct watcher *watcher, uint64_t revision, size_t ordinal);
+/* Returns true if parts_step has work now. */
+bool parts_pending(const struct watches *watches);
 /* Returns true if a watcher has reached the end of its revision. */
 bool parts_step(struct watches *watches);
 

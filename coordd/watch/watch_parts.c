@@ -151,10 +151,17 @@ static void send_part(struct watches *watches, struct watcher *watcher)
     finish(watches, watcher);
 }
 
+/* Followers do not respond while they apply a large revision, and they begin when the leader has finished. If they
+ * share processors with the leader, its deliveries could slow them down until it loses its quorum. */
+bool parts_pending(const struct watches *watches)
+{
+    return watches->state_counts[WATCHER_IN_PARTS] && !watches->view.awaits_quorum;
+}
+
 bool parts_step(struct watches *watches)
 {
     struct link *head = &watches->states[WATCHER_IN_PARTS];
-    if (link_is_empty(head)) return false;
+    if (!parts_pending(watches)) return false;
     uint64_t floor = events_floor(watches->view.rows), until_ms = boottime_ms() + WATCH_STEP_MS;
     size_t waiting = watches->state_counts[WATCHER_WAITING];
     for (size_t i = 0; i < PARTS_PER_TURN && !link_is_empty(head); i++) {

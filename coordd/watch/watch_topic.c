@@ -74,6 +74,8 @@ void topics_show(struct topics *topics, struct topic *topic)
         ranges_add(&topics->ranges, &topic->range);
     else if (topic->prefix)
         count_length(topics, topic->path.size, 1);
+    else if (topic->path.size <= EVENT_PATH_MAX)
+        topics->exact_lengths[topic->path.size]++;
 }
 
 void topics_hide(struct topics *topics, struct topic *topic)
@@ -89,6 +91,8 @@ void topics_hide(struct topics *topics, struct topic *topic)
         ranges_remove(&topics->ranges, &topic->range);
     else if (topic->prefix)
         count_length(topics, topic->path.size, -1);
+    else if (topic->path.size <= EVENT_PATH_MAX)
+        topics->exact_lengths[topic->path.size]--;
 }
 
 struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope, struct list types,
@@ -162,8 +166,8 @@ struct topic **topics_of(const struct topics *topics, struct slice path, struct 
         while (hashed < topics->used[i]) hash = hash_byte(hash, path.data[hashed++]);
         collect(&found, hash, slice_of(path.data, hashed), true);
     }
-    while (hashed < path.size) hash = hash_byte(hash, path.data[hashed++]);
-    collect(&found, hash, path, false);
+    if (path.size <= EVENT_PATH_MAX && topics->exact_lengths[path.size])
+        collect(&found, hash_bytes(hash, slice_skip(path, hashed)), path, false);
     ranges_find(&topics->ranges, path, collect_range, &found);
     *count = found.count;
     return found.items;

@@ -355,6 +355,29 @@ static void a_watcher_of_few_paths_reads_little_of_a_large_revision(void **state
     }
 }
 
+static void a_leader_sends_no_parts_while_its_followers_are_late(void **state)
+{
+    struct world *world = *state;
+    struct client client;
+    struct stream single = {0};
+    open_client(world, &client, "", 0);
+    open_now(world, &single, "a4000", EXACT);
+    world->view.awaits_quorum = true;
+    tell_many(world, MANY);
+    turn(world);
+    read_and_credit(world, &client);
+    assert_int_equal(client.next, 0);
+    assert_string_equal(told(&single), "made a4000 4000 at 1;");
+    assert_true(watches_next_ms(world->watches) > world->view.now_ms);
+    world->view.awaits_quorum = false;
+    turn(world);
+    read_and_credit(world, &client);
+    assert_true(client.next > 0);
+    watches_gone(world->watches, client.call->number);
+    deliver(world);
+    buffer_free(&client.stream.text);
+}
+
 static void woken_long_polls_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
@@ -465,6 +488,7 @@ int main(void)
         TEST(more_watchers_of_a_topic_do_not_read_more_of_the_history),
         TEST(parts_are_chosen_again_after_permissions_have_changed),
         TEST(a_watcher_of_few_paths_reads_little_of_a_large_revision),
+        TEST(a_leader_sends_no_parts_while_its_followers_are_late),
         TEST(woken_long_polls_share_the_time_of_a_turn),
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
         TEST(above_the_budget_one_watcher_finishes_before_another_begins),
