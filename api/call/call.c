@@ -190,12 +190,21 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     return !waits || exchange_take_waiting_slot(exchange, problem);
 }
 
+static struct problem certificate_expired(void)
+{
+    return (struct problem){.outcome = OUTCOME_UNAUTHENTICATED, .detail = SLICE(CERTIFICATE_EXPIRED_DETAIL)};
+}
+
 bool call_prepare(struct exchange *exchange, struct call *call, const struct request_info *info,
                   struct problem *problem)
 {
     CHECK(call->caller && !exchange->operation);
     if (dispatcher_of(exchange)->draining) {
         problem->outcome = OUTCOME_SHUTTING_DOWN;
+        return false;
+    }
+    if (exchange->connection->certificate_expired) {
+        *problem = certificate_expired();
         return false;
     }
     if (!call->page && !call->operation->may && !call->operation->path) { /* Only nodes propose it. */
@@ -290,6 +299,15 @@ void call_abandon(struct exchange *exchange)
         call_fail(exchange,
                   &(struct problem){.outcome = OUTCOME_OUTCOME_UNKNOWN,
                                     .detail = SLICE("the client closed its side of the connection")});
+}
+
+void call_end_for_certificate(struct exchange *exchange)
+{
+    struct problem problem = certificate_expired();
+    if (exchange->stream)
+        stream_cancel(exchange->stream);
+    else if (call_is_long_lived(exchange))
+        call_fail(exchange, &problem);
 }
 
 /* --- responses --- */

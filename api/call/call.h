@@ -28,6 +28,8 @@ enum {
     STREAM_CHUNKS_PER_WRITE = 16,
 };
 
+#define CERTIFICATE_EXPIRED_DETAIL "the client certificate has expired; connect again with a new certificate"
+
 struct client_connection;
 struct exchange;
 
@@ -61,6 +63,7 @@ struct client_connection {
     char address_text[80];           /* for the audit log; empty until a request needs it */
     uint64_t owner;                  /* the quota client that the connection counts against; 0: none */
     LIST_HEAD(, exchange) exchanges; /* those that have passed call_prepare */
+    bool certificate_expired;        /* The client's certificate has expired, so no call is accepted. */
 };
 
 /* One request and its response. Protocols may read this struct, but only the files of api/call/ change it. */
@@ -168,6 +171,8 @@ bool call_is_long_lived(const struct exchange *exchange);
  * with send_error, and a stream with a last stream_write. If no response is needed, exchange_close is
  * enough. */
 void call_abandon(struct exchange *exchange);
+/* The client's certificate has expired. This ends a stream or a call that may wait, like call_abandon. */
+void call_end_for_certificate(struct exchange *exchange);
 
 /* --- streams (stream_queue.c) --- */
 

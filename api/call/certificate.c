@@ -3,6 +3,7 @@
 #include <openssl/x509v3.h>
 #include <stdbool.h>
 #include <string.h>
+#include <time.h>
 
 /* The name appears in logs and policies, so an unsuitable one is rejected rather than truncated or
  * altered. */
@@ -38,4 +39,16 @@ char *certificate_name(const X509 *certificate)
     if (first < 0) return alternative(certificate);
     if (X509_NAME_get_index_by_NID(subject, NID_commonName, first) >= 0) return NULL;
     return copy(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
+}
+
+uint64_t certificate_chain_end_ms(const STACK_OF(X509) * chain)
+{
+    uint64_t first_ms = UINT64_MAX;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        struct tm end;
+        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &end) != 1) continue;
+        uint64_t end_ms = (uint64_t)timegm(&end) * 1000;
+        if (end_ms < first_ms) first_ms = end_ms;
+    }
+    return first_ms;
 }

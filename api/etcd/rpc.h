@@ -137,6 +137,8 @@ void rpc_fail(struct rpc *rpc, enum rpc_code code, const char *format, ...)
 /* Finishes the RPC with the status for a failed call (rpc_status_of). If an earlier command of the RPC may
  * have taken effect, it never uses an error that clients treat as "not sent". */
 void rpc_fail_call(struct rpc *rpc, const struct call *call);
+/* Returns true if the RPC has failed because its client lacks a valid credential or a permission. */
+bool rpc_was_denied(const struct rpc *rpc);
 
 /* --- the transport's side --- */
 
@@ -168,6 +170,8 @@ uint64_t rpc_host_deadline_ms(const struct rpc_host *host);
 bool rpc_host_is_full(const struct rpc_host *host);
 /* Finishes all RPCs. Call it after dispatcher_drain. */
 void rpc_host_drain(struct rpc_host *host);
+/* Ends the RPCs of the connections whose client certificates have expired. */
+void rpc_host_end_expired(struct rpc_host *host);
 
 /* Returns the method with this gRPC path. If there is none, it returns NULL and sets `status` to
  * Unimplemented with advice. */

@@ -320,20 +320,44 @@ void rpc_submit_detached(struct rpc *rpc, struct call *call)
     mailbox_notify(dispatcher->shared->mailbox, notice);
 }
 
+/* After Unavailable, a client resumes its stream on a new connection, which may have a renewed certificate. */
+static struct rpc_status certificate_expired(const struct rpc *rpc)
+{
+    return (struct rpc_status){rpc->method->flags & RPC_SERVER_STREAM ? RPC_UNAVAILABLE : RPC_UNAUTHENTICATED,
+                               SLICE("coordd: unauthenticated: " CERTIFICATE_EXPIRED_DETAIL)};
+}
+
 void rpc_fail_call(struct rpc *rpc, const struct call *call)
 {
     bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
     bool unauthenticated = call->outcome == OUTCOME_UNAUTHENTICATED;
+    if (rpc->finished) return;
+    rpc->denied = unauthenticated || call->outcome == OUTCOME_FORBIDDEN;
     /* clientv3 repeats a request after etcd's own errors for a missing or invalid token. That is safe for a
      * method whose `close` undoes its commands. */
     if (unauthenticated && rpc->commands && !rpc->method->close)
         rpc_finish(rpc,
                    RPC_STATUS(UNAUTHENTICATED, "coordd: unauthenticated: the credential has expired or was "
                                                "revoked; the request may have been applied"));
+    else if (unauthenticated && rpc->admission.connection->certificate_expired)
+        rpc_finish(rpc, certificate_expired(rpc));
     else if (rpc->commands && problem_facts(call->outcome)->retryable)
         rpc_finish(rpc, ETCD_TIMED_OUT);
     else if (unauthenticated && anonymous)
         rpc_finish(rpc, ETCD_USER_EMPTY);
     else
         rpc_finish(rpc, rpc_status_of(call->outcome, call->detail, &rpc->arena));
+}
+
+bool rpc_was_denied(const struct rpc *rpc)
+{
+    return rpc->denied;
+}
+
+/* An RPC that awaits a command gets its result, and fails if it needs another call. */
+void rpc_host_end_expired(struct rpc_host *host)
+{
+    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+        if (!rpc->finished && rpc->admission.connection->certificate_expired && !rpc_awaits_command(rpc))
+            rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_UNAUTHENTICATED});
 }

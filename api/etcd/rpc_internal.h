@@ -58,6 +58,7 @@ struct rpc {
 
     bool require_leader, received, paused, finished;
     bool authenticated;  /* rpc_idle.c has found its credential valid. */
+    bool denied;         /* It failed because its client lacks a credential or a permission. */
     bool has_streams;    /* api/call/ counts the bytes of streams, so the responses are not counted again. */
     bool ready;          /* It is in host->ready. */
     bool congested;      /* The service is owed a `drained`. */

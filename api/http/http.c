@@ -59,6 +59,7 @@ static void on_alarm(h2o_socket_t *socket, const char *error)
         loop->accept_again_ms = 0;
         accept_start(loop);
     }
+    secure_expire(loop);
     flight_expire(loop);
     file_expire(loop);
     refuse_send_delayed(loop, loop_now_ms(loop));
@@ -78,7 +79,8 @@ static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb cal
  * again. This takes a system call every few seconds rather than one for each call. */
 static void set_alarm(struct loop *loop)
 {
-    const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors, NULL};
+    const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors,
+                                        &loop->certificates, NULL};
     uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
     /* RPCs that have work now need no alarm, because the next pass does not wait. */
     uint64_t rpcs_ms = loop->rpcs ? rpc_host_deadline_ms(loop->rpcs) : 0;
@@ -177,6 +179,7 @@ static void close_loop(struct loop *loop)
     }
     heap_free(&loop->timeouts);
     heap_free(&loop->handshakes);
+    heap_free(&loop->certificates);
     heap_free(&loop->backup_pauses);
     heap_free(&loop->delayed_errors);
     buffer_free(&loop->scratch);

@@ -97,6 +97,7 @@ struct loop {
     int failing;                  /* a moving average of the share of failed handshakes, in 1024ths */
     uint64_t failed_ms;           /* when the last handshake failed */
     struct offender offenders[HTTP_OFFENDERS];
+    struct heap certificates; /* the next checks of client certificates */
 
     uint64_t view_version;     /* the version of the node's view from which the next two were formatted */
     char leader[64], term[24]; /* the values of Coord-Leader and Coord-Term */
@@ -144,6 +145,9 @@ struct connection {
     struct timer timeout;            /* fires at until_ms or earlier */
     struct framing framing; /* It may be several requests ahead of h2o, if the client pipelines them. */
     uint64_t requests;      /* The number of requests that h2o has passed to us. */
+
+    uint64_t certificate_ends_ms; /* when the client's certificate expires, in Unix time */
+    struct timer certificate_check;
 };
 
 /* The file of a Unix socket. It is removed at shutdown unless another process has replaced it. */
@@ -238,6 +242,13 @@ bool secure_is_http2(const struct connection *connection);
 void secure_skip_close_notify(const struct connection *connection);
 /* Returns the name in the client's verified certificate, or NULL. It lives as long as the connection. */
 const char *connection_certificate(const struct connection *connection);
+
+/* --- http_secure_expiry.c --- */
+
+/* Call this after a handshake in which the client has presented a certificate. */
+void secure_watch_expiry(struct connection *connection, const SSL *tls);
+/* Ends the connections whose client certificates have expired. */
+void secure_expire(struct loop *loop);
 
 /* --- http_accept.c --- */
 

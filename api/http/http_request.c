@@ -236,6 +236,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     size_t none = metrics_row_of_none(loop->metrics);
     struct problem problem = {0};
     begin_request(connection, req);
+    if (connection->client.certificate_expired) req->http1_is_persistent = 0;
     /* The console's files contain no data, so links from other sites may open them. */
     if (page && page->console) head.origin = head.site = (struct slice){0};
     if (connection->plaintext_on_tls && !(page && page->open)) {

@@ -189,6 +189,7 @@ void secure_close(struct connection *connection)
     struct secure *secure = connection->secure;
     if (!secure) return;
     heap_remove(&connection->loop->handshakes, &secure->turn);
+    heap_remove(&connection->loop->certificates, &connection->certificate_check);
     BIO_free(secure->direct);
     BIO_free(secure->of_h2o);
     free(secure->name);
@@ -263,6 +264,7 @@ static void finish(struct secure *secure)
     X509 *certificate = SSL_get0_peer_certificate(secure->tls);
     secure->done = true;
     secure->name = certificate ? certificate_name(certificate) : NULL;
+    if (certificate) secure_watch_expiry(secure->connection, secure->tls);
     write_to(secure, secure->of_h2o);
     update_failure_rate(secure->connection->loop, 0);
     metric_add(&secure->connection->loop->metrics->handshakes, 1);

@@ -101,6 +101,24 @@ def test_a_retry_that_is_denied_when_its_turn_comes_loses_its_key(guarded, admin
     until(lambda: not contenders(admin, name), "the waiter's key is deleted")
 
 
+@pytest.mark.parametrize("method", ["Lock", "Campaign"])
+@pytest.mark.parametrize("lost", LOSSES)
+@pytest.mark.parametrize("steps", [(1, 1, 1), (1, 2), (3,)], ids=["apart", "with_unlock", "all_at_once"])
+def test_a_key_that_was_rewritten_during_the_wait_is_deleted(guarded, admin, name, method, lost, steps):
+    change, error = LOSSES[lost]
+    held = hold(admin, name)
+    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
+        lease = client.grant()
+        operations = iter([{"op": "kv.put", "key": key_of(name, lease).decode(), "value": "x", "ignore_lease": True}, change,
+                           {"op": "kv.delete", "key": held.decode()}])
+        with start_waiting(guarded, client, method, name, lease) as waiter:
+            for count in steps:
+                as_admin(guarded, "POST", "/v1/txn", {"then": list(itertools.islice(operations, count))})
+            assert waiter.error().args == error
+    wait_for_cleanups(admin, name)
+    assert not contenders(admin, name)
+
+
 def test_a_denied_request_does_not_delete_the_key_with_which_another_has_won(guarded, admin, name):
     held = hold(admin, name)
     with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:

@@ -1,7 +1,9 @@
 """Certificates for tests, made by openssl when they run: none can expire in the tree."""
 
+import calendar
 import ssl
 import subprocess
+import time
 
 CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
 CA_CONFIG = """[ca]
@@ -58,13 +60,18 @@ class Authority:
         return files
 
     def reissue(self, name, file, year):
-        """Writes FILE.pem and returns its path. It has the key of NAME.pem, and is valid only in that year.
+        """Writes FILE.pem and returns its path. It has the key of NAME.pem, and is valid only in that year."""
+        return self.issue_between(name, file, *(calendar.timegm((each, 1, 1, 0, 0, 0)) for each in (year, year + 1)))
+
+    def issue_between(self, name, file, start_s, end_s):
+        """The same for a certificate that is valid between two Unix times.
 
         `openssl ca` is the only command that accepts dates in the past in both OpenSSL 3.0 and 3.5.
         """
+        start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(each)) for each in (start_s, end_s))
         (self.directory / "ca.cnf").write_text(CA_CONFIG)
         (self.directory / "index").write_text("")
         self.run("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "ca.key", "-rand_serial",
-                 "-startdate", f"{year}0101000000Z", "-enddate", f"{year + 1}0101000000Z", "-extfile", f"{name}.ext",
+                 "-startdate", start, "-enddate", end, "-extfile", f"{name}.ext",
                  "-in", f"{name}.csr", "-out", f"{file}.pem")
         return self.directory / f"{file}.pem"

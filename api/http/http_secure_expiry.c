@@ -1,0 +1,68 @@
+/* Ends a connection when its client's certificate expires. A client that has renewed its certificate can only
+ * present it on a new connection.
+ *
+ * Waiting requests and streams end immediately. Other requests in flight get their responses, because they may
+ * have taken effect, and no further request is accepted. */
+#include "api/http/http.h"
+
+#include "api/call/certificate.h"
+#include "api/etcd/rpc.h"
+
+#include <time.h>
+
+enum { RECHECK_MS = 60 * 1000 }; /* The wall clock may be set while the timer runs. */
+
+static uint64_t remaining_ms(const struct connection *connection)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return connection->certificate_ends_ms > now_ms ? connection->certificate_ends_ms - now_ms : 0;
+}
+
+static void check_after(struct connection *connection, uint64_t ms)
+{
+    struct loop *loop = connection->loop;
+    heap_set(&loop->certificates, &connection->certificate_check,
+             loop_now_ms(loop) + (ms < RECHECK_MS ? ms : RECHECK_MS));
+}
+
+void secure_watch_expiry(struct connection *connection, const SSL *tls)
+{
+    connection->certificate_ends_ms = certificate_chain_end_ms(SSL_get0_verified_chain(tls));
+    check_after(connection, remaining_ms(connection));
+}
+
+/* This may close the connection. */
+static void expire(struct connection *connection)
+{
+    struct request *request = &connection->request;
+    struct exchange *exchange = &request->exchange;
+    connection->client.certificate_expired = true;
+    if (connection->grpc) {
+        etcd_shut(connection);
+    } else if (request->gateway || exchange->call || exchange->stream) {
+        request->req->http1_is_persistent = 0;
+        if (!request->gateway) call_end_for_certificate(exchange);
+    } else if (!connection->closing && flight_is_idle(connection)) {
+        connection_shut(connection);
+    }
+}
+
+void secure_expire(struct loop *loop)
+{
+    uint64_t now_ms = loop_now_ms(loop);
+    bool has_rpcs = false;
+    for (struct timer *first; (first = heap_first(&loop->certificates)) && first->at_ms <= now_ms;) {
+        struct connection *connection = CONTAINER_OF(first, struct connection, certificate_check);
+        uint64_t ms = remaining_ms(connection);
+        heap_remove(&loop->certificates, first);
+        if (ms) {
+            check_after(connection, ms);
+        } else {
+            has_rpcs |= connection->etcd;
+            expire(connection);
+        }
+    }
+    if (has_rpcs) rpc_host_end_expired(loop->rpcs);
+}

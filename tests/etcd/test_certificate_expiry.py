@@ -1,0 +1,68 @@
+"""A client certificate that expires while its connection is open loses its access, in every protocol."""
+
+import contextlib
+import http.client
+import time
+
+import pytest
+
+from tests.etcd.servers import EtcdNode, metric
+from tests.etcd.test_auth import ADMIN, as_admin
+from tests.etcd.test_lock import contenders, key_of, start
+from tests.support.authority import Authority, client_context
+from tests.support.node import read_answer, readable, until
+
+EXPIRED = "the client certificate has expired; connect again with a new certificate"
+DENIED = ("UNAUTHENTICATED", f"coordd: unauthenticated: {EXPIRED}")
+LIFE_S = 5
+
+
+@pytest.mark.timing
+def test_waits_streams_and_connections_end(tmp_path):
+    authority = Authority(tmp_path, "ours")
+    certificate, key = authority.certificate("node", names="DNS:localhost,IP:127.0.0.1")
+    renewed = authority.certificate("alice")
+    (tmp_path / "admin").write_text(ADMIN)
+    (tmp_path / "admin").chmod(0o600)
+    with contextlib.ExitStack() as stack:
+        enter = stack.enter_context
+        node = enter(EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate), "--tls-key", str(key),
+                              "--tls-client-ca", str(authority.ca), "--admin-token-file", str(tmp_path / "admin")))
+        port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
+        as_admin(node, "PUT", "/v1/auth/policies/cert:alice", {"rules": [{"path": "/*", "may": ["read", "use"]}]})
+        as_admin(node, "POST", "/v1/locks/a/acquire?mode=shared&ttl=1h")
+        admin = enter(node.grpc(ca=authority.ca, token=ADMIN))
+        held = admin.call("Lock", name=b"jobs", lease=admin.grant()).key
+
+        def send(identity, method, path):
+            connection = http.client.HTTPSConnection("localhost", port, timeout=4 * LIFE_S, context=client_context(authority.ca, identity))
+            stack.callback(connection.close)
+            connection.request(method, path)
+            return connection
+
+        brief = authority.issue_between("alice", "brief", time.time() - 60, time.time() + LIFE_S), renewed[1]
+        idle, lasting = send(brief, "GET", "/v1/auth/me"), send(renewed, "GET", "/v1/auth/me")
+        assert read_answer(idle)[0] == read_answer(lasting)[0] == 200
+        writer = send(brief, "POST", "/v1/locks/a/acquire?wait=10m")
+        hold = send(brief, "POST", "/v1/locks/b/hold").getresponse()
+        successor = send(renewed, "POST", "/v1/locks/b/acquire?wait=10m")
+        grpc = enter(node.grpc(ca=authority.ca, identity=brief))
+        gateway = enter(node.gateway(context=client_context(authority.ca, brief)))
+        watches, leases = metric(node, "watches"), [grpc.grant(), gateway.grant()]
+        waiters = [enter(start(client, "Lock", name=b"jobs", lease=lease)) for client, lease in zip((grpc, gateway), leases)]
+        until(lambda: metric(node, "watches") == watches + 4, "both requests wait")
+        grpc.put(key_of(b"jobs", leases[0]), b"rewritten", lease=leases[0])
+        watch = enter(grpc.stream("Watch", {"create_request": {"key": b"watched"}}))
+        assert watch.receive().created
+
+        status, headers, problem = read_answer(writer)
+        assert (status, problem["detail"], headers["Connection"]) == (401, EXPIRED, "close")
+        assert [waiter.error().args for waiter in waiters] == [DENIED, DENIED]
+        assert watch.error().args == ("UNAVAILABLE", DENIED[1])
+        assert hold.status == 200 and hold.read()
+        assert read_answer(successor)[0] == 201
+        until(lambda: contenders(admin, b"jobs") == [held], "the waiters' keys are deleted")
+        until(lambda: readable(idle.sock), "the idle connection is closed")
+        assert grpc.error("Put", key=b"late").code == "UNAVAILABLE"
+        lasting.request("POST", "/v1/locks/a/acquire?mode=shared&wait=10s")
+        assert read_answer(lasting)[0] == 201
