@@ -2,7 +2,6 @@
  * applies the entry. The node itself checks the calls that have no log entry. */
 #include "coordd/node/request/authorize.h"
 
-#include "coord/access_later.h"
 #include "coord/metrics_access.h"
 #include "coord/primitive/auth.h"
 #include "coord/primitive/backup.h"
@@ -36,17 +35,7 @@ void authorize_prepare(struct node *node, struct call *call)
 
 void authorize_explain(struct node *node, const struct apply *apply)
 {
-    for (struct answer *answer = apply->answers; answer; answer = answer->next) {
-        bool denied = answer->outcome == OUTCOME_UNAUTHENTICATED || answer->outcome == OUTCOME_FORBIDDEN;
-        struct call *call =
-            denied && !answer->detail.size ? pending_call_at(node->pending, answer->to_index) : NULL;
-        if (!call) continue;
-        struct apply check;
-        apply_begin(&check, node->rows, &call->arena, apply->index, apply->term, apply->time_ms);
-        check.caller = access_stored_caller(&call->arena, call->caller);
-        if (!access_admits(&check, call->operation, call->args) && check.answers->outcome == answer->outcome)
-            answer->detail = check.answers->detail;
-    }
+    if (node->request.authorization.on) denied_waits_applied(node, apply);
 }
 
 /* Whether this node has an admin token and is about to turn access control on. It serves no client until
@@ -165,6 +154,7 @@ void authorize_refresh(struct node *node)
     authorization->on = on;
     authorization->changed = changed;
     authorization->compared_session = 0;
+    authorization->denied_waits.wanted = true;
     watches_access(node->watches);
 }
 
@@ -172,6 +162,7 @@ void authorize_tick(struct node *node)
 {
     foreign_peers_tick(node);
     authorize_refresh(node);
+    denied_waits_tick(node);
     report_admins(node);
     activate(node);
 }
