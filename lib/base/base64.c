@@ -4,16 +4,20 @@ static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuv
 
 void base64_encode(struct slice bytes, struct buffer *out)
 {
+    if (!bytes.size) return;
+    size_t size = (bytes.size + 2) / 3 * 4;
+    uint8_t *at = buffer_reserve(out, size);
     for (size_t i = 0; i < bytes.size; i += 3) {
         size_t left = bytes.size - i;
         uint32_t word = (uint32_t)bytes.data[i] << 16;
         if (left > 1) word |= (uint32_t)bytes.data[i + 1] << 8;
         if (left > 2) word |= bytes.data[i + 2];
-        buffer_add_byte(out, (uint8_t)alphabet[word >> 18]);
-        buffer_add_byte(out, (uint8_t)alphabet[word >> 12 & 63]);
-        buffer_add_byte(out, left > 1 ? (uint8_t)alphabet[word >> 6 & 63] : '=');
-        buffer_add_byte(out, left > 2 ? (uint8_t)alphabet[word & 63] : '=');
+        *at++ = (uint8_t)alphabet[word >> 18];
+        *at++ = (uint8_t)alphabet[word >> 12 & 63];
+        *at++ = left > 1 ? (uint8_t)alphabet[word >> 6 & 63] : '=';
+        *at++ = left > 2 ? (uint8_t)alphabet[word & 63] : '=';
     }
+    out->size += size;
 }
 
 static bool digit(uint8_t byte, uint32_t *value)
