@@ -67,6 +67,7 @@ static struct mail collect_input(struct node *node)
     renewals_begin_turn(node);
     wall_clocks_refresh(node);
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
+        raft_stalled(node->raft, node->now_ms - last_ms);
         lease_clock_gap(node->leases, node->now_ms - last_ms);
         heartbeats_gap(node->heartbeats, node->now_ms - last_ms, node->now_ms);
     }

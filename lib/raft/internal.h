@@ -30,7 +30,8 @@ struct raft {
     uint64_t round_answered, index_answered; /* follower: what it last acknowledged in this term */
     uint64_t heartbeat_at_ms;                /* leader: when the next heartbeat is due */
     uint64_t quorum_at_ms;                   /* leader: when to check that a quorum still responds */
-    uint64_t noop;                           /* leader: index of the first entry of its term */
+    uint64_t quorum_grace_ms; /* leader: how much longer its own stalls may postpone that check */
+    uint64_t noop;            /* leader: index of the first entry of its term */
     /* Leader: the target, the deadline and the time of the last RAFT_TIMEOUT_NOW of a leadership transfer.
      * The first two are 0 if no transfer is in progress. */
     uint64_t transfer_to, transfer_until_ms, transfer_asked_ms;

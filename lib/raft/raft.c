@@ -97,6 +97,7 @@ static void look_at_quorum(struct raft *raft)
         raft->peers[i].active = false;
     }
     raft->quorum_at_ms = raft->now_ms + raft->settings.election_ms;
+    raft->quorum_grace_ms = raft->settings.election_ms;
     if (active < raft_quorum(raft)) raft_become_follower(raft, raft->hard.term, 0);
 }
 

@@ -144,6 +144,9 @@ void raft_free(struct raft *raft);
 /* Advances the time, which must never go backward. Call it when raft_next_ms is reached; extra calls are
  * harmless. */
 void raft_tick(struct raft *raft, uint64_t now_ms);
+/* Reports that this node sent nothing for this long. A leader then postpones its next check of the quorum, by
+ * one election timeout at most. An entry that stalled the leader will stall the followers next. */
+void raft_stalled(struct raft *raft, uint64_t stall_ms);
 /* Makes the next tick start an election. Use it only if there is no leader that the election could
  * disrupt. */
 void raft_hurry(struct raft *raft);

@@ -24,6 +24,7 @@ void raft_lead(struct raft *raft)
     for (size_t i = 0; i < raft->peer_count; i++) peer_begin(&raft->peers[i], entries_last(&raft->log) + 1);
     raft->heartbeat_at_ms = raft->now_ms;
     raft->quorum_at_ms = raft->now_ms + raft->settings.election_ms;
+    raft->quorum_grace_ms = raft->settings.election_ms;
     raft->noop = raft_append_own(raft, RAFT_NOOP, slice_of(NULL, 0));
 }
 

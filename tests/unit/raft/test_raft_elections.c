@@ -255,6 +255,22 @@ static void a_leader_without_a_quorum_steps_down(void **state)
     net_free(net);
 }
 
+static void stalls_postpone_the_quorum_check_by_one_timeout_at_most(void **state)
+{
+    (void)state;
+    struct net *net = elected(3, 3);
+    uint64_t leader = net_leader(net);
+    struct raft *raft = net->nodes[leader].raft;
+    net_isolate(net, leader, true);
+    raft_tick(raft, net->now_ms += T); /* This check still counts the earlier responses. */
+    for (int i = 0; i < 3; i++) raft_stalled(raft, T / 2);
+    raft_tick(raft, net->now_ms += 2 * T - 1);
+    assert_int_equal(net_status(net, leader).role, RAFT_LEADER);
+    raft_tick(raft, net->now_ms += 1);
+    assert_int_not_equal(net_status(net, leader).role, RAFT_LEADER);
+    net_free(net);
+}
+
 /* A leader is ready only when an entry of its own term is committed (38). */
 static void a_new_leader_is_not_ready_at_once(void **state)
 {
@@ -457,6 +473,7 @@ int main(void)
         cmocka_unit_test(a_quorum_must_miss_the_leader),
         cmocka_unit_test(a_turn_speaks_in_one_term),
         cmocka_unit_test(a_leader_without_a_quorum_steps_down),
+        cmocka_unit_test(stalls_postpone_the_quorum_check_by_one_timeout_at_most),
         cmocka_unit_test(a_new_leader_is_not_ready_at_once),
         cmocka_unit_test(a_lone_voter_saves_its_term_first),
         cmocka_unit_test(a_node_of_an_old_term_helps_to_elect),
