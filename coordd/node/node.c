@@ -58,13 +58,14 @@ static size_t large_bytes(const struct node *node)
  * after all the input received by then had been handled, and any later leader has a different term. */
 static struct mail collect_input(struct node *node)
 {
+    uint64_t busy_ms = boottime_ms() - node->now_ms;
     peers_wait(node->peers, wakeup_next_ms(node));
     struct mail mail = mailbox_take(node->settings.mailbox, large_bytes(node));
     uint64_t last_ms = node->now_ms;
     node_begin_turn(node, boottime_ms());
     applying_begin_turn(node);
     reads_begin_turn(node);
-    renewals_begin_turn(node);
+    renewals_begin_turn(node, busy_ms);
     wall_clocks_refresh(node);
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         raft_stalled(node->raft, node->now_ms - last_ms);

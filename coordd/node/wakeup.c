@@ -33,10 +33,12 @@ static bool has_immediate_work(struct node *node)
 uint64_t wakeup_next_ms(struct node *node)
 {
     uint64_t now_ms = node->now_ms, until_ms = now_ms + 1000;
-    if (node->request.reads.queue.count && !response_backlog_is_full()) return 0;
+    uint64_t paused_ms = node->request.renewals.pause_until_ms;
+    if (node->request.reads.queue.count && !paused_ms && !response_backlog_is_full()) return 0;
     if (node->disk.saving.blocked) return now_ms + 100;
     if (has_immediate_work(node)) return 0;
     if (node->crowded || response_backlog_is_full()) return now_ms + 1;
+    if (paused_ms) earliest(&until_ms, paused_ms);
     earliest(&until_ms, raft_next_ms(node->raft));
     earliest(&until_ms, saving_next_ms(node));
     earliest(&until_ms, pending_next_ms(node->pending));

@@ -23,7 +23,7 @@ struct request_module {
     struct batching batching;
     struct presence presence;
     struct read_index read_index;
-    struct renewal_batches renewal_batches;
+    struct renewals renewals;
     struct reads reads;
     struct admission admission;
     struct costs costs;

@@ -210,7 +210,8 @@ static size_t forwarded_max(struct node *node)
 void read_index_send(struct node *node)
 {
     size_t forwarded = 0, window_bytes = 0;
-    node->request.read_index.holds_back = false;
+    renewals_review_pause(node);
+    node->request.read_index.holds_back = node->request.renewals.pause_until_ms;
     if (!node_open_term(node)) return;
     for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
         bool begins = renewals_may_begin(node, request, &window_bytes);
@@ -508,12 +509,19 @@ static uint64_t give_up_ms(struct node *node, struct read_request *request)
     struct lease_row row;
     uint64_t wait_ms = node_hold_ms(node);
     begin_apply(node, &apply);
-    renewals_collect(node, request->call, &apply);
-    for (size_t i = 0; i < apply.renewal_count; i++)
-        if (lease_get(&apply, apply.renewals[i].lease, &row) && row.ttl_ms / 3 < wait_ms)
-            wait_ms = row.ttl_ms / 3;
+    if (!request->renews) renewals_collect(node, request->call, &apply);
+    for (size_t i = 0; i < (request->renews ? request->count : apply.renewal_count); i++) {
+        uint64_t lease = request->renews ? request->leases[i] : apply.renewals[i].lease;
+        if (lease_get(&apply, lease, &row) && row.ttl_ms / 3 < wait_ms) wait_ms = row.ttl_ms / 3;
+    }
     arena_reset(&node->arena);
     return request->arrived_ms + wait_ms;
+}
+
+/* Such a batch has not been inspected, because finding its TTLs would cost half as much as renewing it. */
+static bool is_queued_batch(struct node *node, const struct read_request *request)
+{
+    return renewals_is_batch(request) && !request->round && !request->sent_ms && node_open_term(node);
 }
 
 static bool has_timed_out(struct node *node, struct read_request *request)
@@ -521,6 +529,8 @@ static bool has_timed_out(struct node *node, struct read_request *request)
     if (request->kind != READ_CALL) return false;
     if (node->now_ms < request->arrived_ms + node->settings.heartbeat_ms) return false;
     if (request->call->operation->kind == OPERATION_RENEWAL) {
+        if (is_queued_batch(node, request))
+            return request->call->abandoned || node->now_ms >= request->arrived_ms + node_hold_ms(node);
         if (renewals_postpone(node, request, BATCH_COMPLETE)) return request->call->abandoned;
         if (!request->give_up_ms) request->give_up_ms = give_up_ms(node, request);
         return node->now_ms >= request->give_up_ms;
@@ -542,9 +552,13 @@ void read_index_reject(struct node *node, enum outcome outcome, const char *deta
             continue;
         }
         struct call *call = request->kind == READ_CALL ? request->call : request->unresolved->call;
-        /* An unresolved response belongs to a command that was executed, so it must not report a failure. */
-        pending_refuse(node->pending, call, request->kind == READ_CALL ? outcome : OUTCOME_OUTCOME_UNKNOWN,
-                       detail);
+        if (request->kind != READ_CALL) /* The command was executed, so its response must not be a failure. */
+            pending_refuse(node->pending, call, OUTCOME_OUTCOME_UNKNOWN, detail);
+        else if (!all && is_queued_batch(node, request))
+            pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
+                           "more batches of renewals are waiting than this node can serve in time");
+        else
+            pending_refuse(node->pending, call, outcome, detail);
         discard(node, request);
     }
 }

@@ -53,7 +53,7 @@ struct read_index {
     struct map by_number; /* The requests that were sent to the leader. */
     uint64_t last_number;
     size_t response_bytes; /* The size of the leader's recent responses to forwarded queries; 0 if unknown. */
-    bool holds_back;       /* A query or a batch may be waiting for an earlier one to finish. */
+    bool holds_back;       /* A read or a batch may be waiting for another request to finish. */
 };
 
 /* Requests are numbered from last_number + 1. */

@@ -204,7 +204,7 @@ static void reject_excess(struct node *node)
 void reads_serve(struct node *node)
 {
     struct reads *reads = &node->request.reads;
-    if (!reads->queue.count) return;
+    if (!reads->queue.count || node->request.renewals.pause_until_ms) return;
     uint64_t began_us = steady_us();
     while (reads->queue.count && reads->spent_us < READS_BUDGET_US && reads->served < READS_PER_TURN &&
            !node_is_crowded(node)) {

@@ -16,21 +16,46 @@
 
 enum { RENEWAL_REPLY_LEVEL = 5 };
 
-static bool is_batch(const struct read_request *request)
+bool renewals_is_batch(const struct read_request *request)
 {
     return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
            request->call->size >= BATCH_BYTES_MIN;
 }
 
-void renewals_begin_turn(struct node *node)
+static bool is_single(const struct read_request *request)
 {
-    node->request.renewal_batches = (struct renewal_batches){0};
+    if (request->kind == READ_REMOTE) return request->renews;
+    return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
+           !renewals_is_batch(request);
+}
+
+void renewals_begin_turn(struct node *node, uint64_t busy_ms)
+{
+    struct renewals *renewals = &node->request.renewals;
+    memset(renewals->until_us, 0, sizeof renewals->until_us);
+    /* A turn of the pause starts no new one, so reads continue even if all turns are long. */
+    if (renewals->pause_until_ms) {
+        if (node->now_ms >= renewals->pause_until_ms) renewals->pause_until_ms = 0;
+    } else if (busy_ms >= LONG_TURN_MS) {
+        renewals->delayed_ms = node->now_ms;
+        renewals->pause_until_ms = node->now_ms + (busy_ms < PAUSE_MS_MAX ? busy_ms : PAUSE_MS_MAX);
+    }
+}
+
+void renewals_review_pause(struct node *node)
+{
+    struct renewals *renewals = &node->request.renewals;
+    if (!renewals->pause_until_ms) return;
+    for (const struct read_request *at = node->request.read_index.first; at; at = at->next)
+        if (is_single(at) && at->arrived_ms <= renewals->delayed_ms) return;
+    renewals->pause_until_ms = 0;
 }
 
 bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase)
 {
-    uint64_t *until_us = &node->request.renewal_batches.until_us[phase];
-    if (!is_batch(request)) return false;
+    uint64_t *until_us = &node->request.renewals.until_us[phase];
+    if (!renewals_is_batch(request)) return false;
+    if (node->request.renewals.pause_until_ms) return true;
     if (!*until_us) {
         *until_us = steady_us() + BATCH_BUDGET_US;
         return false;
@@ -43,7 +68,7 @@ bool renewals_postpone(struct node *node, const struct read_request *request, en
 bool renewals_may_begin(struct node *node, const struct read_request *request, size_t *window_bytes)
 {
     bool begun = node->leader.term ? request->round : request->sent_ms;
-    if (!is_batch(request)) return !begun;
+    if (!renewals_is_batch(request)) return !begun;
     bool fits = *window_bytes < BATCH_WINDOW_BYTES;
     *window_bytes += request->call->size;
     return !begun && fits && !renewals_postpone(node, request, BATCH_BEGIN);
@@ -52,7 +77,7 @@ bool renewals_may_begin(struct node *node, const struct read_request *request, s
 bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 {
     for (const struct read_request *at = node->request.read_index.first; at; at = at->next)
-        if (is_batch(at) && at->arrived_ms <= by_ms) return true;
+        if (renewals_is_batch(at) && at->arrived_ms <= by_ms) return true;
     return false;
 }
 

@@ -13,11 +13,21 @@ struct node;
 enum batch_phase { BATCH_BEGIN, BATCH_COMPLETE, BATCH_PHASES };
 enum { BATCH_BYTES_MIN = 8 * 1024, BATCH_WINDOW_BYTES = 1024 * 1024, BATCH_BUDGET_US = 10000 };
 
-struct renewal_batches {
+/* One read or batch can exceed any budget, and a renewal needs several turns. After a turn of this length, reads
+ * and batches therefore pause until the single renewals that it delayed are complete, but at most equally long. */
+enum { LONG_TURN_MS = 40, PAUSE_MS_MAX = 250 };
+
+struct renewals {
     uint64_t until_us[BATCH_PHASES]; /* When the phase's budget ends; 0 if it is unused in this turn. */
+    uint64_t delayed_ms;             /* The long turn delayed the renewals that had arrived by this time. */
+    uint64_t pause_until_ms;         /* 0 if reads and batches do not pause. */
 };
 
-void renewals_begin_turn(struct node *node);
+/* `busy_ms` is the length of the previous turn. */
+void renewals_begin_turn(struct node *node, uint64_t busy_ms);
+/* Ends the pause if it is no longer needed. Call it after the requests of this turn have been added. */
+void renewals_review_pause(struct node *node);
+bool renewals_is_batch(const struct read_request *request);
 /* Returns true if the request is a large batch and must wait for the next turn. */
 bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase);
 /* Returns true if the request may begin now. Call it for the requests in their order of arrival, also for those

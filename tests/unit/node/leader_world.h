@@ -36,6 +36,7 @@ static struct leader_world {
     struct node leader;
     struct slice commands[NET_LOG_MAX]; /* by log index; the cores replicate only placeholders */
     struct slice sent[FRAME_KINDS];     /* the newest frame of each kind that a node has sent */
+    uint64_t busy_ms;                   /* The length that each turn reports for the previous one. */
     struct call calls[CALLS_MAX];       /* `outcome` is 0 until the node has responded */
     size_t call_count;
     bool disk_full;
@@ -166,7 +167,7 @@ static inline void turn(void)
     node->status = raft_status(node->raft);
     assert_int_equal(node->status.role, RAFT_LEADER);
     pending_clock(node->pending, node->leases, node->now_ms);
-    renewals_begin_turn(node);
+    renewals_begin_turn(node, world.busy_ms);
     requests_propose_cancels(node);
     leader_tasks_propose(node);
     read_index_send(node);

@@ -195,6 +195,39 @@ static void slow_reads_take_turns_and_those_of_departed_clients_never_run(void *
     assert_int_equal(reads[3]->outcome, 0);
 }
 
+static struct call *add_confirmed_read(void)
+{
+    struct call *read = new_call(&world.leader, "lock.list", "");
+    reads_add(&world.leader, read, true);
+    return read;
+}
+
+static void after_a_long_turn_reads_wait_for_the_renewals_that_it_delayed(void **state)
+{
+    const struct call *renewal = send_renewal(create_lease()), *read = add_confirmed_read();
+    (void)state;
+    step_us = 0;
+    world.busy_ms = PAUSE_MS_MAX;
+    turn();
+    world.busy_ms = 0;
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    assert_int_equal(read->outcome, 0);
+    turn();
+    assert_int_equal(read->outcome, OUTCOME_OK);
+}
+
+static void reads_continue_if_all_turns_are_long_and_renewals_stall(void **state)
+{
+    const struct call *renewal = send_renewal(create_lease()), *read = add_confirmed_read();
+    (void)state;
+    step_us = 0;
+    world.busy_ms = LONG_TURN_MS;
+    run_delayed(LONG_TURN_MS + TURN_MS);
+    assert_int_equal(renewal->outcome, 0);
+    assert_int_equal(read->outcome, OUTCOME_OK);
+}
+
 /* Begins the read rounds, commits an entry and confirms the rounds, without applying anything. */
 static void commit_unapplied(const struct operation *operation, const void *args)
 {
@@ -288,6 +321,8 @@ int main(void)
         TEST(a_burst_of_cheap_commands_speeds_up_and_loses_none),
         TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
         TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
+        TEST(after_a_long_turn_reads_wait_for_the_renewals_that_it_delayed),
+        TEST(reads_continue_if_all_turns_are_long_and_renewals_stall),
         TEST(batches_take_turns_and_their_leases_do_not_expire_meanwhile),
         TEST(only_a_few_large_batches_are_in_flight),
         TEST(a_renewal_waits_for_a_committed_revocation),
