@@ -286,6 +286,25 @@ static void locks_with_large_metadata_are_released_over_several_entries(void **s
     assert_int_equal(run("lock.acquire", "{\"name\":\"l%d\"}", LOCKS - 1), OUTCOME_CREATED);
 }
 
+static void a_lone_task_of_a_lease_that_ends_slowly_gets_no_extra_attempt(void **state)
+{
+    (void)state;
+    run("queue.put", "{\"queue\":\"q\",\"max_attempts\":2,\"max_losses\":9}");
+    run("queue.enqueue", "{\"queue\":\"q\"}");
+    for (unsigned attempt = 1; attempt <= 2; attempt++) {
+        unsigned long long lease = new_lease("{}");
+        assert_int_equal(run("queue.claim", "{\"queue\":\"q\",\"lease\":\"L%llx\"}", lease), OUTCOME_OK);
+        for (unsigned i = 0; attempt == 2 && i < 2000; i++)
+            run("lock.acquire", "{\"name\":\"%u\",\"lease\":\"L%llx\",\"meta\":\"%.*s\"}", i, lease, 4000,
+                filler);
+        expire(lease);
+        assert_true(attempt == 1 || coord_has_deferred(world->rows));
+        world->time_ms += 60000; /* The task's backoff ends. */
+        finish_work();
+    }
+    expect_count("q", "dead", 1);
+}
+
 static void the_most_small_locks_still_end_in_one_entry(void **state)
 {
     (void)state;
@@ -433,6 +452,7 @@ int main(void)
         CASE(a_transaction_revokes_a_lease_completely),
         CASE(a_transaction_that_cannot_revoke_a_lease_completely_changes_nothing),
         CASE(locks_with_large_metadata_are_released_over_several_entries),
+        CASE(a_lone_task_of_a_lease_that_ends_slowly_gets_no_extra_attempt),
         CASE(the_most_small_locks_still_end_in_one_entry),
         CASE(a_purge_in_a_transaction_deletes_the_payloads_later),
         CASE(deleting_a_queue_deletes_the_payloads_later),

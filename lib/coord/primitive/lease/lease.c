@@ -29,6 +29,7 @@ static const struct field row_fields[] = {
     FIELD(9, TEXT, lease_row, by, "by", .level = 3),
     FIELD(10, UINT, lease_row, max_hold_timer, "max_hold_timer", .level = 5),
     FIELD(11, UINT, lease_row, ending, "ending", .level = 6),
+    FIELD(12, UINT, lease_row, divided, "divided", .level = 6),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
 const struct record *const lease_row_record = &row_record;

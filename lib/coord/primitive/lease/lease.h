@@ -37,6 +37,7 @@ struct lease_row {
     uint64_t left_ms; /* The remaining time at its last checkpoint (step 7); 0 means the full TTL. */
     uint64_t max_hold_timer; /* For a LEASE_OWN lease, the timer of its grant (max_hold.h), or 0. */
     uint64_t ending;         /* An enum end_reason if the lease has ended but still has attachments, or 0. */
+    uint64_t divided; /* The code of the last primitive whose attachments an entry released only in part. */
 };
 
 /* Creates a lease that belongs to the current caller, and notifies the lease clock. */

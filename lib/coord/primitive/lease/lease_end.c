@@ -58,7 +58,7 @@ static bool may_pause_before(const struct lease_row *lease, const struct primiti
  * The lease's own attachment stands for its on_expire actions, and precedes everything that the lease holds.
  * The actions must run before a successor can write, and after the locks and keys are gone. From that attachment
  * on, only task claims can therefore be left to a later entry. */
-static bool release(struct apply *apply, const struct lease_row *lease, enum end_reason reason)
+static bool release(struct apply *apply, struct lease_row *lease, enum end_reason reason)
 {
     const struct primitive *previous = NULL;
     bool has_actions = false, complete = true;
@@ -68,6 +68,7 @@ static bool release(struct apply *apply, const struct lease_row *lease, enum end
         const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
         CHECK(primitive && primitive->lease_ended);
         if (budget_is_spent(apply) && may_pause_before(lease, primitive, previous)) {
+            if (primitive == previous) lease->divided = primitive->code;
             if (!has_actions) return false;
             if (primitive->may_end_after_actions) {
                 complete = false;
@@ -114,7 +115,7 @@ void lease_end_deferred(struct apply *apply, struct slice tag)
     if (release(apply, &lease, (enum end_reason)lease.ending))
         rows_delete(apply->rows, key_slice(&key));
     else
-        work_defer(apply, lease_primitive.code, tag);
+        continue_later(apply, &lease, (enum end_reason)lease.ending);
     end_batch(apply);
     lease_expiry_actions_run(apply);
 }

@@ -161,9 +161,11 @@ static void count_task(struct apply *apply, uint8_t primitive, struct slice what
 static bool is_lost_with_others(const struct queue *queue, const struct task *task)
 {
     uint64_t others = 0;
+    struct lease_row lease;
     if (attempts_max(queue, task) == 1 || !rule_holds(queue->apply, RULE_LOSSES_PROVED)) return false;
     if (queue->apply->queue.lost_lease == task->lease) return true; /* others before it */
-    if (lease_is_ending(queue->apply, task->lease)) return true;    /* in an earlier entry */
+    if (lease_get_stored(queue->apply, task->lease, &lease) && lease.divided == QUEUE_CODE)
+        return true; /* in an earlier entry */
     lease_each_attachment(queue->apply, task->lease, QUEUE_LEASE_TASKS_MAX, count_task, &others);
     return others;
 }
