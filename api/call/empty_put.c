@@ -31,7 +31,8 @@ void empty_put_warn(struct call *call, const struct argument *argument, uint64_t
         const struct field *field = &operation->args->fields[i];
         if ((given >> i & 1) && is_setting(field) && !is_membership_option(operation, field)) return;
     }
-    call->warning = SLICE(WARNING);
+    call->warning = arena_printf(&call->arena, WARNING "%s%.*s", call->warning.size ? "; " : "",
+                                 SLICE_ARGS(call->warning));
 }
 
 void empty_put_warn_nested(const struct operation *operation, struct argument *argument)
@@ -62,5 +63,7 @@ static bool has_replaced(const struct call *call)
 
 struct slice call_warning(const struct call *call)
 {
-    return slice_is(call->warning, WARNING) && !has_replaced(call) ? (struct slice){0} : call->warning;
+    if (!slice_starts_with(call->warning, SLICE(WARNING)) || has_replaced(call)) return call->warning;
+    size_t own = strlen(WARNING "; ");
+    return call->warning.size > own ? slice_skip(call->warning, own) : (struct slice){0};
 }

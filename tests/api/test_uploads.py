@@ -95,6 +95,14 @@ def test_an_empty_join_gets_a_warning_if_the_member_loses_details(client, name, 
         assert status == 201 and "no settings or rules" in warning
 
 
+def test_the_warnings_of_an_upload_do_not_displace_each_other(client, name):
+    member = Upload(client, f"/v1/groups/{name}/members/m", {"put": {"parameters": []}}, (None, None))
+    assert member.send(b"", "?ttl=3600")[1].startswith("ttl: 3600 was read as")
+    member.send({"address": "a:1", "ttl": "10m"})
+    warning = member.send(b"", "?ttl=3600")[1]
+    assert "no settings or rules" in warning and "3600 was read as" in warning
+
+
 def test_an_outdated_member_is_applied_with_a_warning(client, name):
     path = f"/v1/groups/{name}/members/m"
     token = client.request("PUT", path, {"address": "a:1", "ttl": "10m"})[2]["token"]

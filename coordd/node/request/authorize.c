@@ -30,7 +30,11 @@ void authorize_prepare(struct node *node, struct call *call)
     if (call->operation->kind != OPERATION_COMMAND) return;
     bool can_check = node->cluster.levels.cluster >= ISSUER_REVISION_LEVEL;
     const char *warning = issuer_prepare(call->operation, call->args, can_check);
-    if (warning) call->warning = slice_text(warning);
+    /* A postponed call comes here again. */
+    if (warning &&
+        !(call->warning.size && memmem(call->warning.data, call->warning.size, warning, strlen(warning))))
+        call->warning = arena_printf(&call->arena, "%.*s%s%s", SLICE_ARGS(call->warning),
+                                     call->warning.size ? "; " : "", warning);
 }
 
 void authorize_explain(struct node *node, const struct apply *apply)
