@@ -299,7 +299,8 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
 struct request_info request_info_of(const struct request *request, const struct request_head *head,
                                     struct slice path);
 /* Applies the client's quotas. Returns false and sets `problem` if one is exceeded. */
-bool request_admit(struct request *request, const struct caller *caller, struct problem *problem);
+bool request_admit(struct request *request, const struct caller *caller, size_t body_size,
+                   struct problem *problem);
 
 /* --- http_mcp.c --- */
 

@@ -79,7 +79,8 @@ static struct parsed parse(struct request *request, const struct request_head *h
 /* Returns false and sets the problem if the message is invalid or exceeds a limit. */
 static bool admit(struct request *request, const struct request_info *info, struct parsed *parsed)
 {
-    if (!parsed->vital && !request_admit(request, parsed->call->caller, &parsed->problem)) return false;
+    if (!parsed->vital && !request_admit(request, parsed->call->caller, info->body_size, &parsed->problem))
+        return false;
     return parsed->step == MCP_RESPOND ||
            (parsed->step == MCP_SUBMIT &&
             call_prepare(&request->exchange, parsed->call, info, &parsed->problem));
@@ -159,28 +160,29 @@ static size_t encode_batch_response(struct exchange *exchange, const struct call
     return scratch->size;
 }
 
-/* Adds the response in loop->scratch to the batch. A notification has none. */
-static void keep_response(struct request *request)
+/* Adds the response in loop->scratch to the batch. A notification has none. Returns false if the response
+ * has ended the batch instead. */
+static bool keep_response(struct request *request)
 {
+    struct loop *loop = request->connection->loop;
     struct buffer *responses = &batch_of(request)->responses;
-    struct slice response = buffer_slice(&request->connection->loop->scratch);
-    if (!response.size) return;
+    struct slice response = buffer_slice(&loop->scratch);
+    if (batch_of(request)->unauthenticated) {
+        send_refusal(loop, request->req, &loop->reply, response);
+        return false;
+    }
+    if (!response.size) return true;
     if (responses->size) buffer_add_byte(responses, ',');
     buffer_add_slice(responses, json_trim(response));
     flight_add(request->connection, response.size);
+    return true;
 }
 
 static void on_batch_response(struct exchange *exchange, struct call *call)
 {
     struct request *request = request_of(exchange);
-    struct loop *loop = request->connection->loop;
     (void)call;
-    if (batch_of(request)->unauthenticated) {
-        send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
-        return;
-    }
-    keep_response(request);
-    continue_batch(request);
+    if (keep_response(request)) continue_batch(request);
 }
 
 static void on_batch_error(struct exchange *exchange, const struct problem *problem)
@@ -225,6 +227,7 @@ static void continue_batch(struct request *request)
         exchange_close(&request->exchange);
         struct exchange closed = request->exchange;
         exchange_open_part(&request->exchange, &closed, &batch_protocol);
+        batch->info.body_size = message.size;
         struct parsed parsed = parse(request, &batch->head, &batch->info, message);
         if (parsed.step == MCP_SUBMIT) reject_in_batch(batch, &parsed);
         if (!admit(request, &batch->info, &parsed)) {
@@ -236,8 +239,8 @@ static void continue_batch(struct request *request)
             request_submit(request, parsed.route, parsed.call);
             return;
         }
-        keep_response(request);
         call_free(parsed.call);
+        if (!keep_response(request)) return;
     }
     loop->scratch.size = 0;
     if (batch->responses.size) {

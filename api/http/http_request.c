@@ -31,9 +31,10 @@ struct request_info request_info_of(const struct request *request, const struct 
                                  .body_size = request->req->entity.len};
 }
 
-bool request_admit(struct request *request, const struct caller *caller, struct problem *problem)
+bool request_admit(struct request *request, const struct caller *caller, size_t body_size,
+                   struct problem *problem)
 {
-    enum quota_kind exceeded = exchange_admit(&request->exchange, caller, request->req->entity.len, problem);
+    enum quota_kind exceeded = exchange_admit(&request->exchange, caller, body_size, problem);
     if (exceeded == QUOTA_CONNECTIONS) request->req->http1_is_persistent = 0;
     return exceeded == QUOTA_OK;
 }
@@ -187,7 +188,7 @@ static void serve_operation(struct request *request, const struct request_head *
         call_free(call);
         return;
     }
-    bool admitted = vital || request_admit(request, call->caller, &problem);
+    bool admitted = vital || request_admit(request, call->caller, req->entity.len, &problem);
     if (admitted && found) {
         if (match.route->array && body_is_array(slice_of_iovec(req->entity)))
             match.route = match.route->array;
@@ -256,7 +257,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
                                  .limit = BODY_MAX});
     } else if (page && !page->vital && !connection_has_room(connection)) {
         refuse_over_limit(loop, req, connection->over_limit);
-    } else if (page && !page->vital && !page->console && !request_admit(request, NULL, &problem)) {
+    } else if (page && !page->vital && !page->console &&
+               !request_admit(request, NULL, req->entity.len, &problem)) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
         serve_protected_page(request, &head, page);

@@ -65,6 +65,12 @@ def test_a_batch_runs_in_order_and_has_a_response_for_each_request(client, name)
     assert client.request("POST", "/mcp", batch, {"MCP-Protocol-Version": "2025-06-18"})[0] == 400
 
 
+def test_each_message_of_a_batch_counts_with_its_own_size(own_node, name):
+    with own_node("--client-bytes-per-second", "200000").client() as client:
+        responses = client.request("POST", "/mcp", [call(n, "kv_put", key=name, value="x" * 300) for n in range(100)])[2]
+    assert [each for each in responses if each["result"].get("isError")] == []
+
+
 def test_a_client_can_disconnect_during_a_batch(node, name):
     for _ in range(5):
         with node.client() as client:
