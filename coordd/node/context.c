@@ -106,8 +106,8 @@ void node_publish_state(struct node *node)
 {
     struct state_mark mark = state_mark(node->contents.state);
     uint64_t ahead_ms = wall_time_ahead_ms(node->rows);
-    bool awaits_quorum =
-        node->leader.term && node->now_ms > node->status.heard_ms + 2 * node->settings.heartbeat_ms;
+    bool awaits_quorum = node->leader.term && !node->disk.saving.blocked &&
+                         node->now_ms > node->status.heard_ms + 2 * node->settings.heartbeat_ms;
     pending_wall_time(node->pending, ahead_ms);
     watches_see(node->watches, &(struct watches_view){.rows = node->rows,
                                                       .applied = node->apply.index,

@@ -518,7 +518,7 @@ static uint64_t give_up_ms(struct node *node, struct read_request *request)
     return request->arrived_ms + wait_ms;
 }
 
-/* Such a batch has not been inspected, because finding its TTLs would cost half as much as renewing it. */
+/* Such a batch waits as long as a command would, because finding its TTLs costs half as much as renewing them. */
 static bool is_queued_batch(struct node *node, const struct read_request *request)
 {
     return renewals_is_batch(request) && !request->round && !request->sent_ms && node_open_term(node);

@@ -24,6 +24,7 @@ bool renewals_is_batch(const struct read_request *request)
 
 static bool is_single(const struct read_request *request)
 {
+    if (request->kind == READ_SESSION) return true;
     if (request->kind == READ_REMOTE) return request->renews;
     return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
            !renewals_is_batch(request);
