@@ -21,7 +21,7 @@ struct slice arena_copy(struct arena *arena, struct slice bytes);
 struct slice arena_printf(struct arena *arena, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Frees everything that was allocated since `mark`, which is an earlier copy of the struct. A loop uses this
- * to discard what it has only inspected. */
+ * to discard what it has only inspected. A block of more than 32 KiB may stay until the arena is reset. */
 void arena_rewind(struct arena *arena, struct arena mark);
 /* Empties the arena. It keeps the newest chunk if that is at most 64 KiB, so that the next use needs no
  * malloc. */
