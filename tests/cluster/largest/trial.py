@@ -27,6 +27,7 @@ PARKING_BATCH = 500
 LIVING_TTL = "5s"
 PATIENCE_S = 180
 PREPARATION = "(preparation)"
+LIMIT_ERRORS = (b"budget_exceeded", b"too_many_keys", b"results exceed", b"so large a response")
 
 Step = collections.namedtuple("Step", "operation case manner sent received outcomes seconds heap growth stall cpu_stall")
 
@@ -70,7 +71,7 @@ def in_thread(function, /, *arguments, **keywords):
 
 def exceeds_a_limit(response):
     """True if a valid request was rejected because of the work or the result that it would have caused."""
-    return not response.ok and any(words in response.body for words in (b"budget_exceeded", b"too_many_keys", b"results exceed"))
+    return not response.ok and any(words in response.body for words in LIMIT_ERRORS)
 
 
 class Trial(contextlib.ExitStack):
@@ -121,11 +122,12 @@ class Trial(contextlib.ExitStack):
         self.exchanges.append((len(request.body or b"") + len(request.path), response.size, response.status))
         return response
 
-    def persist(self, request, node=None, ready=lambda: None, keep=True):
-        """Repeats a request while it fails temporarily, and returns the last response."""
+    def persist(self, request, node=None, ready=lambda: None, keep=True, final=lambda response: False):
+        """Repeats a request while it fails temporarily and is not `final`, and returns the last response."""
         end, pause_s = time.monotonic() + PATIENCE_S, 0.02
         response = self.send(request, node or self.leader, ready, keep)
-        while response.temporary and time.monotonic() < end and len(self.cluster.running()) == len(self.nodes):
+        while (response.temporary and not final(response) and time.monotonic() < end
+               and len(self.cluster.running()) == len(self.nodes)):
             time.sleep(pause_s)
             response, pause_s = self.send(request, node or self.leader, keep=keep), min(2 * pause_s, 1)
         return response
@@ -323,7 +325,10 @@ class Trial(contextlib.ExitStack):
 
         With `may_exceed`, even the smallest request may be too much work."""
         with self.step(create(1).name, manner):
-            while exceeds_a_limit(response := self.persist(request := create(count), self.followers[0])) and count > 1:
+            while True:
+                response = self.persist(request := create(count), self.followers[0], final=exceeds_a_limit)
+                if count == 1 or not exceeds_a_limit(response):
+                    break
                 count //= 2
             assert response.ok or may_exceed and exceeds_a_limit(response), f"{request.name}, {manner}: {response}"
         return request, response
