@@ -84,29 +84,6 @@ static void check_access(struct rpc *rpc, struct contender *contender)
     rpc_submit(rpc, call, access_checked, contender);
 }
 
-static void key_touched(struct rpc *rpc, const struct call *call, void *context)
-{
-    struct contender *contender = context;
-    const struct kv_put_result *result = call->result;
-    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_KEY_NOT_FOUND)
-        rpc_fail_call(rpc, call);
-    else if (call->outcome != OUTCOME_OK || result->create_revision != contender->create_revision)
-        finish_lost(rpc, contender);
-    else
-        win(rpc, contender);
-}
-
-/* Another request may wait with the same key, and would delete it if that request were denied. A new revision
- * of the key prevents that. */
-static void touch_key(struct rpc *rpc, struct contender *contender)
-{
-    struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_PUT));
-    struct kv_put_args *args = call->args;
-    args->key = arena_copy(&call->arena, contender->key);
-    args->ignore_value = args->ignore_lease = true;
-    rpc_submit(rpc, call, key_touched, contender);
-}
-
 static bool is_access_on(struct rpc *rpc)
 {
     return dispatcher_view(rpc_dispatcher(rpc))->access_on;
@@ -116,14 +93,14 @@ static bool is_access_on(struct rpc *rpc)
 
 static void read_queue(struct rpc *rpc);
 
-/* The other watch continues until the queue has been read, because the cleanup needs the revision of the
- * predecessor's deletion if that read is denied. */
+/* `ended` is the place of a watch that has ended by itself, or NULL. */
 static void wake_up(struct rpc *rpc, struct rpc_call **ended)
 {
     struct contender *contender = rpc_state(rpc);
     CHECK(contender);
-    *ended = NULL;
-    if (!contender->reading) read_queue(rpc);
+    for (size_t i = 0; i < 2; i++)
+        if (&contender->watches[i] != ended) rpc_cancel(contender->watches[i]);
+    read_queue(rpc);
 }
 
 static void watch_began(struct rpc *rpc, const struct call *call, void *place)
@@ -137,46 +114,24 @@ static void watch_began(struct rpc *rpc, const struct call *call, void *place)
 static void watch_received(struct rpc *rpc, struct chunk *const *chunks, size_t count, bool last,
                            void *context)
 {
-    struct contender *contender = rpc_state(rpc);
     struct rpc_call **place = context;
-    uint64_t changed = 0;
-    for (size_t i = 0; i < count && !changed; i++) {
-        struct watch_frame frame = watch_frame_of(chunks[i]);
-        if (frame.kind == WATCH_FRAME_EVENT) changed = frame.revision;
-    }
-    if (!changed && !last) {
+    bool deleted = false;
+    for (size_t i = 0; i < count; i++) deleted |= watch_frame_of(chunks[i]).kind == WATCH_FRAME_EVENT;
+    if (deleted || last)
+        wake_up(rpc, last ? place : NULL);
+    else
         rpc_stream_written(*place);
-        return;
-    }
-    if (changed && place == &contender->predecessor_watch) contender->queued_through = changed;
-    rpc_cancel(*place);
-    wake_up(rpc, place);
 }
 
-static void watch_key(struct rpc *rpc, struct slice key, bool puts, uint64_t since, struct rpc_call **place)
+static void watch_deletion(struct rpc *rpc, struct slice key, uint64_t since, struct rpc_call **place)
 {
     static const struct rpc_stream_handler handler = {watch_began, watch_received};
     struct call *call = watch_call_new(rpc, key, (struct slice){0});
     struct watch_keys_args *args = call->args;
-    args->no_puts = !puts;
+    args->no_puts = true;
     call->since_given = true;
     call->since = since;
     *place = rpc_submit_stream(rpc, call, &handler, place);
-}
-
-static void stop_watching(struct rpc_call **place)
-{
-    if (*place) rpc_cancel(*place);
-    *place = NULL;
-}
-
-/* Whether another request may have waited with this key, and has not seen a write since the key became the
- * oldest. `revision` is that of the read in which it is the oldest. */
-static bool may_be_shared(const struct contender *contender, const struct etcd_key_value *own,
-                          uint64_t revision)
-{
-    return (uint64_t)own->mod_revision != contender->put_revision ||
-           (!created_its_key(contender) && revision != contender->put_revision);
 }
 
 /* Each contender waits only for its predecessor, so a release wakes one of them. */
@@ -193,16 +148,11 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
         else
             predecessor = kv;
     }
-    contender->reading = false;
-    stop_watching(&contender->own_watch);
-    stop_watching(&contender->predecessor_watch);
     if (!own) {
         finish_lost(rpc, contender);
     } else if (!predecessor) {
         contender->won_revision = revision;
-        if (is_access_on(rpc) && may_be_shared(contender, own, revision))
-            touch_key(rpc, contender);
-        else if (is_access_on(rpc) && contender->predecessor_created)
+        if (is_access_on(rpc) && contender->predecessor_created)
             check_access(rpc, contender);
         else
             win(rpc, contender);
@@ -210,9 +160,8 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
         memcpy(contender->predecessor, predecessor->key.data, predecessor->key.size);
         contender->predecessor_size = predecessor->key.size;
         contender->predecessor_created = (uint64_t)predecessor->create_revision;
-        contender->queued_through = revision;
-        watch_key(rpc, contender->key, is_access_on(rpc), revision, &contender->own_watch);
-        watch_key(rpc, predecessor_of(contender), false, revision, &contender->predecessor_watch);
+        watch_deletion(rpc, contender->key, revision, &contender->watches[0]);
+        watch_deletion(rpc, predecessor_of(contender), revision, &contender->watches[1]);
     }
 }
 
@@ -221,7 +170,6 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
 static void read_queue(struct rpc *rpc)
 {
     struct contender *contender = rpc_state(rpc);
-    contender->reading = true;
     etcd_kv_range(rpc,
                   &(struct etcd_range_request){.key = contender->prefix,
                                                .range_end = contenders_end(rpc, contender->name),
@@ -303,54 +251,34 @@ static struct operation_item item_of(struct arena *arena, enum kv_operation whic
     return (struct operation_item){operation, record_copy(operation->args, args, arena, NULL, NULL)};
 }
 
-static struct kv_compare_args created_at(struct slice key, uint64_t revision)
-{
-    return (struct kv_compare_args){
-        .key = key, .target = KV_TARGET_CREATE, .result = KV_EQUAL, .create_revision = revision};
-}
-
-static struct kv_compare_args unchanged_after(struct slice key, uint64_t revision)
-{
-    return (struct kv_compare_args){
-        .key = key, .target = KV_TARGET_REVISION, .result = KV_LESS, .revision = revision + 1};
-}
-
-/* Deletes the contender's key if all conditions hold. */
-static void delete_if(struct rpc *rpc, const struct kv_compare_args *conditions, size_t count)
-{
-    const struct contender *contender = rpc_state(rpc);
-    struct call *call = rpc_call_new(rpc, operation_txn);
-    struct txn_args *txn = call->args;
-    struct operation_item *items = arena_alloc(&call->arena, (1 + count) * sizeof *items);
-    items[0] = item_of(&call->arena, KV_OP_DELETE, &(struct kv_delete_args){.key = contender->key});
-    for (size_t i = 0; i < count; i++) items[1 + i] = item_of(&call->arena, KV_OP_COMPARE, &conditions[i]);
-    txn->then = (struct list){items, 1};
-    txn->conditions = (struct list){items + 1, count};
-    rpc_submit_detached(rpc, call);
-}
-
-/* A client that gives up may have sent the request again, so a key that was written since stays. If the key
- * existed before this request, the client may hold the lock through an earlier one. Such a key is deleted only
- * while it still has a predecessor.
+/* Requests with the same name and lease share a key, and a winner does not write it. The deletion therefore
+ * has conditions that prove, whenever it is applied, that no request has won with the key:
+ * - If this request created the key: the key is unchanged. Every other request would have put it.
+ * - Otherwise: the key is unchanged since this request put it, and its predecessor still exists.
  *
- * A waiter that is denied loses its key unless another request has won with it. No request has won while the
- * predecessor exists, and a winner writes the key after the predecessor's deletion. */
+ * A denied request deletes only a key that it created, because a request with a valid credential may be
+ * waiting with any other. A key that stays ends with its lease. */
 void contender_close(struct rpc *rpc)
 {
     const struct contender *contender = rpc_state(rpc);
-    bool created = created_its_key(contender), waited = contender->predecessor_created != 0;
-    if (contender->has_won || !contender->put_revision || (!created && !waited)) return;
-    struct kv_compare_args same = created_at(contender->key, contender->create_revision),
-                           queued = created_at(predecessor_of(contender), contender->predecessor_created);
-    if (waited && rpc_was_denied(rpc)) {
-        delete_if(
-            rpc, (struct kv_compare_args[]){same, unchanged_after(contender->key, contender->queued_through)},
-            2);
-        delete_if(rpc, (struct kv_compare_args[]){same, queued}, 2);
-    } else {
-        delete_if(rpc,
-                  (struct kv_compare_args[]){same, unchanged_after(contender->key, contender->put_revision),
-                                             queued},
-                  created ? 2 : 3);
-    }
+    bool created = created_its_key(contender);
+    if (contender->has_won || !contender->put_revision) return;
+    if (!created && (!contender->predecessor_created || rpc_was_denied(rpc))) return;
+    struct call *call = rpc_call_new(rpc, operation_txn);
+    struct txn_args *txn = call->args;
+    struct operation_item *items = arena_alloc(&call->arena, 3 * sizeof *items);
+    items[0] = item_of(&call->arena, KV_OP_DELETE, &(struct kv_delete_args){.key = contender->key});
+    items[1] = item_of(&call->arena, KV_OP_COMPARE,
+                       &(struct kv_compare_args){.key = contender->key,
+                                                 .target = KV_TARGET_REVISION,
+                                                 .result = KV_EQUAL,
+                                                 .revision = contender->put_revision});
+    items[2] = item_of(&call->arena, KV_OP_COMPARE,
+                       &(struct kv_compare_args){.key = predecessor_of(contender),
+                                                 .target = KV_TARGET_CREATE,
+                                                 .result = KV_EQUAL,
+                                                 .create_revision = contender->predecessor_created});
+    txn->then = (struct list){items, 1};
+    txn->conditions = (struct list){items + 1, created ? 1 : 2};
+    rpc_submit_detached(rpc, call);
 }

@@ -25,14 +25,12 @@ struct contender {
     struct slice prefix, key;
     uint64_t create_revision, put_revision; /* 0 until the put has succeeded */
     bool has_won;
-    bool reading;          /* A read of the queue is in flight. */
     uint64_t won_revision; /* the revision at which its key was the oldest, or 0 */
     /* The key that it waits for. `predecessor_created` is 0 until it has seen one. */
     uint8_t predecessor[KV_KEY_MAX];
     size_t predecessor_size;
     uint64_t predecessor_created;
-    uint64_t queued_through; /* Its key had a predecessor at every revision before this one. */
-    struct rpc_call *own_watch, *predecessor_watch; /* NULL if they are not open */
+    struct rpc_call *watches[2]; /* of its own key and of the predecessor */
 };
 
 /* rpc_state must be a struct contender, and contender_close must be the method's `close`. */

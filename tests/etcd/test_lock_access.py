@@ -1,11 +1,11 @@
-"""A client that loses access while it waits in Lock or Campaign neither wins nor blocks the clients behind it."""
+"""A client that loses access while it waits in Lock or Campaign does not win, and deletes its key unless the key may be shared."""
 
+import contextlib
 import itertools
 import time
 
 import pytest
 
-from tests.etcd.client import EtcdError
 from tests.etcd.servers import EtcdCluster, EtcdNode, metric
 from tests.etcd.test_auth import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
 from tests.etcd.test_lock import contenders, key_of, start
@@ -88,53 +88,39 @@ def test_the_next_client_gets_the_lock(guarded, admin, name, transport, method, 
         assert successor.receive().key == key_of(name, last)
 
 
-@pytest.mark.parametrize("lost", ["token", "use"])
-def test_a_retry_that_is_denied_when_its_turn_comes_loses_its_key(guarded, admin, name, lost):
+@pytest.mark.parametrize("lost", LOSSES)
+def test_a_denied_request_leaves_the_key_of_a_winner_that_writes_nothing(guarded, admin, name, lost):
+    """clientv3's mutex and the nodes of earlier releases win by reading alone."""
     change, error = LOSSES[lost]
-    held = hold(admin, name)
+    held, last = hold(admin, name), admin.grant()
     with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
         lease = client.grant()
-        client.put(key_of(name, lease), lease=lease)  # An earlier attempt has left this key.
-        with start_waiting(guarded, client, "Lock", name, lease) as waiter:
+        admin.put(key_of(name, lease), lease=lease)
+        with (start_waiting(guarded, client, "Lock", name, lease) as waiter,
+              start_waiting(guarded, admin, "Lock", name, last) as successor):
             as_admin(guarded, "POST", "/v1/txn", {"then": [change, {"op": "kv.delete", "key": held.decode()}]})
             assert waiter.error().args == error
-    until(lambda: not contenders(admin, name), "the waiter's key is deleted")
+            wait_for_cleanups(admin, name)
+            assert contenders(admin, name) == [key_of(name, lease), key_of(name, last)]
+            as_admin(guarded, "POST", "/v1/txn", {"then": [{"op": "kv.delete", "key": key_of(name, lease).decode()}]})
+            assert successor.receive().key == key_of(name, last)
 
 
 @pytest.mark.parametrize("method", ["Lock", "Campaign"])
-@pytest.mark.parametrize("lost", LOSSES)
-@pytest.mark.parametrize("steps", [(1, 1, 1), (1, 2), (3,)], ids=["apart", "with_unlock", "all_at_once"])
-def test_a_key_that_was_rewritten_during_the_wait_is_deleted(guarded, admin, name, method, lost, steps):
-    change, error = LOSSES[lost]
-    held = hold(admin, name)
-    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
-        lease = client.grant()
-        operations = iter([{"op": "kv.put", "key": key_of(name, lease).decode(), "value": "x", "ignore_lease": True}, change,
-                           {"op": "kv.delete", "key": held.decode()}])
-        with start_waiting(guarded, client, method, name, lease) as waiter:
-            for count in steps:
-                as_admin(guarded, "POST", "/v1/txn", {"then": list(itertools.islice(operations, count))})
-            assert waiter.error().args == error
-    wait_for_cleanups(admin, name)
-    assert not contenders(admin, name)
-
-
-def test_a_denied_request_does_not_delete_the_key_with_which_another_has_won(guarded, admin, name):
-    held = hold(admin, name)
-    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
-        lease = client.grant()
-        with (start_waiting(guarded, admin, "Campaign", name, lease) as allowed,
-              start_waiting(guarded, client, "Campaign", name, lease) as denied):
-            as_admin(guarded, "POST", "/v1/txn", {"then": [policy_with("read")]})
-            admin.call("Unlock", key=held)
-            assert denied.error().args == DENIED
-            try:
-                won = [allowed.receive().leader.key]
-            except EtcdError as error:  # The cleanup came first.
-                assert error.message == "election: session is expired"
-                won = []
-    wait_for_cleanups(admin, name)
-    assert contenders(admin, name) == won
+@pytest.mark.parametrize("order", [("denied", "allowed"), ("allowed", "denied")], ids="_".join)
+def test_a_denied_request_does_not_end_another_wait_with_the_same_lease(guarded, admin, name, method, order):
+    held, last = hold(admin, name), admin.grant()
+    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client, contextlib.ExitStack() as stack:
+        lease, clients = client.grant(), {"denied": client, "allowed": admin}
+        waits = {each: stack.enter_context(start_waiting(guarded, clients[each], method, name, lease)) for each in order}
+        stack.enter_context(start_waiting(guarded, admin, method, name, last))
+        as_admin(guarded, "DELETE", "/v1/auth/tokens/waiter")
+        assert waits["denied"].error().args == INVALID_TOKEN
+        wait_for_cleanups(admin, name)
+        admin.call("Unlock", key=held)
+        won = waits["allowed"].receive()
+        assert (won.key if method == "Lock" else won.leader.key) == key_of(name, lease)
+        assert contenders(admin, name) == [key_of(name, lease), key_of(name, last)]
 
 
 def test_a_client_that_may_not_read_leaves_no_key(guarded, admin, name):
