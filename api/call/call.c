@@ -280,11 +280,16 @@ void call_fail(struct exchange *exchange, const struct problem *problem)
     exchange->protocol->send_error(exchange, problem);
 }
 
+static bool is_read(const struct exchange *exchange)
+{
+    enum operation_kind kind = exchange->operation->kind;
+    return kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->read_only;
+}
+
 /* A read can simply be retried, but a write may still take effect. */
 void call_time_out(struct exchange *exchange)
 {
-    enum operation_kind kind = exchange->operation->kind;
-    bool read = kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->read_only;
+    bool read = is_read(exchange);
     call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
                                           .detail = SLICE("the node did not respond in time")});
 }
@@ -301,13 +306,16 @@ void call_abandon(struct exchange *exchange)
                                     .detail = SLICE("the client closed its side of the connection")});
 }
 
+/* A write may have taken effect before it began to wait, as the reports of queue.next do. */
 void call_end_for_certificate(struct exchange *exchange)
 {
-    struct problem problem = certificate_expired();
-    if (exchange->stream)
+    if (exchange->stream) {
         stream_cancel(exchange->stream);
-    else if (call_is_long_lived(exchange))
+    } else if (call_is_long_lived(exchange)) {
+        struct problem problem = certificate_expired();
+        if (!is_read(exchange)) problem.outcome = OUTCOME_OUTCOME_UNKNOWN;
         call_fail(exchange, &problem);
+    }
 }
 
 /* --- responses --- */

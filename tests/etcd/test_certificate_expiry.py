@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import json
 import time
 
 import pytest
@@ -31,19 +32,22 @@ def test_waits_streams_and_connections_end(tmp_path):
         port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
         as_admin(node, "PUT", "/v1/auth/policies/cert:alice", {"rules": [{"path": "/*", "may": ["read", "use"]}]})
         as_admin(node, "POST", "/v1/locks/a/acquire?mode=shared&ttl=1h")
+        as_admin(node, "POST", "/v1/queues/q/tasks", {"payload": 1})
         admin = enter(node.grpc(ca=authority.ca, token=ADMIN))
         held = admin.call("Lock", name=b"jobs", lease=admin.grant()).key
 
-        def send(identity, method, path):
+        def send(identity, method, path, body=None):
             connection = http.client.HTTPSConnection("localhost", port, timeout=4 * LIFE_S, context=client_context(authority.ca, identity))
             stack.callback(connection.close)
-            connection.request(method, path)
+            connection.request(method, path, body and json.dumps(body))
             return connection
 
+        done = [{"id": "1", "token": read_answer(send(renewed, "POST", "/v1/queues/q/claim"))[2]["token"]}]
         brief = authority.issue_between("alice", "brief", time.time() - 60, time.time() + LIFE_S), renewed[1]
         idle, lasting = send(brief, "GET", "/v1/auth/me"), send(renewed, "GET", "/v1/auth/me")
         assert read_answer(idle)[0] == read_answer(lasting)[0] == 200
         writer = send(brief, "POST", "/v1/locks/a/acquire?wait=10m")
+        worker = send(brief, "POST", "/v1/queues/q/next", {"done": done, "claim": {"wait": "10m"}})
         hold = send(brief, "POST", "/v1/locks/b/hold").getresponse()
         successor = send(renewed, "POST", "/v1/locks/b/acquire?wait=10m")
         grpc = enter(node.grpc(ca=authority.ca, identity=brief))
@@ -51,17 +55,21 @@ def test_waits_streams_and_connections_end(tmp_path):
         watches, leases = metric(node, "watches"), [grpc.grant(), gateway.grant()]
         waiters = [enter(start(client, "Lock", name=b"jobs", lease=lease)) for client, lease in zip((grpc, gateway), leases)]
         until(lambda: metric(node, "watches") == watches + 4, "both requests wait")
-        grpc.put(key_of(b"jobs", leases[0]), b"rewritten", lease=leases[0])
+        shared = grpc.grant()
+        admin.put(key_of(b"jobs", shared), lease=shared)
+        waiters.append(enter(start(grpc, "Lock", name=b"jobs", lease=shared)))
         watch = enter(grpc.stream("Watch", {"create_request": {"key": b"watched"}}))
         assert watch.receive().created
 
-        status, headers, problem = read_answer(writer)
-        assert (status, problem["detail"], headers["Connection"]) == (401, EXPIRED, "close")
-        assert [waiter.error().args for waiter in waiters] == [DENIED, DENIED]
+        for write in (worker, writer):
+            _, headers, problem = read_answer(write)
+            assert (problem["code"], problem["detail"], headers["Connection"]) == ("outcome_unknown", EXPIRED, "close")
+        assert as_admin(node, "GET", "/v1/queues/q/tasks/1")["state"] == "done"
+        assert [waiter.error().args for waiter in waiters] == [DENIED] * 3
         assert watch.error().args == ("UNAVAILABLE", DENIED[1])
         assert hold.status == 200 and hold.read()
         assert read_answer(successor)[0] == 201
-        until(lambda: contenders(admin, b"jobs") == [held], "the waiters' keys are deleted")
+        until(lambda: contenders(admin, b"jobs") == [held, key_of(b"jobs", shared)], "the keys that are not shared are deleted")
         until(lambda: readable(idle.sock), "the idle connection is closed")
         assert grpc.error("Put", key=b"late").code == "UNAVAILABLE"
         lasting.request("POST", "/v1/locks/a/acquire?mode=shared&wait=10s")
