@@ -96,7 +96,9 @@ bool tool_parse_cursor(const struct operation *operation, struct slice cursor, s
 
 /* --- tool_tokens.c --- */
 
-/* Returns a copy of a record's JSON in which every fencing token is null. `record` may be NULL. */
-struct slice tool_without_tokens(const struct record *record, struct slice document, struct arena *arena);
+/* Returns a copy of a record's JSON in which every fencing token is null. `record` may be NULL. A token is the
+ * revision of its grant, so `hides_revisions` also makes every `revision` null. */
+struct slice tool_without_tokens(const struct record *record, struct slice document, bool hides_revisions,
+                                 struct arena *arena);
 
 #endif

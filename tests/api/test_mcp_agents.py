@@ -133,6 +133,7 @@ def test_errors_hide_the_token_and_advise_the_holder_too(node, name):
     for error in (refused, tool(node, "lock_acquire_many", names=[name]), tool(node, "lock_renew", name=name, token=token + 1),
                   tool(node, "lock_release", name=name, token=token + 1)):
         assert (error["token"], error["holder"]["token"], error["holder"]["owner"]) == (None, None, "writer")
+        assert "token in this error" not in error["detail"]
 
 
 def tokens_in(value):
@@ -154,6 +155,9 @@ def test_no_read_shows_a_token_but_the_holder_can_check_its_grant(node, name):
     assert set(reads) == {each for each, listed in tools(node).items() if listed["annotations"].get("readOnlyHint")}
     results = {each: tool(node, each, **arguments) for each, arguments in reads.items()}
     assert not any("code" in each for each in results.values()) and not tokens_in(results)
+    with_revisions = results["lock_get"], results["lock_list"], results["lock_list"]["locks"][0], results["queue_get_task"]
+    assert [each["revision"] for each in with_revisions] == [None] * 4  # A token is the revision of its grant.
+    assert results["kv_get"]["revision"]
     assert not tokens_in([tool(node, "lock_get", name=name, cursor=each) for each in ("holders", "history")])
     assert tool(node, "lock_get", name=name, cursor="token")["part"] == "null"
     assert not tokens_in(tool(node, "queue_complete", queue=name, id=task, token=claim["token"] + 1))
