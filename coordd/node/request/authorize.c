@@ -11,6 +11,7 @@
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/denied_waits.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/proposals.h"
@@ -158,7 +159,7 @@ void authorize_refresh(struct node *node)
     authorization->on = on;
     authorization->changed = changed;
     authorization->compared_session = 0;
-    authorization->denied_waits.wanted = true;
+    denied_waits_rights_changed(node);
     watches_access(node->watches);
 }
 

@@ -3,7 +3,7 @@
 #define COORDD_NODE_REQUEST_AUTHORIZE_H
 
 #include "api/call/mailbox.h"
-#include "coordd/node/request/denied_waits.h"
+#include "coord/apply.h"
 
 struct node;
 
@@ -14,7 +14,6 @@ struct authorization {
     bool begun, proposed, warned; /* The progress of turning access control on for this node's admin token. */
     struct admin_ids admins;      /* The admin tokens that this node accepts. */
     uint64_t compared_session;    /* The session in which they were last compared with the state, or 0. */
-    struct denied_waits denied_waits;
 };
 
 /* Looks up the caller's name for the audit log, if the operation is audited. */

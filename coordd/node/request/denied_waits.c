@@ -59,7 +59,7 @@ void denied_waits_applied(struct node *node, const struct apply *apply)
     struct apply check;
     apply_begin(&check, node->rows, apply->arena, apply->index, apply->term, apply->time_ms);
     check.caller = call->caller;
-    note_expiry(&node->request.authorization.denied_waits, access_identity(&check));
+    note_expiry(&node->request.denied_waits, access_identity(&check));
 }
 
 /* --- searching --- */
@@ -77,7 +77,7 @@ static void check_wait(struct node *node, struct call *call, uint64_t time_ms)
                           &(struct wait_cancel_args){.index = call->index, .reason = END_TIMEOUT});
     } else if (call->bearer) {
         check.caller = call->caller;
-        note_expiry(&node->request.authorization.denied_waits, access_identity(&check));
+        note_expiry(&node->request.denied_waits, access_identity(&check));
     }
     arena_reset(&node->arena);
 }
@@ -106,9 +106,14 @@ static void search(struct node *node, struct denied_waits *waits)
     node_run_again(node);
 }
 
+void denied_waits_rights_changed(struct node *node)
+{
+    node->request.denied_waits.wanted = true;
+}
+
 void denied_waits_tick(struct node *node)
 {
-    struct denied_waits *waits = &node->request.authorization.denied_waits;
+    struct denied_waits *waits = &node->request.denied_waits;
     if (waits->jwt_expires_ms &&
         node_read_time_ms(node) + wall_time_ahead_ms(node->rows) >= waits->jwt_expires_ms) {
         waits->jwt_expires_ms = 0;

@@ -22,6 +22,7 @@ struct denied_waits {
 /* Called before the responses of an entry are sent. It adds the cause to the error of each waiting client that
  * has lost access. */
 void denied_waits_applied(struct node *node, const struct apply *apply);
+void denied_waits_rights_changed(struct node *node);
 void denied_waits_tick(struct node *node);
 
 #endif

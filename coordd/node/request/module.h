@@ -6,6 +6,7 @@
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/batching.h"
 #include "coordd/node/request/costs.h"
+#include "coordd/node/request/denied_waits.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
@@ -29,6 +30,7 @@ struct request_module {
     struct costs costs;
     struct postponed postponed;
     struct authorization authorization;
+    struct denied_waits denied_waits;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;
 };
