@@ -309,7 +309,9 @@ void call_abandon(struct exchange *exchange)
 /* A write may have taken effect before it began to wait, as the reports of queue.next do. */
 void call_end_for_certificate(struct exchange *exchange)
 {
-    if (exchange->stream) {
+    if (exchange->stream && exchange->operation->flags & OPERATION_WAITS) {
+        stream_end_hold(exchange->stream, SLICE(CERTIFICATE_EXPIRED_DETAIL));
+    } else if (exchange->stream) {
         stream_cancel(exchange->stream);
     } else if (call_is_long_lived(exchange)) {
         struct problem problem = certificate_expired();

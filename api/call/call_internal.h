@@ -39,6 +39,8 @@ void stream_attach(struct stream *stream, struct exchange *exchange);
 void stream_detach(struct stream *stream);
 /* Ends the response without sending the chunks that are still queued. */
 void stream_cancel(struct stream *stream);
+/* Ends the response of a hold stream with the event `end`, after the chunks that are queued. */
+void stream_end_hold(struct stream *stream, struct slice detail);
 
 /* Queues these batches, which may be NULL, and distributes a bounded part of the queue. */
 void streams_receive(struct dispatcher *dispatcher, struct stream_batch *batches);

@@ -319,21 +319,32 @@ void streams_discard_batches(struct dispatcher *dispatcher)
     while (dispatcher->batches) drop_first_batch(dispatcher);
 }
 
-/* --- hold streams on a node that hangs --- */
+/* --- hold streams that end without the node --- */
 
-static void report_lost(struct stream *stream)
+static void end_with_event(struct stream *stream, const char *type, struct slice detail)
 {
     struct buffer text = {0};
-    stream_control(
-        "lost", dispatcher_view(stream->dispatcher)->applied, false,
-        SLICE("this node is unresponsive; stop working, because another client may hold the grant by now"),
-        stream->form, &text);
+    stream_control(type, dispatcher_view(stream->dispatcher)->applied, false, detail, stream->form, &text);
     struct chunk *chunk = chunk_new(buffer_slice(&text));
     buffer_free(&text);
     push(stream, chunk);
     chunk_release(chunk);
     stream->lost = true;
     flush(stream);
+}
+
+static void report_lost(struct stream *stream)
+{
+    end_with_event(
+        stream, "lost",
+        SLICE("this node is unresponsive; stop working, because another client may hold the grant by now"));
+}
+
+void stream_end_hold(struct stream *stream, struct slice detail)
+{
+    if (stream->ended || stream->lost || stream->cancelled) return;
+    unlist(stream);
+    end_with_event(stream, "end", detail);
 }
 
 void streams_expire_holds(struct dispatcher *dispatcher, uint64_t now_ms)

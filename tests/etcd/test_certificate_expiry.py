@@ -67,7 +67,8 @@ def test_waits_streams_and_connections_end(tmp_path):
         assert as_admin(node, "GET", "/v1/queues/q/tasks/1")["state"] == "done"
         assert [waiter.error().args for waiter in waiters] == [DENIED] * 3
         assert watch.error().args == ("UNAVAILABLE", DENIED[1])
-        assert hold.status == 200 and hold.read()
+        last_event = hold.read().decode().strip().splitlines()[-1]
+        assert hold.status == 200 and '"end"' in last_event and EXPIRED in last_event
         assert read_answer(successor)[0] == 201
         until(lambda: contenders(admin, b"jobs") == [held, key_of(b"jobs", shared)], "the keys that are not shared are deleted")
         until(lambda: readable(idle.sock), "the idle connection is closed")
