@@ -125,7 +125,7 @@ static void watch_received(struct rpc *rpc, struct chunk *const *chunks, size_t 
 
 static void watch_deletion(struct rpc *rpc, struct slice key, uint64_t since, struct rpc_call **place)
 {
-    static const struct rpc_stream_handler handler = {watch_began, watch_received};
+    static const struct rpc_stream_handler handler = {.begin = watch_began, .chunks = watch_received};
     struct call *call = watch_call_new(rpc, key, (struct slice){0});
     struct watch_keys_args *args = call->args;
     args->no_puts = true;

@@ -95,6 +95,7 @@ struct observer {
     struct etcd_key_value leader; /* `create_revision` is 0 if there is none. */
     int64_t reported;             /* the mod_revision of the last response */
     struct rpc_call *watch;
+    size_t needed;                 /* the size of a search result for which there was no room */
     bool owes_credit, owes_search; /* These wait until the RPC has drained. */
 };
 
@@ -109,11 +110,23 @@ static void set_leader(struct observer *observer, struct etcd_key_value leader)
     observer->leader.value = arena_copy(&observer->arena, leader.value);
 }
 
+/* Only the key is needed after a report, and each of thousands of observers would keep a copy of the value. */
+static void drop_value(struct observer *observer)
+{
+    struct arena arena = {0};
+    observer->leader.key = arena_copy(&arena, observer->leader.key);
+    observer->leader.value = (struct slice){0};
+    arena_free(&observer->arena);
+    observer->arena = arena;
+}
+
 static void report(struct rpc *rpc, struct observer *observer, uint64_t revision)
 {
-    if (!observer->leader.create_revision || observer->leader.mod_revision == observer->reported) return;
-    observer->reported = observer->leader.mod_revision;
-    rpc_send(rpc, &(struct etcd_leader_response){rpc_header(rpc, revision), &observer->leader});
+    if (observer->leader.create_revision && observer->leader.mod_revision != observer->reported) {
+        observer->reported = observer->leader.mod_revision;
+        rpc_send(rpc, &(struct etcd_leader_response){rpc_header(rpc, revision), &observer->leader});
+    }
+    drop_value(observer);
 }
 
 static void watch_began(struct rpc *rpc, const struct call *call, void *observer)
@@ -152,6 +165,7 @@ static void watch_received(struct rpc *rpc, struct chunk *const *chunks, size_t 
     struct observer *observer = context;
     for (size_t i = 0; i < count; i++) {
         struct watch_frame frame = watch_frame_of(chunks[i]);
+        if (last && !rpc_has_room(rpc, chunks[i]->size)) break; /* The search reports the latest state. */
         if (frame.kind == WATCH_FRAME_EVENT && !follow(rpc, observer, &frame)) return;
     }
     if (last)
@@ -164,7 +178,8 @@ static void watch_received(struct rpc *rpc, struct chunk *const *chunks, size_t 
 
 static void watch_leader(struct rpc *rpc, struct observer *observer, uint64_t since)
 {
-    static const struct rpc_stream_handler handler = {watch_began, watch_received};
+    static const struct rpc_stream_handler handler = {
+        .begin = watch_began, .chunks = watch_received, .sends_immediately = true};
     struct call *call = observer->leader.create_revision
                             ? watch_call_new(rpc, observer->leader.key, (struct slice){0})
                             : watch_call_new(rpc, observer->prefix, observer->end);
@@ -188,6 +203,13 @@ static void part_read(struct rpc *rpc, const struct call *call, void *context)
     if (oldest && (!best || oldest->create_revision < best)) set_leader(observer, etcd_key_value(oldest));
     if (part->cursor.size) {
         read_part(rpc, observer, part);
+        return;
+    }
+    size_t size = observer->leader.key.size + observer->leader.value.size;
+    observer->needed = observer->follows && !rpc_has_room(rpc, size) ? size : 0;
+    if (observer->needed) {
+        drop_value(observer);
+        search(rpc, observer);
         return;
     }
     report(rpc, observer, part->revision);
@@ -221,7 +243,7 @@ static void search(struct rpc *rpc, struct observer *observer)
 {
     observer->watch = NULL;
     observer->leader.create_revision = 0;
-    observer->owes_search = rpc_is_congested(rpc);
+    observer->owes_search = rpc_is_congested(rpc) || rpc_wait_for_room(rpc, observer->needed);
     if (!observer->owes_search) read_part(rpc, observer, NULL);
 }
 
@@ -284,6 +306,7 @@ const struct rpc_method etcd_election_methods[] = {
      .state_size = sizeof(struct observer),
      .receive = observe,
      .drained = observer_drained,
+     .timer = observer_drained,
      .close = observer_close},
     {0},
 };

@@ -152,8 +152,8 @@ void rpc_send(struct rpc *rpc, const void *response)
     if (!rpc->has_streams) exchange_count_sent(&rpc->admission, size);
     if (!stream)
         rpc_finish(rpc, RPC_SUCCESS);
-    else if (!rpc->finished && rpc->transport->unsent(rpc->context) >= RPC_CONGESTED_BYTES)
-        rpc->congested = true;
+    else if (!rpc->finished)
+        rpc_count_queued(rpc, size);
 }
 
 static bool is_leader_stream(const struct rpc *rpc)
@@ -263,7 +263,7 @@ static bool is_blocked(const struct rpc *rpc)
 {
     if (rpc->paused || !rpc->congested) return rpc->paused;
     return !(rpc->method->flags & RPC_VITAL) || rpc->transport->unsent(rpc->context) > VITAL_UNSENT_MAX ||
-           !capacity_bytes_free(rpc_capacity(rpc));
+           !capacity_bytes_free(rpc_capacity(rpc)) || rpc_exceeds_share(rpc);
 }
 
 /* The further requests of a stream wait for the client's quota. An error would end the stream, and a client
@@ -362,11 +362,12 @@ void rpc_half_close(struct rpc *rpc)
 
 static bool has_drained(const struct rpc *rpc)
 {
-    return rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES;
+    return rpc->congested && !rpc->finished && !rpc_has_backlog(rpc);
 }
 
 void rpc_written(struct rpc *rpc)
 {
+    if (rpc->borrowed && !rpc->transport->unsent(rpc->context)) rpc_repay(rpc);
     if (has_drained(rpc)) rpc_schedule(rpc);
 }
 
@@ -376,6 +377,7 @@ void rpc_close(struct rpc *rpc)
     heap_remove(&rpc->host->deadlines, &rpc->deadline);
     rpc->delayed.code = RPC_OK;
     rpc->transport = NULL;
+    rpc_repay(rpc);
     if (rpc->account) rpc->account->bytes -= accounted_bytes(rpc);
     rpc->account = NULL;
     exchange_open(&rpc->admission, &rpc->host->detached);

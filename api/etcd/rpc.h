@@ -91,6 +91,7 @@ struct rpc_stream_handler {
     /* Like stream_write in call.h. Unless `last` is true, call rpc_stream_written to get further chunks; if
      * the RPC is congested, wait for `drained` first. After `last` the struct rpc_call is freed. */
     void (*chunks)(struct rpc *rpc, struct chunk *const *chunks, size_t count, bool last, void *context);
+    bool sends_immediately; /* `chunks` sends what it gets, so all but the last wait for rpc_has_room. */
 };
 
 /* Returns a call of this operation for the RPC's caller. Its `args` are allocated, and their top-level fields
@@ -128,6 +129,10 @@ void rpc_send(struct rpc *rpc, const void *response);
 /* Sending on a stream always succeeds. A service that sends without a request stops while this is true, and
  * continues in `drained`. A congested RPC gets no requests, unless its method has RPC_VITAL. */
 bool rpc_is_congested(const struct rpc *rpc);
+/* Returns true if the connection and the node have the memory for responses of this size on a stream. */
+bool rpc_has_room(const struct rpc *rpc, size_t bytes);
+/* Returns true if they do not. The method's `drained` or `timer` then runs when the service should try again. */
+bool rpc_wait_for_room(struct rpc *rpc, size_t bytes);
 
 /* Ends the RPC after the responses that were already sent. rpc_status.h has etcd's own errors, as in
  * rpc_finish(rpc, ETCD_KEY_NOT_FOUND). The message is copied. */
@@ -185,6 +190,7 @@ void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *o
 /* What the RPCs of one connection have in memory. The transport adds its own buffers. */
 struct rpc_account {
     size_t bytes, streams;
+    size_t borrowed; /* small responses of streams that were queued without capacity */
 };
 
 /* Returns true if an RPC that has `own` of the account's bytes may take `more`. A single request or response may

@@ -158,6 +158,7 @@ static bool has_capacity_for(const struct rpc_call *call, const struct held_chun
 {
     size_t bytes = 0;
     for (size_t i = 0; i < write->count; i++) bytes += write->chunks[i]->size;
+    if (call->handler->sends_immediately) return write->last || rpc_has_room(call->rpc, bytes);
     if (write->last || (bytes <= CAPACITY_SMALL_BYTES && !rpc_is_congested(call->rpc))) return true;
     return capacity_bytes_free(rpc_capacity(call->rpc)) >=
            (bytes < CHUNKS_CAPACITY_MAX ? bytes : CHUNKS_CAPACITY_MAX);
@@ -191,16 +192,24 @@ static void stream_write(struct exchange *exchange, struct chunk *const *chunks,
     enqueue(call, &host->starved);
 }
 
-/* The last chunks of a stream never wait, so no stream ends here. */
+/* The last chunks of a stream never wait, so no stream ends here. A stream that still cannot take its chunks goes
+ * to the back, so that it does not block the streams of other connections. */
 void rpc_feed_starved(struct rpc_host *host)
 {
-    for (struct rpc_call *call;
-         (call = TAILQ_FIRST(&host->starved)) && has_capacity_for(call, &call->held);) {
+    uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
+    size_t count = 0;
+    struct rpc_call *call;
+    if (now_ms < host->starved_retry_ms) return;
+    for (call = TAILQ_FIRST(&host->starved); call; call = TAILQ_NEXT(call, queue_link)) count++;
+    for (; count && (call = TAILQ_FIRST(&host->starved)); count--) {
         struct held_chunks write = call->held;
         dequeue(call);
-        deliver(call, &write);
+        if (has_capacity_for(call, &write))
+            deliver(call, &write);
+        else
+            enqueue(call, &host->starved);
     }
-    host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
+    host->starved_retry_ms = now_ms + STARVED_RETRY_MS;
 }
 
 /* A gRPC client may stop reading for any length of time, and at the ceiling its chunks would keep large events
@@ -215,7 +224,8 @@ void rpc_shed_streams(struct rpc_host *host)
     host->shed_ms = now_ms;
     while (!TAILQ_EMPTY(&host->starved)) rpc_finish(TAILQ_FIRST(&host->starved)->rpc, status);
     for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
-        if (rpc->has_streams && rpc->congested) rpc_finish(rpc, status);
+        if (rpc->has_streams && (rpc->congested || (rpc->awaits_room && rpc_exceeds_share(rpc))))
+            rpc_finish(rpc, status);
 }
 
 void rpc_stream_written(struct rpc_call *call)

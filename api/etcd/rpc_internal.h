@@ -51,6 +51,7 @@ struct rpc {
     size_t commands;             /* submitted commands that have, or may have, taken effect */
     size_t outliving;            /* calls for which `close` waits (rpc_outlive) */
     size_t reserved;             /* bytes that count against the node's capacity */
+    size_t borrowed;             /* its part of account->borrowed */
     struct rpc_account *account; /* NULL if it has none, and after rpc_close */
     uint64_t idle_client;        /* the client whose waiting slot it has while it is idle; 0: none */
     struct timer deadline, timer, throttle, idle_check;
@@ -62,6 +63,7 @@ struct rpc {
     bool has_streams;    /* api/call/ counts the bytes of streams, so the responses are not counted again. */
     bool ready;          /* It is in host->ready. */
     bool congested;      /* The service is owed a `drained`. */
+    bool awaits_room;    /* The last rpc_wait_for_room returned true. */
     bool holds_request;  /* The transport is owed a `resume`. */
     bool delays_barrier; /* The transport has held renewals ever since the barrier was due. */
 };
@@ -75,6 +77,17 @@ static inline struct capacity *rpc_capacity(const struct rpc *rpc)
 
 /* Puts the RPC into host->ready. */
 void rpc_schedule(struct rpc *rpc);
+
+/* --- rpc_backlog.c --- */
+
+/* Returns true if the RPC's connection has more of the capacity than it leaves free. */
+bool rpc_exceeds_share(const struct rpc *rpc);
+/* Returns true if a stream has so much unsent that it must be congested. */
+bool rpc_has_backlog(const struct rpc *rpc);
+/* Call this after a stream has queued a response of this size. */
+void rpc_count_queued(struct rpc *rpc, size_t size);
+/* Call this when a stream has nothing unsent any more. */
+void rpc_repay(struct rpc *rpc);
 
 /* --- rpc_call.c --- */
 

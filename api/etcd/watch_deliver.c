@@ -12,9 +12,6 @@ enum {
     /* The node sends a bookmark every 5 s. It is passed on if the watch has been idle for most of that time. */
     NOTIFY_IDLE_MS = 4000,
     RESPONSE_FACTOR = 2, /* A response in JSON is up to about this many times as large as its chunks. */
-    CAPACITY_RETRY_MS = 10,
-    RETRY_BYTES_PER_MS =
-        128 * 1024, /* Larger responses retry less often, so smaller ones get free capacity first. */
     NEXT_PASS_MS = 1,
 };
 
@@ -254,24 +251,6 @@ static size_t bytes_to_copy(const struct watch *watch)
     return bytes;
 }
 
-/* A client that does not read keeps its response in memory. Above half of the capacity, where such clients are
- * disconnected, a response must therefore fit within three quarters of it. That leaves room for requests, and
- * for the smaller responses of other watches. */
-static bool has_capacity(const struct capacity *capacity, size_t bytes)
-{
-    size_t used = capacity_bytes_used(capacity), unused = capacity_bytes_free(capacity);
-    return used <= unused || used + RESPONSE_FACTOR * bytes <= (used + unused) / 4 * 3;
-}
-
-/* Returns how long a delivery that copies these bytes must wait, or 0. */
-static uint64_t delay_ms(struct dispatcher *dispatcher, size_t bytes)
-{
-    if (bytes < STREAM_PACED_BYTES) return 0;
-    if (!has_capacity(dispatcher->shared->capacity, bytes))
-        return CAPACITY_RETRY_MS + bytes / RETRY_BYTES_PER_MS;
-    return stream_pace_take(dispatcher, bytes) ? 0 : NEXT_PASS_MS;
-}
-
 /* The transport counts a response only when it is complete. Other threads must see a large one sooner, or they
  * would all build one at the same time. */
 static void process_counted(struct watch_rpc *state, struct watch *watch, size_t bytes)
@@ -290,9 +269,9 @@ void watch_deliver(struct watch_rpc *state)
         struct watch *watch = state->fragmenting ? state->fragmenting : TAILQ_FIRST(&state->ready);
         if (!watch || watch->queue != &state->ready || rpc_is_congested(state->rpc)) return;
         size_t bytes = bytes_to_copy(watch);
-        uint64_t delay = delay_ms(rpc_dispatcher(state->rpc), bytes);
-        if (delay) {
-            rpc_set_timer(state->rpc, delay);
+        if (rpc_wait_for_room(state->rpc, bytes)) return;
+        if (bytes >= STREAM_PACED_BYTES && !stream_pace_take(rpc_dispatcher(state->rpc), bytes)) {
+            rpc_set_timer(state->rpc, NEXT_PASS_MS);
             return;
         }
         watch_enqueue(watch, NULL);

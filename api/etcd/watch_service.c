@@ -153,7 +153,8 @@ static const char *create_error(const struct watch_rpc *state,
 
 static void create(struct watch_rpc *state, const struct etcd_watch_create_request *request)
 {
-    static const struct rpc_stream_handler handler = {node_responded, watch_receive_chunks};
+    static const struct rpc_stream_handler handler = {.begin = node_responded,
+                                                      .chunks = watch_receive_chunks};
     struct slice key = request->key.size ? request->key : slice_of("", 1); /* the lowest key */
     const char *error = create_error(state, request, key);
     if (error) {
