@@ -87,6 +87,7 @@ def test_the_largest_range_delete_reaches_every_form_beside_many_watchers(node):
             assert native_revision(resumed, revision) == keys[10_000:20_000]
 
 
+@pytest.mark.timing  # The watchers must finish within the revision's grace period.
 def test_a_delete_that_exceeds_the_history_reaches_the_watchers_that_can_take_it(node):
     keys = [b"a/%03d" % i for i in range(140)]
     with contextlib.ExitStack() as stack:
