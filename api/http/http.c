@@ -106,7 +106,7 @@ static size_t passes_to_read_all(const struct loop *loop)
 
 static void pass(struct loop *loop, int32_t wait_ms)
 {
-    loop->freed_bytes = 0;
+    loop->freed_bytes = loop->metrics_bytes = 0;
     wait_ms = secure_wait_ms(loop, wait_ms);
     /* This may write a response, so it must precede the h2o loop, which completes the write. */
     bool busy = dispatcher_begin_pass(&loop->dispatcher);

@@ -85,7 +85,8 @@ struct loop {
     struct heap backup_pauses;  /* backups that pause before their next piece */
     struct heap delayed_errors; /* delayed error responses */
     LIST_HEAD(, gateway_request) gateway_requests; /* those that have work for gateway_proceed */
-    size_t freed_bytes; /* bytes of aborted large requests that were freed in this pass */
+    size_t freed_bytes;   /* bytes of aborted large requests that were freed in this pass */
+    size_t metrics_bytes; /* bytes of metrics that were generated in this pass */
 
     struct rpc_host *rpcs;                 /* NULL without an etcd port */
     LIST_HEAD(, grpc_socket) grpc_writers; /* gRPC connections that may have output */

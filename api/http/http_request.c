@@ -52,12 +52,22 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
                                  .allow = "GET, HEAD"});
         return;
     }
+    /* A megabyte of metrics takes 4 ms, and a burst of such requests must not delay renewals. */
+    enum { METRICS_BYTES_PER_PASS = 8 * 1024 * 1024 };
+    if (page->metrics && loop->metrics_bytes >= METRICS_BYTES_PER_PASS) {
+        metric_add(&loop->metrics->refused[REFUSED_BACKLOG], 1);
+        refuse(loop, req, row,
+               &(struct problem){.outcome = OUTCOME_OVERLOADED,
+                                 .detail = SLICE("too many clients are reading the metrics; retry later")});
+        return;
+    }
     loop->scratch.size = 0;
     struct slice query = slice_of_iovec(req->input.path);
     slice_take_until(&query, '?');
     struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path, query,
                                    if_none_match,     OUTCOME_OK};
     struct reply reply = page->write(&request, &loop->scratch);
+    if (page->metrics) loop->metrics_bytes += loop->scratch.size;
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, req, row, &(struct problem){.outcome = OUTCOME_OVERLOADED});
