@@ -117,6 +117,14 @@ struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision)
     return (struct etcd_header){.revision = (int64_t)revision};
 }
 
+bool rpc_wait_for_room(struct rpc *rpc, size_t bytes)
+{
+    if (bytes <= CAPACITY_SMALL_BYTES || capacity_has_bytes(the_dispatcher.shared->capacity, bytes))
+        return false;
+    rpc_set_timer(rpc, 1);
+    return true;
+}
+
 bool rpc_is_congested(const struct rpc *rpc)
 {
     (void)rpc;
