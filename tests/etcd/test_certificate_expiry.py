@@ -27,7 +27,8 @@ def test_waits_streams_and_connections_end(tmp_path):
     (tmp_path / "admin").chmod(0o600)
     with contextlib.ExitStack() as stack:
         enter = stack.enter_context
-        node = enter(EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate), "--tls-key", str(key),
+        node = enter(EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate),
+                              "--tls-key", str(key),
                               "--tls-client-ca", str(authority.ca), "--admin-token-file", str(tmp_path / "admin")))
         port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
         as_admin(node, "PUT", "/v1/auth/policies/cert:alice", {"rules": [{"path": "/*", "may": ["read", "use"]}]})
@@ -37,7 +38,8 @@ def test_waits_streams_and_connections_end(tmp_path):
         held = admin.call("Lock", name=b"jobs", lease=admin.grant()).key
 
         def send(identity, method, path, body=None):
-            connection = http.client.HTTPSConnection("localhost", port, timeout=4 * LIFE_S, context=client_context(authority.ca, identity))
+            connection = http.client.HTTPSConnection("localhost", port, timeout=4 * LIFE_S,
+                                                     context=client_context(authority.ca, identity))
             stack.callback(connection.close)
             connection.request(method, path, body and json.dumps(body))
             return connection

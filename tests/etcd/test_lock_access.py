@@ -1,4 +1,4 @@
-"""A client that loses access while it waits in Lock or Campaign does not win, and deletes its key unless the key may be shared."""
+"""A client that loses access while it waits in Lock or Campaign does not win, and deletes its key unless it may be shared."""
 
 import contextlib
 import itertools

@@ -68,7 +68,8 @@ def test_a_reader_passes_a_writer_whose_issuer_is_removed(guarded, tmp_path):
     make_token(guarded, "issued", RULES)
     issuer = Issuer(tmp_path)
     admin(guarded, "PUT", "/auth/issuers/ci", issuer.settings("issued"))
-    assert_reader_passes_writer(guarded, "issued", issuer.sign(), lambda: admin(guarded, "DELETE", "/auth/issuers/ci"), 401, "issuer")
+    assert_reader_passes_writer(guarded, "issued", issuer.sign(), lambda: admin(guarded, "DELETE", "/auth/issuers/ci"),
+                                401, "issuer")
 
 
 @pytest.mark.timing
