@@ -288,8 +288,10 @@ static void a_large_revision_is_not_copied_while_the_node_has_no_capacity(void *
     struct event event = {.revision = 2, .primitive = &kv_primitive, .kind = kv_events, .data = &put};
     struct buffer bytes = {0};
     struct fake *fake = fakes;
+    static struct metrics metrics;
     (void)state;
     the_dispatcher.shared = &shared;
+    the_dispatcher.metrics = &metrics;
     open_rpc();
     open_watch(fake);
     fake->position = 1;
