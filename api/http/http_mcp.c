@@ -239,8 +239,9 @@ static void continue_batch(struct request *request)
             request_submit(request, parsed.route, parsed.call);
             return;
         }
+        bool continues = keep_response(request); /* An error response can point into the call. */
         call_free(parsed.call);
-        if (!keep_response(request)) return;
+        if (!continues) return;
     }
     loop->scratch.size = 0;
     if (batch->responses.size) {
