@@ -95,7 +95,7 @@ struct observer {
     struct etcd_key_value leader; /* `create_revision` is 0 if there is none. */
     int64_t reported;             /* the mod_revision of the last response */
     struct rpc_call *watch;
-    size_t needed;                 /* the size of a search result for which there was no room */
+    size_t needed;                 /* the size of a search result for which there was no capacity */
     bool owes_credit, owes_search; /* These wait until the RPC has drained. */
 };
 

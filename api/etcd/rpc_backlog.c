@@ -2,7 +2,6 @@
 #include "api/etcd/rpc_internal.h"
 
 enum {
-    RESPONSE_FACTOR = 2,       /* A response in JSON is up to about this many times as large as its chunks. */
     TINY_BACKLOG_BYTES = 1024, /* A stream with less than this unsent always takes requests. */
     RETRY_MS = 10,
     /* Larger responses retry less often, so smaller ones get free capacity first. */
@@ -27,7 +26,7 @@ static bool has_capacity(const struct rpc *rpc, size_t bytes)
 {
     size_t used = capacity_bytes_used(rpc_capacity(rpc)), unused = capacity_bytes_free(rpc_capacity(rpc));
     return used <= unused ||
-           (used + RESPONSE_FACTOR * bytes <= (used + unused) / 4 * 3 && !rpc_exceeds_share(rpc));
+           (used + RPC_RESPONSE_FACTOR * bytes <= (used + unused) / 4 * 3 && !rpc_exceeds_share(rpc));
 }
 
 /* Without capacity, each connection may still have a small amount unsent, so a client that reads keeps getting its

@@ -11,7 +11,6 @@ enum {
     FRAGMENT_BYTES = 1536 * 1024, /* A client that accepts fragments gets at most this much, or one event. */
     /* The node sends a bookmark every 5 s. It is passed on if the watch has been idle for most of that time. */
     NOTIFY_IDLE_MS = 4000,
-    RESPONSE_FACTOR = 2, /* A response in JSON is up to about this many times as large as its chunks. */
     NEXT_PASS_MS = 1,
 };
 
@@ -256,7 +255,7 @@ static size_t bytes_to_copy(const struct watch *watch)
 static void process_counted(struct watch_rpc *state, struct watch *watch, size_t bytes)
 {
     struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
-    size_t counted = bytes > FRAGMENT_BYTES ? RESPONSE_FACTOR * bytes : 0;
+    size_t counted = bytes > FRAGMENT_BYTES ? RPC_RESPONSE_FACTOR * bytes : 0;
     if (counted) capacity_resize(dispatcher->shared->capacity, dispatcher->metrics, 0, counted);
     process_delivery(state, watch);
     if (counted) capacity_resize(dispatcher->shared->capacity, dispatcher->metrics, counted, 0);
