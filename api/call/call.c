@@ -11,8 +11,8 @@
 #include "base/check.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/primitive/backup.h"
-#include "coord/primitive/txn.h"
-#include "coord/primitive/txn_read.h"
+#include "coord/txn/txn.h"
+#include "coord/txn/txn_read.h"
 #include "coord/wall_time.h"
 
 #include <stdio.h>

@@ -1,12 +1,12 @@
-/* Determines the caller (coord/access.h) from a request's credential. A token is replaced by its digest
+/* Determines the caller (coord/access/access.h) from a request's credential. A token is replaced by its digest
  * here and goes no further, except for a new one from secret_make. A JWT is passed on whole, because the
  * node must verify it. */
 #ifndef COORDD_API_CALL_CALLER_H
 #define COORDD_API_CALL_CALLER_H
 
 #include "base/arena.h"
-#include "coord/access.h"
-#include "coord/access_admins.h"
+#include "coord/access/access.h"
+#include "coord/access/access_admins.h"
 
 enum { ADMIN_TOKENS_MAX = 2 };
 

@@ -1,7 +1,7 @@
 #include "api/call/condition.h"
 
 #include "api/call/percent.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 static bool refuse(struct argument *argument, const char *header, const char *what)
 {

@@ -9,7 +9,7 @@
 
 #include "api/metrics/disk.h"
 #include "api/call/stream.h"
-#include "coord/access_admins.h"
+#include "coord/access/access_admins.h"
 #include "coord/operation.h"
 
 struct api_loop; /* the inbox of an API thread (inbox.h) */
@@ -23,7 +23,7 @@ struct call {
     const void *guard; /* COMMAND: a struct guarded_args that wraps `operation` and `args`, or NULL */
     /* COMMAND: a retry with the same idempotency key is not shown a grant, so an undelivered one is undone. */
     bool hides_replayed_grant;
-    const struct caller *caller; /* who sent the request (coord/access.h) */
+    const struct caller *caller; /* who sent the request (coord/access/access.h) */
     uint64_t arrived_ms;         /* the CLOCK_BOOTTIME at which the API thread read the request */
     uint64_t ttls_from_ms;       /* the remaining TTLs in the result count from this time or a later one */
     uint64_t wait_ms;            /* how long the call may wait for a grant or a change; 0: it does not wait */
@@ -33,7 +33,7 @@ struct call {
     size_t large;
     size_t size;     /* the size of the request's body */
     uint64_t client; /* An overloaded node shares its time equally between these numbers. */
-    /* COMMAND: it is a read-only transaction (coord/primitive/txn_read.h), so it is treated as a QUERY. */
+    /* COMMAND: it is a read-only transaction (coord/txn/txn_read.h), so it is treated as a QUERY. */
     bool read_only;
     bool continues;        /* QUERY: it reads a later part of a result, so it precedes new reads. */
     bool stale;            /* QUERY: respond immediately from the local state. */

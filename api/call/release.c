@@ -1,7 +1,7 @@
 /* See release.h. */
 #include "api/call/release.h"
 
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 static const char *const releases[] = {
     "barrier.leave", "election.resign", "group.leave",    "group.shard_ack",

@@ -4,7 +4,7 @@
  * revoked. */
 #include "api/etcd/rpc.h"
 
-#include "coord/primitive/auth.h"
+#include "coord/access/auth.h"
 
 static void checked(struct rpc *rpc, const struct call *call, void *context)
 {

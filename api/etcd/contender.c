@@ -4,9 +4,9 @@
 #include "api/etcd/watch.h"
 #include "base/check.h"
 #include "coord/apply.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/txn.h"
-#include "coord/primitive/watch_keys.h"
+#include "coord/lease/lease.h"
+#include "coord/txn/txn.h"
+#include "coord/watch/watch_keys.h"
 
 enum { DEFAULT_TTL_MS = 60 * 1000 };
 

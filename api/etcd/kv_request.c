@@ -1,7 +1,7 @@
 /* Validates the requests of the KV service and translates them into coordd's operations. */
 #include "api/etcd/kv_internal.h"
 
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 /* --- keys --- */
 

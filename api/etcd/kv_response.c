@@ -1,7 +1,7 @@
 /* Translates the results and errors of coordd's operations into the responses of the KV service. */
 #include "api/etcd/kv_internal.h"
 
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 struct etcd_key_value etcd_key_value(const struct kv_item *item)
 {

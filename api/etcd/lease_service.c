@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 #include <stdlib.h>
 

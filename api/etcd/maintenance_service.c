@@ -3,7 +3,7 @@
 #include "api/etcd/rpc.h"
 
 #include "api/etcd/version.h"
-#include "coord/primitive/auth.h"
+#include "coord/access/auth.h"
 
 /* --- Status --- */
 

@@ -8,7 +8,7 @@
 #include "api/etcd/rpc_internal.h"
 
 #include "api/call/client.h"
-#include "coord/primitive/auth.h"
+#include "coord/access/auth.h"
 
 enum { FIRST_CHECK_MS = 1000, CHECK_INTERVAL_MS = 5000 };
 

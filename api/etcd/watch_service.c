@@ -4,7 +4,7 @@
 
 #include "api/etcd/kv.h"
 #include "base/memory.h"
-#include "coord/primitive/watch_keys.h"
+#include "coord/watch/watch_keys.h"
 
 /* IDs are not negative, and the keys of a map are not zero. */
 static uint64_t map_key(int64_t id)

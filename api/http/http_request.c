@@ -4,7 +4,7 @@
 #include "api/call/empty_put.h"
 #include "api/http/query.h"
 #include "base/check.h"
-#include "coord/metrics_access.h"
+#include "coord/access/metrics_access.h"
 
 static void begin_request(struct connection *connection, h2o_req_t *req)
 {

@@ -3,8 +3,8 @@
 #include "api/call/empty_put.h"
 #include "api/call/result.h"
 #include "api/http/plain.h"
-#include "coord/access.h"
-#include "coord/primitive/object.h"
+#include "coord/access/access.h"
+#include "coord/object/object.h"
 #include "coord/codec/time_text.h"
 
 static uint64_t number_at(const struct field *field, const void *data)

@@ -5,7 +5,7 @@
 #include "api/call/result.h"
 #include "base/base64.h"
 #include "base/json_read.h"
-#include "coord/primitive/auth.h"
+#include "coord/access/auth.h"
 #include "coord/wait_abort.h"
 
 #define MODERN_VERSION "2026-07-28"

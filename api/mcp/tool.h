@@ -3,7 +3,7 @@
 #define COORDD_API_MCP_TOOL_H
 
 #include "api/call/condition.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 
 enum {
     /* MCP clients give up on a request after 60 s, and older ones leave it open when they do. */

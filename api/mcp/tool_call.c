@@ -5,7 +5,7 @@
 #include "api/mcp/handle.h"
 #include "base/base64.h"
 #include "base/json_read.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coord/wait_abort.h"
 
 _Static_assert(2 * TOOL_WAIT_MAX_MS <= WAIT_ABORT_KEPT_MS,

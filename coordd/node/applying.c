@@ -10,7 +10,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coord/store/stored.h"
 #include "coordd/clock.h"
 #include "coordd/node/cluster/cluster_admin.h"

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/cluster/bootstrap.h"
 #include "coordd/node/cluster/cluster_admin.h"
@@ -54,7 +54,7 @@ static size_t large_bytes(const struct node *node)
 }
 
 /* A stalled event loop could not receive renewals, so the lease deadlines are extended by the stall (step
- * 5 in lib/coord/primitive/lease/README.md). An expiry that is in progress continues: its leases were due
+ * 5 in lib/coord/lease/README.md). An expiry that is in progress continues: its leases were due
  * after all the input received by then had been handled, and any later leader has a different term. */
 static struct mail collect_input(struct node *node)
 {

@@ -6,7 +6,7 @@
 #include "base/memory_share.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/applying.h"

@@ -2,7 +2,7 @@
 #include "coordd/node/view.h"
 
 #include "api/metrics/figures.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coord/wall_time.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"

@@ -1,7 +1,7 @@
 /* See wakeup.h. */
 #include "coordd/node/wakeup.h"
 
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/committing.h"

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/cluster.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 /* Binary data uses FIELD_TEXT, because the binary encoding accepts any bytes there. */
 static const struct field proposal_fields[] = {

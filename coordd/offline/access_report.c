@@ -1,6 +1,6 @@
 #include "coordd/offline/access_report.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 
 #include "api/call/mailbox.h"
 #include "coord/event.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 /* If the call opens a hold stream, this turns it into a call of the acquiring command and returns true. */
 bool held_prepare(struct call *call);

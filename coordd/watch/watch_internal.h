@@ -5,9 +5,9 @@
 #include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "base/map.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/event_cursor.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 #include "coordd/watch/watch.h"
 
 enum {
@@ -171,7 +171,7 @@ struct watcher {
     uint64_t starved_ms;     /* since when it has been denied memory; 0: it has not */
     struct initial *initial;
     struct held *held;   /* the grant of a hold stream, or NULL */
-    bool keys;           /* It follows the rules of watch.keys (coord/primitive/watch_keys.h). */
+    bool keys;           /* It follows the rules of watch.keys (coord/watch/watch_keys.h). */
     bool wants_progress; /* It gets a "progress" message when it becomes live. */
     bool over;           /* That grant has ended. */
 };

@@ -2,7 +2,7 @@
  * kept while it is run again and again, at most once a turn, each time something touched what it reads. */
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coordd/watch/watch_internal.h"
 
 enum {

@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
-#include "coord/primitive/issuer/issuer.h"
+#include "coord/issuer/issuer.h"
 #include "coordd/watch/watch_internal.h"
 
 static struct slice ids_of(const struct admin_ids *admins)

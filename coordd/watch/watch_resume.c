@@ -1,6 +1,6 @@
-/* Decides from which revisions a stream of watch.keys can start or continue (coord/primitive/watch_keys.h). */
+/* Decides from which revisions a stream of watch.keys can start or continue (coord/watch/watch_keys.h). */
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/watch_keys.h"
+#include "coord/watch/watch_keys.h"
 #include "coordd/watch/watch_internal.h"
 
 /* Loads the first version that an entry after `floor` wrote, or the last remaining one up to `floor`. */

@@ -8,7 +8,7 @@
 #define COORDD_COORD_APPLY_H
 
 #include "coord/operation.h"
-#include "coord/primitive/scratch.h"
+#include "coord/object/scratch.h"
 
 struct answer {
     struct answer *next;

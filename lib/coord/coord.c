@@ -1,14 +1,14 @@
 #include "coord/coord.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/event.h"
 #include "coord/offer.h"
 #include "coord/old_detail.h"
 #include "coord/store/key.h"
-#include "coord/primitive/journal.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/txn.h"
+#include "coord/journal/journal.h"
+#include "coord/lease/lease.h"
+#include "coord/txn/txn.h"
 
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena)
 {

@@ -5,7 +5,7 @@
 #include "coord/event_row.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 /* Whenever so many bytes have come, as many may go: no row is smaller than TRIM_BYTES_A_ROW. One entry trims
  * TRIM_SLICE bytes and a row at most, some milliseconds; what one large change made too much is deferred.

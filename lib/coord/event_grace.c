@@ -3,7 +3,7 @@
  * values, which were on disk before. */
 #include "coord/event_row.h"
 #include "coord/level.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 enum { GRACE_MIN_MS = 10000, GRACE_MAX_MS = 60000, READ_BYTES_PER_MS = 16 * 1024 };
 

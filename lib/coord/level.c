@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "coord/store/key.h"
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 
 uint64_t level_of(struct rows *rows)
 {

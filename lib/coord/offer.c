@@ -5,11 +5,11 @@
 #include "coord/offer.h"
 
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/txn.h"
+#include "coord/lease/lease.h"
+#include "coord/txn/txn.h"
 #include "coord/wait.h"
 
 struct offer {

@@ -13,12 +13,12 @@
 enum operation_kind {
     OPERATION_COMMAND = 1, /* A write. It goes through the log, and `apply` runs on every replica. */
     OPERATION_QUERY,       /* A linearizable read. `apply` runs on one node and must not write. */
-    /* Extends leases without a log entry (lib/coord/primitive/lease/README.md). The node calls `renews`,
+    /* Extends leases without a log entry (lib/coord/lease/README.md). The node calls `renews`,
      * waits until a quorum confirms the leader, and then calls `renewed`. */
     OPERATION_RENEWAL,
     /* Cluster administration. The leader's node executes it, and it has no `apply` (primitive/cluster.h). */
     OPERATION_CLUSTER,
-    /* An event stream that the client's node serves (primitive/watch.h). It has no `apply`. */
+    /* An event stream that the client's node serves (watch/watch.h). It has no `apply`. */
     OPERATION_STREAM,
 };
 
@@ -179,7 +179,7 @@ struct yield_request {
     struct slice owner, reason;
 };
 
-/* The parsed arguments of a condition TYPE:NAME:WHAT of GET /v1/wait (primitive/watch.c). */
+/* The parsed arguments of a condition TYPE:NAME:WHAT of GET /v1/wait (watch/watch.c). */
 struct condition {
     struct slice name, value; /* `value` is set for CONDITION_VALUE. */
     uint64_t number;          /* Set for CONDITION_NUMBER, and as an int64_t for CONDITION_SIGNED. */
@@ -217,7 +217,7 @@ struct primitive {
     /* Called when the wait (index, tag) ends without a grant, with END_TIMEOUT or END_CLIENT_GONE. The
      * wait has already been removed. May be NULL.
      *
-     * For a blocked request (primitive/blocked_request.h), `tag` is the name of its object. The reason is
+     * For a blocked request (object/blocked_request.h), `tag` is the name of its object. The reason is
      * then END_EXPIRED if the lease that the request named has ended, and END_TIMEOUT if only its node has
      * gone, because the client may retry. */
     void (*wait_ended)(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);

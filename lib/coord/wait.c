@@ -20,14 +20,14 @@
 #include "coord/wait.h"
 
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coord/wait_abort.h"
 
 enum { TIMERS_MAX = 256, TIMER_HEAD = 10 /* kind, time, primitive code */ };

@@ -1,7 +1,7 @@
 #include "coord/wait_abort.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/coord.h"
 #include "coord/store/key.h"
 #include "coord/wait.h"

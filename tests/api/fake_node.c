@@ -13,7 +13,7 @@
  * in seconds. No other lease exists. */
 #include "api/api.h"
 #include "base/memory.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/unit/api/api_tables.h"
 
 #include <openssl/ssl.h>

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/coord.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "storage/state.h"
 
 #include <stdio.h>

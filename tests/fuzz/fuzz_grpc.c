@@ -3,7 +3,7 @@
 #include "api/etcd/grpc.h"
 #include "api/http/route.h"
 #include "base/check.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 #include <stdlib.h>
 

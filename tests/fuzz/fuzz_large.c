@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/store/key.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/zones.h"
 #include "raft/raft.h"
 #include "storage/backup.h"

@@ -1,6 +1,6 @@
 /* Any bytes as a request (request.h). What is accepted must come back from its binary form. */
 #include "base/check.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/fuzz/request.h"
 
 static void check_binary_form(struct operation_item *item, struct arena *arena)

@@ -16,7 +16,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/wait.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "storage/state.h"
 
 #include <stdarg.h>

@@ -76,11 +76,10 @@ def parameter_sections(document):
 
 def json_rows():
     """JSON Schema cannot express the size of a JSON value, so these limits are read from the field tables."""
-    primitives = TOP / "lib/coord/primitive"
-    for path in primitives.rglob("*.[ch]"):
+    for path in (TOP / "lib/coord").rglob("*.[ch]"):
         for name, bound in JSON_FIELD.findall(code(path)) if ", JSON," in path.read_text() else ():
             home = next((file for file in (path, *path.parent.glob("*.h")) if f"{bound} =" in code(file)), path)
-            primitive = path.relative_to(primitives).parts[0].removesuffix(".c").replace("_", " ")
+            primitive = (path.stem if path.parent.name == "primitive" else path.parent.name).replace("_", " ")
             yield primitive, f"`{name}`", amount(int(bound) if bound.isdigit() else constant(home, bound), "bytes")
 
 

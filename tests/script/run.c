@@ -14,7 +14,7 @@
 #include "coord/event.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/codec/time_text.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"

@@ -4,7 +4,7 @@
 #include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 #include <stdio.h>
 

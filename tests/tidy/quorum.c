@@ -3,7 +3,7 @@
  * holds each place: whose lease ends, leaves.
  *
  * Rows:  'J' name 0 -> quorum_row    on leases hang: name 0 */
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 #include "base/check.h"
 #include "coord/store/key.h"

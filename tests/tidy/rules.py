@@ -98,13 +98,10 @@ def permitted_includes(top):
     return found
 
 
-ENGINE_PARTS = r"lease/|issuer/|txn|retry|watch|journal|auth|blocked_request|object|page|waiters|scratch"
-
-
 def engine_names_no_primitive(top):
-    """The engine reaches primitives only through `struct primitive`. ENGINE_PARTS are its files below primitive/."""
-    engine = re.compile(rf"lib/coord/(?!primitives\.c|legacy/|primitive/(?!{ENGINE_PARTS}))")
-    include = re.compile(rf'\s*#\s*include\s*"(coord/(legacy/|primitive/(?!{ENGINE_PARTS}))[^"]*)"')
+    """The engine reaches primitives only through `struct primitive`."""
+    engine = re.compile(r"lib/coord/(?!primitives\.c|legacy/|primitive/)")
+    include = re.compile(r'\s*#\s*include\s*"(coord/(legacy/|primitive/)[^"]*)"')
     return [f"{name}:{number}: the engine may not include {found[1]}; add a hook to struct primitive"
             for name in sources(top) if engine.match(name)
             for number, line in enumerate(lines_of(top, name), 1) if (found := include.match(line))]

@@ -5,7 +5,7 @@
 #include "api/http/query.h"
 #include "base/memory.h"
 #include "coord/coord.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

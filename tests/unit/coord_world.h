@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/support/rows_memory.h"
 
 #include <string.h>

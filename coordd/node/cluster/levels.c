@@ -10,7 +10,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coordd/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"

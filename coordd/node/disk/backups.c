@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"

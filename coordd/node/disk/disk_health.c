@@ -1,7 +1,7 @@
 /* See disk_health.h. */
 #include "coordd/node/disk/disk_health.h"
 
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"

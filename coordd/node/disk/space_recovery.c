@@ -5,7 +5,7 @@
 #include "coord/history_trim.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 

@@ -1,6 +1,6 @@
 #include "coordd/node/leader/contacts.h"
 
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"

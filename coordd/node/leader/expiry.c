@@ -3,7 +3,7 @@
 
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
 

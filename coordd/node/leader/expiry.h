@@ -1,4 +1,4 @@
-/* The leader expires leases (step 4 of lib/coord/primitive/lease/README.md):
+/* The leader expires leases (step 4 of lib/coord/lease/README.md):
  *
  * 1. A lease falls due.
  * 2. A barrier drains the calls that the API threads have already received, since one may be a renewal.

@@ -1,10 +1,10 @@
 /* A node that wins an election serves as the leader only after it has applied an entry of its own term
- * (steps 1 and 6 of lib/coord/primitive/lease/README.md). */
+ * (steps 1 and 6 of lib/coord/lease/README.md). */
 #include "coordd/node/leader/leadership.h"
 
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/journal.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/journal/journal.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"

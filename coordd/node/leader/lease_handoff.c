@@ -9,7 +9,7 @@
  *    whose generation is unchanged. */
 #include "coordd/node/leader/lease_handoff.h"
 
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/wire.h"
@@ -73,7 +73,7 @@ void lease_handoff_start_leading(struct node *node)
     handoff->last = 0;
 }
 
-/* A renewal waits in three cases, numbered as in lib/coord/primitive/lease/README.md: the remaining TTLs
+/* A renewal waits in three cases, numbered as in lib/coord/lease/README.md: the remaining TTLs
  * have been sent to the next leader (step 8), the renewal must first be checkpointed (step 7), or the
  * expiry of the lease is already in the log (step 2a). */
 bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t arrived_ms)

@@ -1,5 +1,5 @@
 /* During a leadership transfer, the leader sends the remaining TTLs of the leases to the other members, so
- * that the next leader does not restart them. This is step 8 of lib/coord/primitive/lease/README.md. */
+ * that the next leader does not restart them. This is step 8 of lib/coord/lease/README.md. */
 #ifndef COORDD_NODE_LEADER_LEASE_HANDOFF_H
 #define COORDD_NODE_LEADER_LEASE_HANDOFF_H
 

@@ -2,7 +2,7 @@
 #include "coordd/node/leader/observations.h"
 
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"
 

@@ -3,7 +3,7 @@
 
 #include "api/call/release.h"
 #include "base/memory_share.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coordd/node/context.h"
 
 enum { LANES = 2 };

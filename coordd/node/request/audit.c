@@ -2,12 +2,12 @@
 
 #include "base/blake2b.h"
 #include "base/hash.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/primitive/journal.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/txn.h"
+#include "coord/journal/journal.h"
+#include "coord/lease/lease.h"
+#include "coord/txn/txn.h"
 #include "coordd/log.h"
 
 #define ACTION_MESSAGE "audited operation performed"

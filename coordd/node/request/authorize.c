@@ -2,10 +2,10 @@
  * applies the entry. The node itself checks the calls that have no log entry. */
 #include "coordd/node/request/authorize.h"
 
-#include "coord/metrics_access.h"
-#include "coord/primitive/auth.h"
+#include "coord/access/metrics_access.h"
+#include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
-#include "coord/primitive/issuer/issuer.h"
+#include "coord/issuer/issuer.h"
 #include "coordd/log.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/levels.h"
@@ -125,7 +125,7 @@ void authorize_set_admins(struct node *node, const struct admin_ids *admins)
     watches_admins(node->watches, admins);
 }
 
-/* Keeps the state informed of this node's admin tokens (coord/access_admins.h). */
+/* Keeps the state informed of this node's admin tokens (coord/access/access_admins.h). */
 static void report_admins(struct node *node)
 {
     struct authorization *authorization = &node->request.authorization;

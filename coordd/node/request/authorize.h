@@ -1,4 +1,4 @@
-/* Access control (coord/access.h) on the node that has the client's connection. */
+/* Access control (coord/access/access.h) on the node that has the client's connection. */
 #ifndef COORDD_NODE_REQUEST_AUTHORIZE_H
 #define COORDD_NODE_REQUEST_AUTHORIZE_H
 

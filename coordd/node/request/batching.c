@@ -1,7 +1,7 @@
 /* See batching.h. */
 #include "coordd/node/request/batching.h"
 
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"

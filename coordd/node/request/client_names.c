@@ -1,6 +1,6 @@
 #include "coordd/node/request/client_names.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coordd/node/context.h"
 
 bool client_names_has(void *context, const char *name)

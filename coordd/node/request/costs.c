@@ -3,8 +3,8 @@
 
 #include "base/hash.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/txn.h"
+#include "coord/lease/lease.h"
+#include "coord/txn/txn.h"
 #include "coordd/node/context.h"
 
 enum {

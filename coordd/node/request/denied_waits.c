@@ -1,7 +1,7 @@
 #include "coordd/node/request/denied_waits.h"
 
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/wall_time.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"

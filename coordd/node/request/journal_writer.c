@@ -2,9 +2,9 @@
  * changes. An event that occurs while no leader is known is proposed once there is one. */
 #include "coordd/node/request/journal_writer.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/proposals.h"
 

@@ -1,9 +1,9 @@
-/* Writes this node's events to the journal (coord/primitive/journal.h). */
+/* Writes this node's events to the journal (coord/journal/journal.h). */
 #ifndef COORDD_NODE_REQUEST_JOURNAL_WRITER_H
 #define COORDD_NODE_REQUEST_JOURNAL_WRITER_H
 
 #include "api/call/mailbox.h"
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "raft/raft.h"
 
 struct node;

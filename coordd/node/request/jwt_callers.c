@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/access.h"
-#include "coord/primitive/issuer/issuer.h"
+#include "coord/access/access.h"
+#include "coord/issuer/issuer.h"
 #include "coordd/clock.h"
 #include "coordd/jwt_signature.h"
 #include "coordd/node/context.h"

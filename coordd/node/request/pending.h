@@ -22,7 +22,7 @@
 
 #include "api/call/mailbox.h"
 #include "coord/coord.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coord/wait.h"
 
 struct pending;

@@ -2,7 +2,7 @@
 #include "coordd/node/request/presence.h"
 
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
 

@@ -1,18 +1,18 @@
 /* See read_index.h. Sending a request twice is harmless, so a follower repeats a request that got no
  * reply.
  *
- * Renewals follow steps 2 and 3 in lib/coord/primitive/lease/README.md. Their conditions are checked again
+ * Renewals follow steps 2 and 3 in lib/coord/lease/README.md. Their conditions are checked again
  * after the round. */
 #include "coordd/node/request/read_index.h"
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/jwt_callers.h"

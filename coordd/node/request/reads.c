@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/txn_read.h"
+#include "coord/txn/txn_read.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"

@@ -1,10 +1,10 @@
 /* See renewals.h. */
 #include "coordd/node/request/renewals.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
@@ -183,7 +183,7 @@ bool renewals_done(struct node *node, struct read_request *request, struct apply
                              : complete_on_follower(node, request, apply);
 }
 
-/* This is step 3 in lib/coord/primitive/lease/README.md. */
+/* This is step 3 in lib/coord/lease/README.md. */
 bool renewals_serve_remote(struct node *node, struct read_request *request)
 {
     bool waits = false;

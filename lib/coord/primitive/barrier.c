@@ -8,9 +8,9 @@
  * When a party dies, the barrier breaks. Parties that are waiting are notified immediately, and parties
  * that are inside are notified when they leave. */
 #include "base/check.h"
-#include "coord/access.h"
-#include "coord/primitive/blocked_request.h"
-#include "coord/primitive/simple_object.h"
+#include "coord/access/access.h"
+#include "coord/object/blocked_request.h"
+#include "coord/object/simple_object.h"
 
 enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PRESENT_MAX = 500, BARRIER_KEPT_MAX = 10000 };
 enum barrier_event { BARRIER_CHANGED = 1, BARRIER_OPENED, BARRIER_BROKE };

@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "coord/level.h"
-#include "coord/primitive/simple_object.h"
+#include "coord/object/simple_object.h"
 
 enum { DURATION_MAX_MS = 24 * 3600 * 1000, CALLS_MAX = 1000000, BREAKERS_KEPT_MAX = 10000 };
 enum { PROBE_RETRY_MS = 1000 /* the longest retry delay while probes are in flight */ };

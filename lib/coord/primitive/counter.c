@@ -3,7 +3,7 @@
  *
  * A counter is stored in the row KEY_COUNTER name. A counter without a row has the value 0. A counter
  * with a TTL has a timer that deletes it. */
-#include "coord/primitive/simple_object.h"
+#include "coord/object/simple_object.h"
 
 enum { COUNTER_CODE = 21 };
 enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED, COUNTER_EXPIRED };

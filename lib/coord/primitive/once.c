@@ -8,9 +8,9 @@
  * With `period`, wall-clock time is divided into fixed periods. A request belongs to the period in which it
  * arrived, however long it waits or works, and finished work reopens at the end of that period. */
 #include "base/check.h"
-#include "coord/access.h"
-#include "coord/primitive/blocked_request.h"
-#include "coord/primitive/simple_object.h"
+#include "coord/access/access.h"
+#include "coord/object/blocked_request.h"
+#include "coord/object/simple_object.h"
 #include "coord/wall_time.h"
 
 enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };

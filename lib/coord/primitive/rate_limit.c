@@ -11,10 +11,10 @@
  *
  * A waiter's attachment, wait and timer all have the tag: name 0, due time, log index, session. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/level.h"
-#include "coord/primitive/simple_object.h"
-#include "coord/primitive/waiters.h"
+#include "coord/object/simple_object.h"
+#include "coord/object/waiters.h"
 
 enum { LIMIT_CODE = 25, LIMITS_KEPT_MAX = 10000 };
 enum { TOKENS_MAX_LEVEL_3 = 1000000, PER_MAX_LEVEL_3_MS = 24 * 3600 * 1000 };

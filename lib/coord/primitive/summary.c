@@ -1,11 +1,11 @@
 #include "coord/primitive/summary.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/primitive/group/group.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lock/lock.h"
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/schedule/schedule.h"
 

@@ -5,7 +5,7 @@
  * votes. The log entry with the last yes vote commits. A no vote or the timeout aborts. Votes and
  * decisions are final. */
 #include "base/check.h"
-#include "coord/primitive/simple_object.h"
+#include "coord/object/simple_object.h"
 
 enum { COMMIT_CODE = 27, PARTICIPANTS_MAX = 100, TIMEOUT_MAX_MS = 7 * 24 * 3600 * 1000, KEPT_MAX = 10000 };
 enum state { PREPARING = 1, COMMITTED, ABORTED };

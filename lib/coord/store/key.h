@@ -7,9 +7,9 @@
  * Each comment below has the form "rest of the key -> value". In them:
  * - "0" is the terminating zero byte, and "index" is the index of a log entry.
  * - "(none)" means that the key is only the kind byte.
- * - "tag" is a byte string with which a primitive identifies one of its objects (primitive/object.h).
+ * - "tag" is a byte string with which a primitive identifies one of its objects (object/object.h).
  * - An "eviction index" orders the objects of a kind by age, so that the oldest idle ones can be evicted.
- *   Its rows are "index, name -> empty" and "(none) -> number of objects" (primitive/object.h). */
+ *   Its rows are "index, name -> empty" and "(none) -> number of objects" (object/object.h). */
 #ifndef COORDD_COORD_STORE_KEY_H
 #define COORDD_COORD_STORE_KEY_H
 
@@ -75,9 +75,9 @@ enum key_kind {
     KEY_WALL_TIME = '2',       /* (none) -> wall-clock time minus entry time (wall_time.h) */
     KEY_WALL_TIMER = '3',      /* like KEY_TIMER, but by wall-clock time */
     KEY_TZDATA = '4',          /* (none) -> the newest tzdata version that schedules use */
-    KEY_JOURNAL = '5',         /* number -> journal_entry (primitive/journal.h) */
+    KEY_JOURNAL = '5',         /* number -> journal_entry (journal/journal.h) */
     KEY_ACCESS = '6',          /* (none) -> access_row; 'a': access_admins.h; 'i': retry_scope.h */
-    KEY_AUDIT = '^',           /* history, row kind, ... -> audit rows (primitive/journal_rows.h) */
+    KEY_AUDIT = '^',           /* history, row kind, ... -> audit rows (journal/journal_rows.h) */
     KEY_POLICY = '7',          /* name -> policy_row */
     KEY_TOKEN = '8',           /* name -> token_row */
     KEY_CREDENTIAL = '9',      /* digest of an access token -> the token's name */
@@ -95,7 +95,7 @@ enum key_kind {
     KEY_COMMIT = '*',          /* name -> commit: a two-phase commit */
     KEY_COMMIT_KEPT = ',',     /* eviction index of two-phase commits */
     KEY_ON_EXPIRE = '-',       /* lease -> on_expire: the actions to run when it expires */
-    KEY_ISSUER = '[',          /* name -> issuer (primitive/issuer/issuer.h) */
+    KEY_ISSUER = '[',          /* name -> issuer (issuer/issuer.h) */
     KEY_ISSUER_INDEX = ']',    /* see issuer.h */
 };
 

@@ -7,7 +7,7 @@
 #include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 
 #include <stdio.h>
 

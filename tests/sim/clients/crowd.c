@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 #include <stdio.h>
 

@@ -5,9 +5,9 @@
 #include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
-#include "coord/access.h"
-#include "coord/primitive/auth.h"
-#include "coord/primitive/txn.h"
+#include "coord/access/access.h"
+#include "coord/access/auth.h"
+#include "coord/txn/txn.h"
 #include "tests/sim/clients/largest.h"
 #include "tests/support/arguments.h"
 

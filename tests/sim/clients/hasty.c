@@ -8,7 +8,7 @@
 #include "tests/sim/judges/kept.h"
 
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "raft/internal.h"
 
 enum {

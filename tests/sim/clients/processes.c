@@ -6,7 +6,7 @@
 #include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/sim/judges/believers.h"
 
 #include <stdio.h>

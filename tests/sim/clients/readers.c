@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * for what makes sense, whatever makes sense of each operation. */
 #include "tests/sim/clients/clients.h"
 
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/support/rows_memory.h"
 
 static struct arena arena;

@@ -1,7 +1,7 @@
 #include "tests/sim/judges/ending_leases.h"
 
 #include "base/check.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 enum { ENDING_MAX = 256 };
 

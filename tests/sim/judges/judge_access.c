@@ -8,8 +8,8 @@
 
 #include "base/map.h"
 #include "base/memory.h"
-#include "coord/access.h"
-#include "coord/primitive/txn.h"
+#include "coord/access/access.h"
+#include "coord/txn/txn.h"
 
 struct secret {
     struct secret *next;

@@ -2,7 +2,7 @@
  * what is decided or voted never changes, and nobody is told otherwise; an open breaker lets nobody through,
  * a half-open one a few; no limit gives more than its rate, and who waits goes in the order of arrival. */
 #include "base/map.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/judges/model.h"
 

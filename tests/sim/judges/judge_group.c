@@ -23,7 +23,7 @@
 #include "base/memory.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/judges/member_beliefs.h"
 #include "tests/sim/judges/queue_model.h"

@@ -14,7 +14,7 @@
 #include "coord/level.h"
 #include "coord/coord.h"
 #include "coord/primitive/schedule/schedule.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/queue_model.h"
 

@@ -7,7 +7,7 @@
 
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/txn_read.h"
+#include "coord/txn/txn_read.h"
 #include "coord/store/stored.h"
 #include "tests/support/rows_memory.h"
 

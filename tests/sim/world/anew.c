@@ -13,7 +13,7 @@
 #include "coord/event.h"
 #include "coord/store/key.h"
 #include "coord/primitive/backup.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/clock.h"
 #include "coordd/offline/survivor.h"
 #include "storage/backup.h"

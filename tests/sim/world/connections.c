@@ -4,9 +4,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/primitive/txn_read.h"
-#include "coord/access.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn_read.h"
+#include "coord/access/access.h"
+#include "coord/txn/txn.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"

@@ -21,7 +21,7 @@
 #include "tests/sim/world/schemes.h"
 
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/node/request/pending.h"
 #include "tests/sim/judges/ledger.h"
 

@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_ACCESS_ACCESS_WORLD_H
 #define COORDD_TESTS_UNIT_ACCESS_ACCESS_WORLD_H
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

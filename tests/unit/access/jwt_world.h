@@ -3,8 +3,8 @@
 #define COORDD_TESTS_UNIT_ACCESS_JWT_WORLD_H
 
 #include "base/base64.h"
-#include "coord/access.h"
-#include "coord/primitive/issuer/issuer.h"
+#include "coord/access/access.h"
+#include "coord/issuer/issuer.h"
 #include "coordd/jwt_signature.h"
 #include "tests/unit/coord_world.h"
 

@@ -1,6 +1,6 @@
 // links: api lib support
 /* Access control: every operation says what it needs, rules allow what they say, and nobody gets more. */
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -1,9 +1,9 @@
 // links: api lib support
 /* Rights over time: waits, on_expire actions, schedules and dead-letter queues after a revocation, the
  * rotation of access tokens, and the replacement of admin tokens. */
-#include "coord/access_admins.h"
+#include "coord/access/access_admins.h"
 #include "coord/offer.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/unit/access/access_world.h"
 
 #define USE_ALL "{'path':'*','may':['read','use']}"

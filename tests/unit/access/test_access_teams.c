@@ -1,6 +1,6 @@
 // links: api lib support
 /* Teams that share a cluster: what one may delegate, store and learn, and that it cannot disturb another. */
-#include "coord/primitive/retry_scope.h"
+#include "coord/txn/retry_scope.h"
 #include "tests/unit/access/access_world.h"
 
 #define LEAD                                                                                                 \

@@ -1,9 +1,9 @@
 // links: api lib support
 /* The journal keeps the newest entries, each text in its bounds. */
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/event.h"
 #include "coord/store/key.h"
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -1,6 +1,6 @@
 // links: api lib support
 /* A client that controls many identities cannot displace the audit entries of other clients. */
-#include "coord/primitive/journal_rows.h"
+#include "coord/journal/journal_rows.h"
 #include "tests/unit/access/access_world.h"
 #include "tests/unit/access/jwt_world.h"
 

@@ -1,7 +1,7 @@
 // links: api lib support
 /* The audit trail records the arguments of actions, and one client cannot displace the entries of others. */
-#include "coord/access.h"
-#include "coord/primitive/journal_rows.h"
+#include "coord/access/access.h"
+#include "coord/journal/journal_rows.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

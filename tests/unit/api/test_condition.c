@@ -1,7 +1,7 @@
 // links: api lib support
 /* Headers that make a request conditional: into arguments, and into a guard around a command. */
 #include "api/call/condition.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stddef.h>

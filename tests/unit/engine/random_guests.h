@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_ENGINE_RANDOM_GUESTS_H
 #define COORDD_TESTS_UNIT_ENGINE_RANDOM_GUESTS_H
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 
 /* NULL: it is off. */
 static inline const struct caller *guest_drawn(uint64_t (*draw)(uint64_t below), struct rows *rows)

@@ -2,7 +2,7 @@
 /* The work of one entry has a bound: transactions beyond it are refused, and change nothing. */
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -2,7 +2,7 @@
 /* No entry reads, allocates or writes more than a fixed number of bytes, however large the objects are. The
  * bytes are measured at the arena and the store, independently of the count in coord/budget.h. */
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/wait.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

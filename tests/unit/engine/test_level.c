@@ -5,7 +5,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coordd/node/wire.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"

@@ -3,7 +3,7 @@
  * start again. */
 #include "api/call/body.h"
 #include "base/json_read.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/unit/cmocka_all.h"
 
 enum { WITHIN_JSON = JSON_DEPTH_MAX / 2 /* each operation is an object in an array */ };

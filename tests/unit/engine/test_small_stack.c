@@ -1,7 +1,7 @@
 // links: api lib support
 /* The stack that an entry needs does not depend on the number of objects or waiters that it affects. Each
  * test builds a long line or chain, and applies the entry that sets it off on a thread with a small stack. */
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/wait.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

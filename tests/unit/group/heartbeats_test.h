@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/coord.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

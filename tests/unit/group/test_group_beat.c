@@ -59,7 +59,7 @@ static void heartbeats_are_refused(void **state)
     assert_int_equal(heartbeat(leader, "a", later, ""), OUTCOME_MEMBER_GONE);
 }
 
-/* An expiry is in the log: whoever heartbeats now must join again (lib/coord/primitive/lease/README.md, 2a
+/* An expiry is in the log: whoever heartbeats now must join again (lib/coord/lease/README.md, 2a
  * and 3). */
 static void a_lease_that_is_over_is_not_renewed(void **state)
 {

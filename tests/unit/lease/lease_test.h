@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_LEASE_LEASE_TEST_H
 #define COORDD_TESTS_UNIT_LEASE_LEASE_TEST_H
 
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

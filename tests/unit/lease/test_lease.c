@@ -3,7 +3,7 @@
 #include "coord/coord.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/primitive/lock/lock.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"

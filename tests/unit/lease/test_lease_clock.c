@@ -1,7 +1,7 @@
 // links: lib support
-/* The leader's lease clock, by the steps of lib/coord/primitive/lease/README.md. Heartbeat 100 ms: a deadline
+/* The leader's lease clock, by the steps of lib/coord/lease/README.md. Heartbeat 100 ms: a deadline
  * lies at contact + TTL * 1.01 + 100. */
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,10 +1,10 @@
 // links: api lib support
 /* What is done when a lease expires: in that entry, together or not at all, once, and never when the lease is
  * given back. */
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/event.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease.h"
+#include "coord/lease/lease_clock.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -1,7 +1,7 @@
 // links: api lib support
 /* Figures of single locks, from the events of entries. */
 #include "api/metrics/figures.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/primitive/lock/lock.h"
 #include "tests/unit/cmocka_all.h"
 

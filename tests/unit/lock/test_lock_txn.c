@@ -3,7 +3,7 @@
  * trace. */
 #include "coord/event.h"
 #include "coord/primitive/lock/lock.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "tests/unit/bare_world.h"
 
 static struct apply last; /* of the last entry */

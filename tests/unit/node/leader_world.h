@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/leader/contacts.h"

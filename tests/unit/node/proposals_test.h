@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 #define COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
@@ -15,7 +15,7 @@
 
 #include "base/memory.h"
 #include "coord/level.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coord/coord.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"

@@ -1,6 +1,6 @@
 // links: daemon
 /* Backups that nobody waits for, or not any more; and the thread that writes one. */
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/snapshot_sender.h"

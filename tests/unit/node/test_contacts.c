@@ -1,7 +1,7 @@
 // links: daemon support -Wl,--allow-multiple-definition
 /* A new leader shortens a lease only if a quorum knows every renewal that an earlier leader may have
  * confirmed. Node 1 leads term 1, and node 2 is elected for term 2 with the vote of node 3. */
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/wire.h"

@@ -1,6 +1,6 @@
 // links: daemon
 /* When a disk counts as slow, and who leads then. */
-#include "coord/primitive/journal.h"
+#include "coord/journal/journal.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/disk_health.h"

@@ -1,7 +1,7 @@
 // links: daemon -Wl,--allow-multiple-definition
 /* What leases have left, told by a leader that hands over: believed only if nothing can have been promised
  * since. */
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/wire.h"

@@ -1,7 +1,7 @@
 // links: daemon support -Wl,--allow-multiple-definition
 /* Fair queuing, admission control and the time budget of reads, with a clock that the tests control. */
 #include "api/call/release.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 #include "coordd/clock.h"
 #include "tests/unit/node/leader_world.h"
 

@@ -1,7 +1,7 @@
 // links: daemon support -Wl,--allow-multiple-definition
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/primitive/kv/kv_records.h"
 #include "tests/unit/node/proposals_test.h"
 

@@ -1,6 +1,6 @@
 // links: daemon -Wl,--allow-multiple-definition
 /* Questions to the leader: which of its words answer them. */
-#include "coord/primitive/lease/lease_clock.h"
+#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/leader/contacts.h"

@@ -1,7 +1,7 @@
 // links: daemon -Wl,--allow-multiple-definition
 /* A whole single-node cluster runs on a clock that the test controls. Each of its event-loop iterations takes
  * longer than a heartbeat interval, as it does on a slow disk under load. */
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/node.h"

@@ -1,7 +1,7 @@
 // links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append,--wrap=raft_peers,--wrap=raftlog_bytes
 /* When a node sends a snapshot to a member, and when it gives the snapshot up. The test controls the clock,
  * and decides when the snapshot's thread finishes. */
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"

@@ -2,7 +2,7 @@
 /* What is shown of queues, tasks and workers: pages, filters, ages, rates; what waits for a task; events.
  * Entry 8 is the first of a world. */
 #include "coord/level.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)

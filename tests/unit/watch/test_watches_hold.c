@@ -2,7 +2,7 @@
 /* Streams that hold a lock, and the node's session to which their grants are attached. */
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"

@@ -2,7 +2,7 @@
 /* Streams of watch.keys: ranges, future revisions, progress, and the floor of the history. */
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/primitive/watch_keys.h"
+#include "coord/watch/watch_keys.h"
 
 #define OTHER_PRIMITIVE &kv_primitive
 #include "tests/unit/watch/watches_test.h"

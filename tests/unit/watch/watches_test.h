@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

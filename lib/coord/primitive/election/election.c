@@ -1,7 +1,7 @@
 /* Elections: the table of operations and the hooks of the primitive. Operation codes 80 to 99. */
 #include "coord/primitive/election/election.h"
 
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 void election_refuse(struct election *election, enum outcome outcome, uint64_t position)
 {

@@ -28,9 +28,9 @@
 #define COORDD_COORD_PRIMITIVE_ELECTION_H
 
 #include "coord/event.h"
-#include "coord/primitive/lease/max_hold.h"
-#include "coord/primitive/object.h"
-#include "coord/primitive/waiters.h"
+#include "coord/lease/max_hold.h"
+#include "coord/object/object.h"
+#include "coord/object/waiters.h"
 #include "coord/grant_delivery.h"
 
 enum {

@@ -1,11 +1,11 @@
 /* The operations by which a candidate enters an election: election.campaign, election.hold and
  * election.take. */
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/old_detail.h"
 #include "coord/primitive/election/election.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 struct campaign_args {
     struct slice name, candidate, value;

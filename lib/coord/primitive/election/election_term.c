@@ -2,7 +2,7 @@
 #include "coord/primitive/election/election.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/offer.h"
 #include "coord/old_detail.h"
 

@@ -3,7 +3,7 @@
 #include "base/json_read.h"
 #include "coord/old_detail.h"
 #include "coord/primitive/election/election.h"
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 
 static const struct field name_fields[] = {
     FIELD(1, NAME, election_name_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,

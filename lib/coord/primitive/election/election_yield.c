@@ -4,7 +4,7 @@
  * A request by election.yield is stored in the election's row. A request by a campaign with `ask_to_yield` is
  * derived from the queue instead, so it ends when the candidate leaves, and it applies to any later leader. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/election/election.h"
 

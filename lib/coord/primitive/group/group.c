@@ -1,7 +1,7 @@
 /* Groups: the table of operations, and the primitive. Codes 180 to 229. */
 #include "base/check.h"
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum {

@@ -1,7 +1,7 @@
 /* The rows, invariants and functions that the group files share. README.md explains the design.
  *
  * Each member has a lease of kind LEASE_MEMBER, and its heartbeats renew that lease like any other
- * (lib/coord/primitive/lease/README.md). They are confirmed by a shared quorum round and never logged;
+ * (lib/coord/lease/README.md). They are confirmed by a shared quorum round and never logged;
  * only state transitions are commands. Members therefore have the guarantee of leases: no member is marked
  * failed within the TTL of an acknowledged heartbeat.
  *
@@ -39,8 +39,8 @@
 
 #include "coord/wall_time.h"
 #include "coord/event.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/object.h"
+#include "coord/lease/lease.h"
+#include "coord/object/object.h"
 
 enum {
     GROUP_CODE = 11,

@@ -1,6 +1,6 @@
 /* Broadcasts as shown: one, with its acknowledgements; all; how many a member has not acknowledged. */
 #include "coord/primitive/group/group_broadcast.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 enum { SHOWN_MAX = 1000 /* acknowledgements, members that are missing */, PERCENT = 100 };
 

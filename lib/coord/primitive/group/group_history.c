@@ -4,7 +4,7 @@
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 
 enum { PPM = 1000000 };
 #define HOUR_MS (3600ull * 1000)

@@ -1,6 +1,6 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"

@@ -1,6 +1,6 @@
 /* The rows of groups and members. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/primitive/group/group.h"
 

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/primitive/group/heartbeats.h"
-#include "coord/primitive/page.h"
-#include "coord/primitive/watch.h"
+#include "coord/object/page.h"
+#include "coord/watch/watch.h"
 
 /* --- groups --- */
 

@@ -1,6 +1,6 @@
 /* Waiting until so many members of a group are there. */
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 enum counted { COUNT_ALIVE = 1, COUNT_ELIGIBLE };
 static const char *const counted_choices[] = {"alive", "eligible", NULL};

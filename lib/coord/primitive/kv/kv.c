@@ -2,12 +2,12 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/old_detail.h"
-#include "coord/primitive/object.h"
-#include "coord/primitive/txn.h"
+#include "coord/object/object.h"
+#include "coord/txn/txn.h"
 
 /* --- put --- */
 

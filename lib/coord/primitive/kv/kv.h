@@ -43,7 +43,7 @@
 #include "coord/event.h"
 #include "coord/store/key.h"
 #include "coord/primitive/kv/kv_records.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 
 enum { KV_CODE = 6, KV_LEASE_KEYS_MAX = 10000 };
 /* The rows that one response inspects, whether their keys exist or not. Tests set lower limits. */

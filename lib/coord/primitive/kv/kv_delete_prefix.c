@@ -1,7 +1,7 @@
 /* The atomic deletion of a range of keys. */
 #include "coord/primitive/kv/kv.h"
 
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/old_detail.h"
 

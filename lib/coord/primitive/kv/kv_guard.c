@@ -3,10 +3,10 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
-#include "coord/primitive/object.h"
-#include "coord/primitive/page.h"
+#include "coord/object/object.h"
+#include "coord/object/page.h"
 
 struct guard_row {
     struct slice lock, election; /* one of them */

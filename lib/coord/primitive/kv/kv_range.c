@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/primitive/txn.h"
+#include "coord/txn/txn.h"
 
 enum {
     PART_BYTES = 2 * 1024 * 1024, /* A part ends when its items have this size. */

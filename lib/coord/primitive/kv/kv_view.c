@@ -2,7 +2,7 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 
 enum { LIST_DEFAULT = 100, LIST_MAX = 1000, LIST_BYTES = 2 * 1024 * 1024 /* of values in a page */ };
 

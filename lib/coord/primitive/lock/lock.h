@@ -32,10 +32,10 @@
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_H
 #define COORDD_COORD_PRIMITIVE_LOCK_H
 
-#include "coord/primitive/lease/lease.h"
+#include "coord/lease/lease.h"
 #include "coord/primitive/lock/lock_attributes.h"
-#include "coord/primitive/object.h"
-#include "coord/primitive/waiters.h"
+#include "coord/object/object.h"
+#include "coord/object/waiters.h"
 #include "coord/grant_delivery.h"
 
 enum {

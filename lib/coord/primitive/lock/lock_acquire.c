@@ -3,10 +3,10 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 enum { HOLDERS_LOOKED_AT = 1000 };
 

@@ -3,7 +3,7 @@
 #include "coord/primitive/lock/lock_many.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/offer.h"
 

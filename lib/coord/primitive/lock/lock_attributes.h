@@ -10,7 +10,7 @@
 #define COORDD_COORD_PRIMITIVE_LOCK_ATTRIBUTES_H
 
 #include "coord/codec/record.h"
-#include "coord/primitive/lease/max_hold.h"
+#include "coord/lease/max_hold.h"
 
 /* The attributes of level 1. These numbers and names apply to rows. The argument tables were released with
  * other numbers, so they list these three attributes themselves. Do not add to this list. */

@@ -2,7 +2,7 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "coord/primitive/object.h"
+#include "coord/object/object.h"
 
 const char *const lock_mode_choices[] = {"exclusive", "shared", "semaphore", NULL};
 

@@ -13,7 +13,7 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 

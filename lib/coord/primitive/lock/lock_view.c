@@ -2,8 +2,8 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "coord/access.h"
-#include "coord/primitive/page.h"
+#include "coord/access/access.h"
+#include "coord/object/page.h"
 
 #define NAME_FIELD(structure)                                                                                \
     FIELD(1, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "Name of the lock.")

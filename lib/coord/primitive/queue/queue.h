@@ -41,8 +41,8 @@
 
 #include "coord/wall_time.h"
 #include "coord/event.h"
-#include "coord/primitive/lease/lease.h"
-#include "coord/primitive/object.h"
+#include "coord/lease/lease.h"
+#include "coord/object/object.h"
 
 enum {
     QUEUE_CODE = 9,

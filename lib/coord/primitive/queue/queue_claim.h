@@ -4,7 +4,7 @@
 #define COORDD_COORD_PRIMITIVE_QUEUE_CLAIM_H
 
 #include "coord/primitive/queue/queue.h"
-#include "coord/primitive/waiters.h"
+#include "coord/object/waiters.h"
 
 enum {
     /* The longest worker name. It must fit into a key after an index and a queue's name. */

@@ -1,6 +1,6 @@
 /* Queues as operators see to them: their settings; pause, resume, drain, delete. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"

@@ -1,6 +1,6 @@
 /* Dead-letter copies: creating them, and redriving a task together with its copy (queue_redrive.h). */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"

@@ -1,6 +1,6 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"

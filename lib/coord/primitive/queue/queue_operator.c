@@ -1,6 +1,6 @@
 /* What operators do to many tasks at once, some of them an entry: purge and redrive. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"

@@ -1,6 +1,6 @@
 /* The rows of queues and tasks. */
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/primitive/queue/queue.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 #include "coord/primitive/queue/queue_operations.h"
 
 enum { MINUTE_MS = 60000, MINUTES_SHOWN = 16 };

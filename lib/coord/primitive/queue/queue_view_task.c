@@ -3,9 +3,9 @@
 #include "coord/budget.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 #include "coord/primitive/queue/queue_operations.h"
-#include "coord/primitive/watch.h"
+#include "coord/watch/watch.h"
 
 #include <stdlib.h>
 

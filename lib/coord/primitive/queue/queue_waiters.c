@@ -1,6 +1,6 @@
 /* Claims that wait: their rows, and how their waits end without tasks. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 

@@ -1,7 +1,7 @@
 /* Schedules: the commands. Operation codes 170 to 179. */
 #include "coord/primitive/schedule/schedule.h"
 
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"

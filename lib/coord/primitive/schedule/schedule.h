@@ -34,7 +34,7 @@
 #include "coord/calendar/cron.h"
 #include "coord/wall_time.h"
 #include "coord/event.h"
-#include "coord/primitive/object.h"
+#include "coord/object/object.h"
 
 enum {
     SCHEDULE_CODE = 10,

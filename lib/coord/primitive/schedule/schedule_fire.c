@@ -1,6 +1,6 @@
 /* What happens when a nominal time has come, and when one was missed. */
 #include "base/check.h"
-#include "coord/access_later.h"
+#include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/old_detail.h"

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "coord/access.h"
+#include "coord/access/access.h"
 #include "coord/level.h"
 
 const char *const overlap_choices[] = {"allow", "skip", "queue_one", "cancel_running", NULL};

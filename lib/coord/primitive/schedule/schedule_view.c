@@ -1,5 +1,5 @@
 /* Schedules: what is shown of them, and events. */
-#include "coord/primitive/page.h"
+#include "coord/object/page.h"
 #include "coord/primitive/schedule/schedule.h"
 
 static const struct field name_fields[] = {

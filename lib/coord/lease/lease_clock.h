@@ -1,0 +1,102 @@
+/* The lease deadlines that the leader keeps in memory. The step numbers below refer to the protocol in
+ * lib/coord/lease/README.md. This code reads no clock: the caller passes times in milliseconds
+ * of the leader's CLOCK_BOOTTIME.
+ *
+ * A deadline is last contact + ttl * (1 + r) + d, where r is 1% and d is one heartbeat interval. Deadlines
+ * only move later, except when a new leader learns that less time was promised (steps 8 and 9). */
+#ifndef COORDD_COORD_LEASE_CLOCK_H
+#define COORDD_COORD_LEASE_CLOCK_H
+
+#include "base/map.h"
+#include "coord/lease/lease.h"
+
+struct lease_clock;
+
+struct lease_clock *lease_clock_new(uint64_t heartbeat_ms);
+void lease_clock_free(struct lease_clock *clock);
+
+/* Step 1. Call this once the term's no-op entry is applied. Every lease gets its full TTL from now, or its
+ * checkpointed remaining time. If more than 500 leases would be due within one second, the rest get an
+ * extra delay, derived from the lease ID, of up to 10% of the TTL and at most a minute. */
+void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
+                               uint64_t term, uint64_t now_ms);
+void lease_clock_stop_leading(struct lease_clock *clock); /* Step 6. */
+bool lease_clock_is_leading(const struct lease_clock *clock);
+
+/* The leader calls this after each applied entry. Leases that were created or touched get a full TTL from
+ * now, and leases that ended are removed. */
+void lease_clock_follow(struct lease_clock *clock, const struct lease_change *changes, uint64_t now_ms);
+
+/* Step 7. Returns at most `max` leases that are due for a checkpoint. From this call on, a renewal of such
+ * a lease must be logged too. */
+size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
+                          size_t max);
+/* Registers a renewal whose round is confirmed. Returns false if the leader may respond now. Returns true
+ * if the lease is checkpointed, so the leader must first apply a lease.heard entry with the leases from
+ * lease_clock_heard. */
+bool lease_clock_hear(struct lease_clock *clock, uint64_t lease, uint64_t arrived_ms);
+bool lease_clock_any_heard(const struct lease_clock *clock);
+size_t lease_clock_heard(struct lease_clock *clock, uint64_t *leases, size_t max);
+void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases,
+                           /* Queues the leases again after their lease.heard entry could not be proposed. */
+                           size_t count);
+
+enum lease_state {
+    LEASE_GONE,
+    LEASE_ALIVE,
+    LEASE_EXPIRING /* An expiry is in the log but not yet applied, so renewals must wait (step 2a). */
+};
+enum lease_state lease_clock_state(const struct lease_clock *clock, uint64_t lease);
+/* Step 3. After the round is confirmed, restarts the TTL from the arrival of the renewal (t0). Returns
+ * false if the lease has ended or is expiring. */
+bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arrived_ms);
+/* Returns how many milliseconds the leader may still promise, which is the TTL minus the time since the
+ * last contact. Returns 0 if the lease has expired or is unknown. */
+uint64_t lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
+
+/* Step 4. lease_clock_next_ms returns the earliest deadline, or UINT64_MAX if there is none.
+ * lease_clock_due marks at most `max` leases that were due by `by_ms` as expiring, and returns them for
+ * one lease.expire command. `by_ms` is when the confirmed round began. */
+uint64_t lease_clock_next_ms(const struct lease_clock *clock);
+size_t lease_clock_due(struct lease_clock *clock, uint64_t by_ms, struct lease_expire_item *items,
+                       size_t max);
+/* Makes the leases due again if they are still marked as expiring. Call this when their expiry could not
+ * be proposed, for example because the disk was full. */
+void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expire_item *items, size_t count);
+
+/* Step 5. The node's loop was paused for gap_ms, and renewals that arrived meanwhile are seen only now.
+ * Each deadline is extended by the longest pause since the lease's last contact. Pauses do not add up, so
+ * a leader whose iterations are all slow still expires leases. */
+void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
+
+/* Step 8. The old leader calls lease_clock_remaining_ttls to export the remaining times, at most `max` per call.
+ * *place is a cursor that starts at 0, and the function returns 0 at the end. Once the next leader leads,
+ * it calls lease_clock_shorten to make a lease run out at over_ms, provided that the generation matches. */
+size_t lease_clock_remaining_ttls(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
+                                  struct lease_silent_item *items, size_t max);
+void lease_clock_shorten(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
+
+/* The index of the entry that created or last touched the lease, or 0 if the lease is unknown. */
+uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);
+/* Step 9. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
+void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
+/* Visits every lease that is not expiring, with the time from which its TTL counts. */
+void lease_clock_each_contact(const struct lease_clock *clock,
+                              void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context);
+/* Sets the time since which the leader has had committed entries to apply, or 0 if it has none. A follower
+ * may have applied them as early as that, so lease_clock_remaining counts from then for the leases that
+ * they create or touch. */
+void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms);
+
+size_t lease_clock_count(const struct lease_clock *clock);
+void lease_clock_check(const struct lease_clock *clock);
+
+/* The leader uses these two functions of lease_expiry_actions.c to choose the leases that expire in one
+ * entry. An entry may change a key only once, so lease_ends_key adds the key to `keys` and returns false
+ * if it was already there. */
+bool lease_ends_key(struct map *keys, struct slice key);
+/* Returns the cost of the lease's on_expire actions, where 1 is the cost of ending a lease without
+ * attachments. SIZE_MAX means that the lease needs an entry in which no other lease ends. */
+size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *keys);
+
+#endif

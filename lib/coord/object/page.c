@@ -1,0 +1,100 @@
+#include "coord/object/page.h"
+
+#include "coord/access/access.h"
+#include "coord/budget.h"
+
+enum {
+    INSPECTED_MAX = 10000,       /* names inspected per page, whether listed or not */
+    PAGE_BYTES = 4 * 1024 * 1024 /* A page ends once it has read this much (coord/budget.h). */
+};
+
+const struct field page_args_fields[3] = {
+    PAGE_PREFIX(1), PAGE_LIMIT(2, "Maximum number of items in one page."), PAGE_CURSOR(3, 255)};
+
+/* Appends as much of `text` as fits. Truncation is safe, because no name is as long as a full row key. */
+static void add(struct key *key, struct slice text)
+{
+    size_t capacity = KEY_SIZE_MAX - 1 - key->size;
+    key_bytes(key, slice_of(text.data, text.size < capacity ? text.size : capacity));
+}
+
+struct page *page_new(struct apply *apply, const struct page_args *args, struct key of, size_t item_size)
+{
+    struct page *page = arena_alloc(apply->arena, sizeof *page);
+    bool resumes = args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0;
+    *page = (struct page){.items = {arena_alloc(apply->arena, args->limit * item_size), 0},
+                          .revision = apply->index,
+                          .apply = apply,
+                          .prefix = of,
+                          .next = of,
+                          .head = of.size,
+                          .limit = args->limit,
+                          .moved_before = apply->bytes_moved};
+    add(&page->prefix, args->prefix);
+    add(&page->next, resumes ? args->cursor : args->prefix);
+    if (resumes) key_byte(&page->next, 0);
+    return page;
+}
+
+struct page *page_new_nested(struct apply *apply, const struct page_args *args, struct key of,
+                             size_t item_size)
+{
+    struct page *page = page_new(apply, args, of, item_size);
+    page->nested = true;
+    if (args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0)
+        page->next.bytes[page->next.size - 1] = 1; /* This skips all rows of the cursor's name. */
+    return page;
+}
+
+/* Returns the part of a row key that ends with the name. */
+static struct slice through_name(const struct page *page, struct slice key)
+{
+    const uint8_t *end = page->nested ? memchr(key.data + page->head, 0, key.size - page->head) : NULL;
+    return end ? slice_of(key.data, (size_t)(end - key.data)) : key;
+}
+
+/* Finds the next row. Names that the caller may not see count neither as items nor as inspected names, so
+ * the cursor never reveals one of them. */
+static bool seek(struct page *page, struct slice *key)
+{
+    struct apply *apply = page->apply;
+    struct slice value, next;
+    while (rows_seek(apply->rows, key_slice(&page->next), key, &value) &&
+           slice_starts_with(*key, key_slice(&page->prefix))) {
+        *key = through_name(page, *key);
+        struct slice name = slice_skip(*key, page->head);
+        if (!access_skips_hidden(apply) || access_shows(apply, name)) return true;
+        if (!access_next_shown(apply, name, &next)) return false;
+        page->next.size = page->head;
+        add(&page->next, next);
+    }
+    return false;
+}
+
+static bool is_too_large(const struct page *page)
+{
+    return page->inspected && (budget_moved_over(page->apply, page->moved_before + PAGE_BYTES) ||
+                               budget_moved_over(page->apply, MOVED_STOP));
+}
+
+static bool inspect_next(struct page *page, struct slice *name)
+{
+    struct slice key;
+    if (!seek(page, &key)) return false;
+    if (page->items.count == page->limit || is_too_large(page) || page->inspected++ >= INSPECTED_MAX) {
+        page->cursor = page->last;
+        return false;
+    }
+    page->next = key_after(key);
+    if (page->nested) page->next.bytes[key.size] = 1;
+    *name = page->last = arena_copy(page->apply->arena, slice_skip(key, page->head));
+    return true;
+}
+
+bool page_next(struct page *page, struct slice *name)
+{
+    do {
+        if (!inspect_next(page, name)) return false;
+    } while (!access_shows(page->apply, *name));
+    return true;
+}

@@ -1,0 +1,499 @@
+/* Safe retries and fences: the command "guarded" around another command.
+ *
+ * Rows:
+ *     KEY_RETRY name         -> retry_row: what was asked under the key, and the first answer to it
+ *     KEY_RETRY_WAIT index   -> the name of the request of that entry, which still waits for its answer
+ *
+ * A name is an idempotency key within its scope (retry_scope.h).
+ *
+ * Invariants:
+ *
+ * 1. A key's row has an answer, or a wait row. At its forget_ms it has a timer.
+ * 2. A refusal changed nothing: it is not kept, and a wait that ends without an answer leaves no row. The
+ * next request with the key is done anew. (At level 1 a refusal is kept unless it invites a retry.)
+ * 3. A kept answer outlives RETRY_KEPT_MS, counted from when it was given.
+ * 4. The large responses of one scope take at most RETRY_LARGE_BYTES. Above that, a response is
+ * truncated. Responses stored at level 1 do not count. Nor do truncated ones, which have at most
+ * SMALL_STRING_MAX bytes in each field.
+ * 5. A stored success with status 200 or 201 has a detail exactly if it was truncated (api/call/result.c). */
+#include "coord/txn/txn.h"
+
+#include "base/blake2b.h"
+#include "base/check.h"
+#include "coord/access/access.h"
+#include "coord/store/key.h"
+#include "coord/level.h"
+#include "coord/offer.h"
+#include "coord/old_detail.h"
+#include "coord/txn/retry_scope.h"
+#include "coord/wait_abort.h"
+
+enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100, SMALL_STRING_MAX = 255 };
+
+static const struct field guarded_fields[] = {
+    FIELD(1, TEXT, guarded_args, retry_key, "retry_key", .max = RETRY_KEY_MAX,
+          .about = "The value of the Idempotency-Key header."),
+    FIELD(2, TEXT, guarded_args, fence_lock, "fence_lock", .max = FENCE_MAX, .max_first = 255, .max_level = 3,
+          .about = "The lock that Coord-Fence names, or election/ followed by the name of an election."),
+    FIELD(3, UINT, guarded_args, fence_token, "fence_token", .about = "The fencing token in Coord-Fence."),
+    FIELD(4, OPERATIONS, guarded_args, operation, "operation", .flags = FIELD_REQUIRED, .max = 1,
+          .among = primitives, .about = "The operation to run."),
+    FIELD(5, RECORD, guarded_args, by, "by", .record = &caller_record, .level = 3, .about = "The caller."),
+    FIELD(6, BYTES, guarded_args, abort_id, "abort_id", .max = WAIT_ABORT_ID_SIZE, .level = WAIT_ABORT_LEVEL,
+          .about = "The ID by which wait.abort can end the request."),
+};
+const struct record guarded_record = RECORD("guarded", guarded_args, guarded_fields);
+
+struct retry_row {
+    uint64_t asked; /* a digest of the operation and its arguments */
+    uint64_t index; /* of the first entry */
+    uint64_t forget_ms;
+    struct list answer; /* one struct operation_result; none: it waits */
+    uint64_t large;     /* bytes of it, if it is a large one */
+    struct slice by;    /* who asked; empty: access control was off */
+    bool scoped;        /* It belongs to the scope of `by`, not to the common scope. */
+    uint64_t created;   /* Of that scope, as in struct identity. */
+    struct slice
+        hash; /* A cryptographic hash of the request, as `asked` is easy to forge; empty below level 6. */
+};
+static const struct field row_fields[] = {
+    FIELD(1, UINT, retry_row, asked, "asked", .about = "A digest of the request."),
+    FIELD(2, UINT, retry_row, index, "index", .about = "The log index of the first attempt."),
+    FIELD(3, UINT, retry_row, forget_ms, "forget_ms", .about = "When the key expires."),
+    FIELD(4, RESULTS, retry_row, answer, "answer", .among = primitives,
+          .about = "The response to the first attempt."),
+    FIELD(5, UINT, retry_row, large, "large", .level = 2,
+          .about = "The size of the response, if it counts as large."),
+    FIELD(6, TEXT, retry_row, by, "by", .level = 3, .about = "The caller's identity."),
+    FIELD(7, BOOL, retry_row, scoped, "scoped", .level = 5),
+    FIELD(8, UINT, retry_row, created, "created", .level = 5),
+    FIELD(9, BYTES, retry_row, hash, "hash", .level = 6),
+};
+static const struct record row_record = RECORD("retry_row", retry_row, row_fields);
+
+/* --- rows --- */
+
+static struct key numbered(enum key_kind kind, uint64_t index)
+{
+    struct key key = key_of(kind);
+    key_number(&key, index);
+    return key;
+}
+
+static struct retry_scope scope_of(struct apply *apply, const struct retry_row *row)
+{
+    return retry_scope_load(apply, row->scoped ? row->by : (struct slice){0}, row->created);
+}
+
+static void begin(struct apply *apply, struct slice name, const struct retry_row *row)
+{
+    struct key key = key_with(KEY_RETRY, name);
+    row_put(apply, key_slice(&key), &row_record, row);
+    timer_set(apply, row->forget_ms, TXN_CODE, name);
+    struct retry_scope scope = scope_of(apply, row);
+    scope.keys++;
+    retry_scope_save(apply, &scope);
+}
+
+static void forget(struct apply *apply, struct slice name, const struct retry_row *row)
+{
+    struct key key = key_with(KEY_RETRY, name), wait = numbered(KEY_RETRY_WAIT, row->index);
+    CHECK(rows_delete(apply->rows, key_slice(&key)));
+    rows_delete(apply->rows, key_slice(&wait));
+    timer_clear(apply, row->forget_ms, TXN_CODE, name);
+    struct retry_scope scope = scope_of(apply, row);
+    scope.keys--;
+    scope.large_bytes -= row->large;
+    retry_scope_save(apply, &scope);
+}
+
+/* Its time is over; one that still waits stays. */
+void retry_timer(struct apply *apply, uint64_t at_ms, struct slice name)
+{
+    struct key key = key_with(KEY_RETRY, name);
+    struct retry_row row;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row) && row.forget_ms == at_ms);
+    if (row.answer.count) {
+        forget(apply, name, &row);
+        return;
+    }
+    row.forget_ms += WAITS_LONGER_MS;
+    row_put(apply, key_slice(&key), &row_record, &row);
+    timer_set(apply, row.forget_ms, TXN_CODE, name);
+}
+
+/* --- the answer --- */
+
+static bool is_kept(const struct apply *apply, enum outcome outcome)
+{
+    const struct outcome_facts *facts = outcome_facts(outcome);
+    return rule_holds(apply, RULE_RETRY_KEYS) ? facts->status < 400 : !facts->retryable;
+}
+
+/* Is there room for an answer of that size? A large one is counted. */
+static bool has_room(struct apply *apply, struct retry_row *row, size_t size)
+{
+    if (size > RETRY_ANSWER_MAX) return false;
+    if (size <= RETRY_SMALL_MAX || !rule_holds(apply, RULE_RETRY_SIZE_LIMIT)) return true;
+    struct retry_scope scope = scope_of(apply, row);
+    scope.large_bytes += size;
+    if (scope.large_bytes > RETRY_LARGE_BYTES) return false;
+    retry_scope_save(apply, &scope);
+    row->large = size;
+    return true;
+}
+
+/* Returns a copy of a result with only its numbers, booleans and short strings. Every name is short enough,
+ * so grant_has_ended can still check the grant. */
+static const void *small_fields(struct arena *arena, const struct record *shape, const void *data)
+{
+    char *copy = arena_alloc(arena, shape->size);
+    memcpy(copy, data, shape->size);
+    for (size_t i = 0; i < shape->field_count; i++) {
+        const struct field *field = &shape->fields[i];
+        void *member = copy + field->offset;
+        if (field->type == FIELD_RECORD)
+            *(const void **)member = NULL;
+        else if (field->type >= FIELD_TEXTS)
+            *(struct list *)member = (struct list){0};
+        else if (field->type >= FIELD_TEXT && ((struct slice *)member)->size > SMALL_STRING_MAX)
+            *(struct slice *)member = (struct slice){0};
+    }
+    return copy;
+}
+
+static void truncate_answer(struct apply *apply, struct operation_result *answer)
+{
+    if (!rule_holds(apply, RULE_RETRY_KEEPS_SMALL_FIELDS)) answer->shape = NULL;
+    answer->data = answer->shape ? small_fields(apply->arena, answer->shape, answer->data) : NULL;
+    answer->detail =
+        slice_text(DETAIL(apply, "the request succeeded, but its response was too large to store for retries",
+                          "done; the answer was too large to be kept"));
+}
+
+/* Stores the response unless it is an error. */
+static void keep(struct apply *apply, struct slice name, struct retry_row *row,
+                 struct operation_result *answer)
+{
+    struct key key = key_with(KEY_RETRY, name), wait = numbered(KEY_RETRY_WAIT, row->index);
+    struct buffer bytes = {0};
+    row->answer = (struct list){answer, 1};
+    rows_delete(apply->rows, key_slice(&wait));
+    if (!is_kept(apply, answer->outcome)) {
+        forget(apply, name, row);
+        return;
+    }
+    record_encode_at(&row_record, row, apply->level, &bytes);
+    if (!has_room(apply, row, bytes.size)) truncate_answer(apply, answer);
+    row_put(apply, key_slice(&key), &row_record, row);
+    buffer_free(&bytes);
+}
+
+void retry_answered(struct apply *apply)
+{
+    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+        struct key wait = numbered(KEY_RETRY_WAIT, answer->to_index);
+        struct retry_row row;
+        struct slice value;
+        bool later = answer->to_index == apply->index || answer->offered;
+        if (later || !rows_get(apply->rows, key_slice(&wait), &value)) continue;
+        uint64_t code;
+        CHECK(take_varint(&value, &code));
+        struct slice name = arena_copy(apply->arena, value);
+        struct key key = key_with(KEY_RETRY, name);
+        CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+        timer_move(apply, &row.forget_ms, apply->time_ms + RETRY_KEPT_MS, TXN_CODE, name);
+        struct operation_result result = {operation_by_code(code), answer->outcome, answer->shape,
+                                          answer->data, answer->detail};
+        CHECK(result.operation);
+        keep(apply, name, &row, &result);
+    }
+}
+
+void retry_forget(struct apply *apply, uint64_t index)
+{
+    struct key wait = numbered(KEY_RETRY_WAIT, index);
+    struct slice value;
+    uint64_t code;
+    if (!rows_get(apply->rows, key_slice(&wait), &value)) return;
+    CHECK(take_varint(&value, &code));
+    struct slice name = arena_copy(apply->arena, value);
+    struct key key = key_with(KEY_RETRY, name);
+    struct retry_row row;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+    forget(apply, name, &row);
+}
+
+static void answer_as(struct apply *apply, const struct operation_result *result, bool replayed)
+{
+    apply_answer_again(apply, result->outcome, result->shape, result->data, result->detail, replayed);
+}
+
+/* --- guards --- */
+
+static void identify_request(struct apply *apply, const struct operation_item *item, struct retry_row *row)
+{
+    struct buffer bytes = {0};
+    record_encode_at(item->operation->args, item->args, RECORD_CANONICAL, &bytes);
+    row->asked = row_hash(slice_text(item->operation->name), buffer_slice(&bytes));
+    buffer_add_u64be(&bytes, item->operation->code);
+    struct blake2b hash = blake2b(buffer_slice(&bytes));
+    row->hash = arena_copy(apply->arena, slice_of(hash.bytes, BLAKE2B_SHORT_SIZE));
+    buffer_free(&bytes);
+}
+
+static bool is_same_request(const struct retry_row *row, const struct retry_row *asks)
+{
+    return row->asked == asks->asked && (!row->hash.size || slice_equal(row->hash, asks->hash));
+}
+
+/* Asked for again it is no success when somebody else may have it by now. */
+static void answer_again(struct apply *apply, const struct operation_result *answer)
+{
+    if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
+        apply_answer_detail(
+            apply, OUTCOME_LEASE_OVER, NULL, NULL,
+            slice_text(
+                DETAIL(apply,
+                       "the grant that this Idempotency-Key received has ended, but the other effects of "
+                       "the request remain; use a new key to request a new grant",
+                       "this Idempotency-Key was granted something that is over by now; what else was "
+                       "done stays done: ask anew with another key")));
+    else
+        answer_as(apply, answer, true);
+}
+
+/* True: it was asked before, and is answered now; what another has asked is another request. One that still
+ * waits may have been offered what it waits for: then its client has come another way, and is told of it. */
+static bool asked_before(struct apply *apply, struct slice name, const struct retry_row *asks)
+{
+    struct key key = key_with(KEY_RETRY, name);
+    const struct operation_result *offered;
+    struct retry_row row;
+    if (!row_get(apply, key_slice(&key), &row_record, &row)) return false;
+    const struct operation_result *answer = row.answer.items;
+    bool another = row.by.size && asks->by.size && !slice_equal(row.by, asks->by);
+    if (!is_same_request(&row, asks) || another) {
+        apply_answer(apply, OUTCOME_RETRY_MISMATCH, NULL, NULL);
+    } else if (row.answer.count && !is_kept(apply, answer->outcome)) { /* since level 1 */
+        forget(apply, name, &row);
+        return false;
+    } else if (row.answer.count) {
+        answer_again(apply, answer);
+    } else if ((offered = offer_take(apply, row.index))) {
+        answer_as(apply, offered, true);
+    } else {
+        apply_answer(apply, OUTCOME_RETRY_IN_FLIGHT, NULL, NULL);
+    }
+    return true;
+}
+
+/* After access control is turned off, a retry no longer says whose key it is. The same request in any scope
+ * is then the first attempt. */
+static struct slice name_in_any_scope(struct apply *apply, struct slice key, const struct retry_row *asks)
+{
+    struct key from = key_of(KEY_RETRY);
+    struct retry_row row;
+    struct slice found;
+    key_name(&from, key);
+    const size_t head = from.size;
+    for (int i = 0; i < SCOPES_SEARCHED_MAX && row_next(apply, &from, head, &found, &row_record, &row); i++)
+        if (is_same_request(&row, asks)) return arena_copy(apply->arena, slice_skip(found, 1));
+    return key;
+}
+
+/* Where an earlier attempt of the request is stored, if there was one. That may be in the common scope: the
+ * first attempt may have come before the level rose or before access control was turned on. */
+static struct slice earlier_name(struct apply *apply, struct slice key, const struct retry_row *asks)
+{
+    struct key common = key_with(KEY_RETRY, key);
+    struct retry_row row;
+    if (!rule_holds(apply, RULE_RETRY_KEYS_SCOPED)) return key;
+    bool in_common = row_get(apply, key_slice(&common), &row_record, &row);
+    if (!asks->scoped)
+        return in_common && is_same_request(&row, asks) ? key : name_in_any_scope(apply, key, asks);
+    if (in_common && !row.by.size && is_same_request(&row, asks)) return key;
+    if (in_common && slice_equal(row.by, asks->by) && row.index >= asks->created) return key;
+    struct retry_scope scope = scope_of(apply, asks);
+    return retry_scope_name(apply->arena, &scope, key);
+}
+
+struct fence_lookup {
+    const struct identity *identity; /* Objects on which it has no right are skipped. May be NULL. */
+    bool inspected;                  /* At least one object was not skipped. */
+    struct slice skipped;            /* The path of the first object that was skipped. */
+    struct slice unprefixed; /* If a primitive with a fence prefix accepts the token, the name without it. */
+};
+
+static bool accepts_token(struct apply *apply, const struct primitive *primitive, struct slice name,
+                          uint64_t token, struct fence_lookup *lookup)
+{
+    if (lookup->identity) {
+        struct slice path = access_path(apply->arena, primitive->fence_parent, name);
+        if (!identity_may(lookup->identity, MAY_READ, path, false) &&
+            !identity_may(lookup->identity, MAY_USE, path, false) &&
+            !identity_may(lookup->identity, MAY_MANAGE, path, false)) {
+            if (!lookup->skipped.size) lookup->skipped = path;
+            return false;
+        }
+    }
+    lookup->inspected = true;
+    return primitive->token_is_current(apply, name, token);
+}
+
+static bool find_fence(struct apply *apply, struct slice name, uint64_t token, struct fence_lookup *lookup)
+{
+    const struct primitive *fallback = NULL;
+    for (const struct primitive *const *each = primitives; *each; each++) {
+        const struct primitive *primitive = *each;
+        if (!primitive->token_is_current) continue;
+        if (!primitive->fence_prefix) {
+            fallback = primitive;
+            continue;
+        }
+        struct slice prefix = slice_text(primitive->fence_prefix);
+        if (!slice_starts_with(name, prefix) || !rule_holds(apply, RULE_FENCED_BY_TERMS)) continue;
+        lookup->unprefixed = slice_skip(name, prefix.size);
+        if (accepts_token(apply, primitive, lookup->unprefixed, token, lookup)) return true;
+    }
+    lookup->unprefixed = (struct slice){0};
+    CHECK(fallback);
+    return accepts_token(apply, fallback, name, token, lookup);
+}
+
+bool fence_is_current(struct apply *apply, struct slice name, uint64_t token)
+{
+    return find_fence(apply, name, token, &(struct fence_lookup){0});
+}
+
+static bool fence_holds(struct apply *apply, const struct guarded_args *args)
+{
+    if (!args->fence_lock.size) return true;
+    struct fence_lookup lookup = {0};
+    if (apply->restricted && rule_holds(apply, RULE_FENCE_NEEDS_RIGHT)) lookup.identity = apply->identity;
+    if (find_fence(apply, args->fence_lock, args->fence_token, &lookup)) {
+        apply->fence.lock = args->fence_lock;
+        apply->fence.election = lookup.unprefixed;
+        apply->fence.token = args->fence_token;
+        return true;
+    }
+    if (!lookup.inspected && !access_allows(apply, MAY_READ, lookup.skipped)) return false;
+    apply_answer_detail(apply, OUTCOME_FENCED, NULL, NULL,
+                        arena_printf(apply->arena,
+                                     "token %llu is not current on the lock %.*s; nothing was changed",
+                                     (unsigned long long)args->fence_token, SLICE_ARGS(args->fence_lock)));
+    return false;
+}
+
+static void run_once(struct apply *apply, const struct guarded_args *args, const struct operation_item *item)
+{
+    struct retry_row row = {.index = apply->index,
+                            .forget_ms = apply->time_ms + RETRY_KEPT_MS,
+                            .by = wait_by(apply, apply->index)};
+    struct operation_result result;
+    bool replayed;
+    identify_request(apply, item, &row);
+    row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED);
+    if (row.scoped) row.created = apply->identity->created;
+    if (asked_before(apply, earlier_name(apply, args->retry_key, &row), &row)) return;
+    struct retry_scope scope = scope_of(apply, &row);
+    struct slice name = retry_scope_name(apply->arena, &scope, args->retry_key);
+    if (scope.keys >= RETRY_KEPT_MAX) {
+        apply_answer(apply, OUTCOME_RETRY_FULL, NULL, NULL);
+        return;
+    }
+    if (!fence_holds(apply, args)) return;
+    begin(apply, name, &row);
+    if (txn_run(apply, item, &result, &replayed)) {
+        struct operation_result kept = result;
+        keep(apply, name, &row, &kept);
+        answer_as(apply, &result, false);
+        return;
+    }
+    struct key wait = numbered(KEY_RETRY_WAIT, apply->index);
+    struct buffer value = {0};
+    buffer_add_varint(&value, item->operation->code);
+    buffer_add_slice(&value, name);
+    rows_put(apply->rows, key_slice(&wait), buffer_slice(&value));
+    buffer_free(&value);
+}
+
+static void run_noted(struct apply *apply, const struct operation_item *item)
+{
+    struct answer **place = apply->answers_end;
+    item->operation->apply(apply, item->args);
+    for (const struct answer *answer = *place; answer; answer = answer->next)
+        if (answer->to_index == apply->index) txn_note(apply, item, answer);
+}
+
+/* The transactions of a read-only identity are safe to repeat. Storing their responses would only let it fill
+ * the disks. */
+static bool only_reads(const struct apply *apply, const struct operation_item *item)
+{
+    return apply->restricted && item->operation->may == MAY_PARTS &&
+           rule_holds(apply, RULE_READ_ONLY_NOT_STORED) && !identity_may_write(apply->identity);
+}
+
+void guarded_apply(struct apply *apply, const void *arguments)
+{
+    const struct guarded_args *args = arguments;
+    const struct operation_item *item = args->operation.items;
+    bool senseless = args->operation.count != 1 || item->operation->kind != OPERATION_COMMAND;
+    if (!senseless) /* a stream that holds something asks for it by a command without a path */
+        senseless = !operation_in_txn(item->operation) && !(args->by && item->operation->may);
+    if (senseless) {
+        apply_answer(apply, OUTCOME_SENSELESS, NULL, NULL);
+        return;
+    }
+    apply->caller = args->by;
+    if (!access_admits(apply, item->operation, item->args)) return;
+    access_begin(apply, item->operation);
+    apply->requested = item;
+    if (args->abort_id.size && !wait_abort_admits(apply, args->abort_id)) return;
+    if (args->retry_key.size && !only_reads(apply, item))
+        run_once(apply, args, item);
+    else if (fence_holds(apply, args))
+        run_noted(apply, item);
+    if (args->abort_id.size) wait_abort_register(apply, args->abort_id);
+}
+
+/* --- check --- */
+
+static uint64_t check_row(struct apply *apply, struct slice name)
+{
+    struct key key = key_with(KEY_RETRY, name);
+    struct retry_row row;
+    struct slice value;
+    uint64_t code;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+    struct key wait = numbered(KEY_RETRY_WAIT, row.index), timer = key_of(KEY_TIMER);
+    bool waits = rows_get(apply->rows, key_slice(&wait), &value);
+    CHECK(waits == (row.answer.count == 0));
+    if (waits) CHECK(take_varint(&value, &code) && operation_by_code(code) && slice_equal(value, name));
+    key_number(&timer, row.forget_ms);
+    key_byte(&timer, TXN_CODE);
+    key_bytes(&timer, name);
+    CHECK(rows_get(apply->rows, key_slice(&timer), &value));
+    return row.large;
+}
+
+static struct slice next_key(struct rows *rows, struct key *from, struct arena *arena)
+{
+    struct slice key, value;
+    return rows_next(rows, from, 1, &key, &value) ? arena_copy(arena, key) : (struct slice){0};
+}
+
+void retry_check(struct rows *rows, struct arena *arena)
+{
+    struct apply apply = {.rows = rows, .arena = arena};
+    struct key from = key_of(KEY_RETRY), wait = key_of(KEY_RETRY_WAIT);
+    uint64_t count = 0, waits = 0, large = 0;
+    for (struct slice key; (key = next_key(rows, &from, arena)).size;) {
+        if (key.size == 1) continue; /* how many there are */
+        large += check_row(&apply, slice_skip(key, 1));
+        count++;
+    }
+    for (struct slice key; (key = next_key(rows, &wait, arena)).size;) waits += key.size > 1;
+    struct retry_scope totals = retry_scope_totals(&apply);
+    CHECK(count == totals.keys && waits <= count && large == totals.large_bytes);
+}

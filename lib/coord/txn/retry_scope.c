@@ -1,0 +1,78 @@
+#include "coord/txn/retry_scope.h"
+
+#include "base/check.h"
+#include "coord/store/key.h"
+
+static const struct field scope_fields[] = {
+    FIELD(1, UINT, retry_scope, number, "number"),
+    FIELD(2, UINT, retry_scope, keys, "keys"),
+    FIELD(3, UINT, retry_scope, large_bytes, "large_bytes"),
+};
+static const struct record scope_record = RECORD("retry_scope", retry_scope, scope_fields);
+
+static struct key all_scopes(void)
+{
+    return key_with(KEY_ACCESS, SLICE("i"));
+}
+
+/* Identities whose names differ only beyond the size of a row key share a scope. Each stored idempotency key
+ * still has the full name, so neither receives the other's response. */
+static struct key scope_key(struct slice by, uint64_t created)
+{
+    struct key key = all_scopes();
+    key_number(&key, created);
+    size_t capacity = KEY_SIZE_MAX - 1 - key.size;
+    key_bytes(&key, slice_of(by.data, by.size < capacity ? by.size : capacity));
+    return key;
+}
+
+struct retry_scope retry_scope_load(struct apply *apply, struct slice by, uint64_t created)
+{
+    struct key key = scope_key(by, created), keys = key_of(KEY_RETRY), bytes = key_of(KEY_RETRY_WAIT);
+    struct retry_scope scope;
+    if (!by.size)
+        return (struct retry_scope){.keys = rows_number(apply->rows, key_slice(&keys)),
+                                    .large_bytes = rows_number(apply->rows, key_slice(&bytes))};
+    if (!row_get(apply, key_slice(&key), &scope_record, &scope))
+        scope = (struct retry_scope){.number = apply->index};
+    scope.by = by;
+    scope.created = created;
+    return scope;
+}
+
+void retry_scope_save(struct apply *apply, const struct retry_scope *scope)
+{
+    struct key key = scope_key(scope->by, scope->created);
+    struct key keys = key_of(KEY_RETRY), bytes = key_of(KEY_RETRY_WAIT);
+    if (!scope->number) {
+        rows_set_number(apply->rows, key_slice(&keys), scope->keys);
+        rows_set_number(apply->rows, key_slice(&bytes), scope->large_bytes);
+    } else if (scope->keys) {
+        row_put(apply, key_slice(&key), &scope_record, scope);
+    } else {
+        rows_delete(apply->rows, key_slice(&key));
+    }
+}
+
+struct slice retry_scope_name(struct arena *arena, const struct retry_scope *scope, struct slice key)
+{
+    struct key name = {.size = 0};
+    if (!scope->number) return key;
+    key_name(&name, key);
+    key_number(&name, scope->number);
+    return arena_copy(arena, key_slice(&name));
+}
+
+struct retry_scope retry_scope_totals(struct apply *apply)
+{
+    struct retry_scope totals = retry_scope_load(apply, (struct slice){0}, 0), scope;
+    struct key from = all_scopes();
+    const size_t head = from.size;
+    struct slice key;
+    while (row_next(apply, &from, head, &key, &scope_record, &scope)) {
+        CHECK(scope.number && scope.keys);
+        totals.keys += scope.keys;
+        totals.large_bytes += scope.large_bytes;
+    }
+    return totals;
+}
