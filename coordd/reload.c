@@ -1,9 +1,9 @@
 #include "coordd/reload.h"
 
-#include "coordd/admin_tokens.h"
-#include "coordd/api_tls.h"
-#include "coordd/limits.h"
-#include "coordd/log.h"
+#include "coordd/credentials/admin_tokens.h"
+#include "coordd/credentials/api_tls.h"
+#include "coordd/process/limits.h"
+#include "coordd/process/log.h"
 #include "coordd/peers/peers.h"
 
 static const char *describe_peer_credentials(const struct config *config)

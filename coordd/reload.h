@@ -3,7 +3,7 @@
 #define COORDD_RELOAD_H
 
 #include "api/api.h"
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 #include "coordd/node/node.h"
 
 /* Handles SIGHUP, and logs one line that reports what was reloaded. `config` is the configuration that the

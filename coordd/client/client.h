@@ -5,7 +5,7 @@
 #define COORDD_CLIENT_CLIENT_H
 
 #include "base/buffer.h"
-#include "coordd/secret_file.h"
+#include "coordd/credentials/secret_file.h"
 
 struct json_t; /* jansson's JSON value */
 

@@ -1,7 +1,7 @@
 #include "coordd/client/credentials.h"
 
 #include "base/check.h"
-#include "coordd/certificates.h"
+#include "coordd/credentials/certificates.h"
 #include "coordd/client/pipes.h"
 
 #include <openssl/buffer.h>

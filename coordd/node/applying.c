@@ -12,7 +12,7 @@
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/store/stored.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"

@@ -4,7 +4,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/wall_time.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/time/entry_time.h"

@@ -10,7 +10,7 @@
 
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"
 #include "storage/disk.h"

@@ -2,7 +2,7 @@
  * and report its version. */
 #include "coordd/node/dispatch.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/cluster/incarnation.h"

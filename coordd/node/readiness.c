@@ -5,7 +5,7 @@
  * only when it cannot append to its log at all. */
 #include "coordd/node/readiness.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/proposals.h"

@@ -1,7 +1,7 @@
 #include "coordd/offline/offline.h"
 
 #include "coord/level.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 
 #include <errno.h>
 #include <libgen.h>

@@ -2,7 +2,7 @@
 #ifndef COORDD_OFFLINE_H
 #define COORDD_OFFLINE_H
 
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 #include "storage/force_new_cluster.h"
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* coordd recover: turns a node whose cluster has permanently lost its quorum into a new single-node
  * cluster with all the data of that node. */
 #include "coord/level.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/access_report.h"
 #include "coordd/offline/loss_report.h"

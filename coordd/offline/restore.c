@@ -2,7 +2,7 @@
  *
  * The file is read twice, so that nothing is created in the directory until the whole backup has been
  * verified. */
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/access_report.h"
 #include "coordd/offline/loss_report.h"

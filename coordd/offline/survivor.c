@@ -4,7 +4,7 @@
 #include "coordd/offline/survivor.h"
 
 #include "coord/coord.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "storage/state_view.h"
 
 #include <stdio.h>

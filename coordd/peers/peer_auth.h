@@ -8,7 +8,7 @@
 #define COORDD_PEER_AUTH_H
 
 #include "coordd/peers/peer_frame.h"
-#include "coordd/secret_file.h"
+#include "coordd/credentials/secret_file.h"
 
 enum { PEER_PROOF_SIZE = 32 };
 

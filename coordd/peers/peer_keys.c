@@ -7,8 +7,8 @@
 #include "coordd/peers/peers_internal.h"
 
 #include "base/memory.h"
-#include "coordd/certificates.h"
-#include "coordd/log.h"
+#include "coordd/credentials/certificates.h"
+#include "coordd/process/log.h"
 
 #include <openssl/crypto.h>
 

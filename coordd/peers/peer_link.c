@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "api/http/h2o_tls.h"
 #include "api/call/mailbox.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 
 #include <errno.h>
 #include <h2o.h>

@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "api/call/mailbox.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 
 #include <errno.h>
 #include <stdio.h>

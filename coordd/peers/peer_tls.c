@@ -1,8 +1,8 @@
 #include "coordd/peers/peer_tls.h"
 
 #include "api/call/certificate.h"
-#include "coordd/certificates.h"
-#include "coordd/log.h"
+#include "coordd/credentials/certificates.h"
+#include "coordd/process/log.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>

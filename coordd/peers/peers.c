@@ -11,8 +11,8 @@
 #include "base/memory_share.h"
 #include "api/call/mailbox.h"
 #include "base/heap.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

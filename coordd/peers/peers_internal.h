@@ -3,7 +3,7 @@
 #define COORDD_PEERS_INTERNAL_H
 
 #include "base/arena.h"
-#include "coordd/file_watch.h"
+#include "coordd/credentials/file_watch.h"
 #include "coordd/peers/peer_link.h"
 #include "coordd/peers/peer_resolve.h"
 #include "coordd/peers/peers.h"

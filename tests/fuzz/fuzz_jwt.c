@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/jwt.h"
-#include "coordd/jwt_signature.h"
+#include "coordd/credentials/jwt_signature.h"
 
 static void add_base64url(struct slice bytes, struct buffer *out)
 {

@@ -8,7 +8,7 @@
 #include "coord/coord.h"
 #include "coord/store/key.h"
 #include "coord/lease/lease.h"
-#include "coordd/zones.h"
+#include "coordd/process/zones.h"
 #include "raft/raft.h"
 #include "storage/backup.h"
 #include "tests/fuzz/request.h"

@@ -5,7 +5,7 @@
 #include "coordd/node/cluster/addresses.h"
 
 #include "base/json_read.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"

@@ -25,8 +25,8 @@
 
 #include "base/memory.h"
 #include "coord/level.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"

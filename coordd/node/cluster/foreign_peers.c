@@ -1,7 +1,7 @@
 #include "coordd/node/cluster/foreign_peers.h"
 
 #include "coord/primitive/backup.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"

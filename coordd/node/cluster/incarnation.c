@@ -42,8 +42,8 @@
  * messages at all, and exits if the rejection persists. */
 #include "coordd/node/cluster/incarnation.h"
 
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"

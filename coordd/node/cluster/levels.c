@@ -11,7 +11,7 @@
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
 #include "coord/txn/txn.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"

@@ -3,7 +3,7 @@
  * have caught up. */
 #include "coordd/node/cluster/members.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/incarnation.h"

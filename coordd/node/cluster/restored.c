@@ -1,7 +1,7 @@
 #include "coordd/node/cluster/restored.h"
 
 #include "base/memory.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"

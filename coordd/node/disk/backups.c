@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
 #include "coord/journal/journal.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/request/journal_writer.h"

@@ -2,8 +2,8 @@
 #include "coordd/node/disk/committing.h"
 
 #include "base/memory_share.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/compacting.h"
 #include "coordd/node/disk/snapshot_sender.h"

@@ -4,7 +4,7 @@
 #include "coordd/node/disk/compacting.h"
 
 #include "base/check.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"

@@ -2,7 +2,7 @@
 #include "coordd/node/disk/disk_health.h"
 
 #include "coord/journal/journal.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/request/journal_writer.h"

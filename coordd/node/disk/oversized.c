@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/memory_share.h"
 #include "coord/store/stored.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/context.h"
 #include "storage/state_copy.h"

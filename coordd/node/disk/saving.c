@@ -11,8 +11,8 @@
  * leaders and followers alike, and the turns continue as they do during a flush. */
 #include "coordd/node/disk/saving.h"
 
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"
 #include "coordd/node/disk/disk_health.h"

@@ -1,7 +1,7 @@
 /* See snapshot_receiver.h. */
 #include "coordd/node/disk/snapshot_receiver.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"

@@ -1,7 +1,7 @@
 /* See snapshot_sender.h. */
 #include "coordd/node/disk/snapshot_sender.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
 #include "coordd/node/wire.h"

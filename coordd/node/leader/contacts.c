@@ -1,7 +1,7 @@
 #include "coordd/node/leader/contacts.h"
 
 #include "coord/lease/lease_clock.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"
 

@@ -5,7 +5,7 @@
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease_clock.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"

@@ -1,7 +1,7 @@
 /* See succession.h. */
 #include "coordd/node/leader/succession.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/disk_health.h"

@@ -8,7 +8,7 @@
 #include "coord/journal/journal.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 #define ACTION_MESSAGE "audited operation performed"
 

@@ -6,7 +6,7 @@
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
 #include "coord/issuer/issuer.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"

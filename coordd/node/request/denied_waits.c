@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/access/access_later.h"
 #include "coord/wall_time.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"

@@ -6,7 +6,7 @@
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/txn/txn_read.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/request/costs.h"

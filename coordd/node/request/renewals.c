@@ -5,7 +5,7 @@
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/lease_handoff.h"

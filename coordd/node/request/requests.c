@@ -10,7 +10,7 @@
 #include "coord/issuer/issuer.h"
 #include "coord/journal/journal.h"
 #include "coord/txn/txn.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"

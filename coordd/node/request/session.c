@@ -14,7 +14,7 @@
  *    twice or at the next leader therefore ends no session that was opened since (proposals_session). */
 #include "coordd/node/request/session.h"
 
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/watch/watch.h"
 

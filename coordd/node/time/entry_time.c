@@ -17,7 +17,7 @@
 
 #include "coord/level.h"
 #include "coord/wall_time.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/time/wall_clocks.h"
 

@@ -14,8 +14,8 @@
  * leadership (leader/succession.c). */
 #include "coordd/node/time/wall_clocks.h"
 
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/time/entry_time.h"

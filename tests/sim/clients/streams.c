@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "tests/sim/judges/believers.h"
 
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #include "coord/store/key.h"
 #include "coord/primitive/backup.h"
 #include "coord/lease/lease.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "coordd/offline/survivor.h"
 #include "storage/backup.h"
 #include "storage/disk.h"

@@ -183,7 +183,7 @@ static uint64_t stalls_ms(void)
     return draw(3000) + (draw(10) ? 0 : HANGS_MS + draw(3 * HANGS_MS));
 }
 
-/* The watchdog ends the process when the node makes no progress for this long (coordd/watchdog.c). */
+/* The watchdog ends the process when the node makes no progress for this long (coordd/process/watchdog.c). */
 void disk_block(uint64_t ms)
 {
     sim_current->lag_ms += ms;

@@ -3,9 +3,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coordd/clock.h"
-#include "coordd/jwt_signature.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/credentials/jwt_signature.h"
+#include "coordd/process/log.h"
 #include "tests/sim/judges/judge_size.h"
 
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #include "base/base64.h"
 #include "coord/access/access.h"
 #include "coord/issuer/issuer.h"
-#include "coordd/jwt_signature.h"
+#include "coordd/credentials/jwt_signature.h"
 #include "tests/unit/coord_world.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 // links: daemon
 /* What operators write, in files, flags and the environment: as meant, as it always was, or refused with what
  * to write. */
-#include "coordd/config.h"
-#include "coordd/config_check.h"
+#include "coordd/config/config.h"
+#include "coordd/config/config_check.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

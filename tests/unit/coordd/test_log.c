@@ -1,6 +1,6 @@
 // links: daemon
 /* Log lines: one fact a line, in the format that was chosen, whatever is in it. */
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 #include "base/check.h"
 #include "tests/unit/cmocka_all.h"

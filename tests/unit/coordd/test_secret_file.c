@@ -1,7 +1,7 @@
 // links: daemon
 /* Secrets and tokens in files as people, editors and Windows save them. */
 #include "base/slice.h"
-#include "coordd/secret_file.h"
+#include "coordd/credentials/secret_file.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

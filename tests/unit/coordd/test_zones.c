@@ -1,9 +1,9 @@
 // links: daemon
 /* The time zones of a machine whose clock is wrong when the node starts, or whose tzdata says no version. */
-#include "coordd/zones.h"
+#include "coordd/process/zones.h"
 #include "api/call/mailbox.h"
 #include "coord/calendar/zone.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

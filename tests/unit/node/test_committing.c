@@ -7,8 +7,8 @@
 
 #include "base/memory.h"
 #include "base/memory_share.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
 #include "coordd/node/request/journal_writer.h"
 
 #include "base/memory.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 
 #include "coord/wall_time.h"
 #include "coord/level.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

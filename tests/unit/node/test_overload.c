@@ -2,7 +2,7 @@
 /* Fair queuing, admission control and the time budget of reads, with a clock that the tests control. */
 #include "api/call/release.h"
 #include "coord/txn/txn.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { AMPLE_MS = 20 * TURN_MS, MANY = 400, EXPENSIVE_US = 20000 };

@@ -2,8 +2,8 @@
 /* A whole single-node cluster runs on a clock that the test controls. Each of its event-loop iterations takes
  * longer than a heartbeat interval, as it does on a slow disk under load. */
 #include "coord/lease/lease.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/node.h"
 #include "coordd/peers/peers.h"
 #include "tests/unit/storage/storage_test.h"

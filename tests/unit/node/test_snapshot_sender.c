@@ -2,8 +2,8 @@
 /* When a node sends a snapshot to a member, and when it gives the snapshot up. The test controls the clock,
  * and decides when the snapshot's thread finishes. */
 #include "coord/lease/lease.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/node.h"
 #include "coordd/node/wire.h"

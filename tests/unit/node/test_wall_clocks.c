@@ -6,8 +6,8 @@
 #include "coordd/node/time/wall_clocks.h"
 #include "coordd/node/wire.h"
 
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 #include "tests/unit/cmocka_all.h"
 
 static const uint64_t SECOND = 1000, DAY = 86400000;

@@ -1,4 +1,4 @@
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 
 #include "base/check.h"
 

@@ -1,4 +1,4 @@
-#include "coordd/certificate_file.h"
+#include "coordd/credentials/certificate_file.h"
 
 #include "base/check.h"
 #include "base/slice.h"

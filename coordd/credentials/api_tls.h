@@ -4,7 +4,7 @@
 #define COORDD_API_TLS_H
 
 #include "api/api.h"
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 
 /* Returns false with one line for the operator in `error`. Without --tls-cert there is nothing to do.
  * The settings must have passed config_can_serve. */

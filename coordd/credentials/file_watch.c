@@ -1,4 +1,4 @@
-#include "coordd/file_watch.h"
+#include "coordd/credentials/file_watch.h"
 
 #include <string.h>
 #include <sys/stat.h>

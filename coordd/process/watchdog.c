@@ -2,9 +2,9 @@
  * step of disk work (storage/progress.h). The steps of other threads count because the node thread may be
  * waiting for one of them, or for a device that serves them first. They cannot hide a hang indefinitely,
  * because only the node thread starts such work. */
-#include "coordd/watchdog.h"
+#include "coordd/process/watchdog.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "storage/progress.h"
 
 #include <time.h>

@@ -3,8 +3,8 @@
 #define COORDD_ADMIN_TOKENS_H
 
 #include "api/call/caller.h"
-#include "coordd/config.h"
-#include "coordd/secret_file.h"
+#include "coordd/config/config.h"
+#include "coordd/credentials/secret_file.h"
 
 struct admin_tokens {
     struct secret first, second; /* The size is 0 if the token is not configured. */

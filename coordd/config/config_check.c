@@ -1,4 +1,4 @@
-#include "coordd/config_check.h"
+#include "coordd/config/config_check.h"
 
 #include "base/slice.h"
 

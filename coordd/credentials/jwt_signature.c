@@ -1,4 +1,4 @@
-#include "coordd/jwt_signature.h"
+#include "coordd/credentials/jwt_signature.h"
 
 #include <openssl/core_names.h>
 #include <openssl/ec.h>

@@ -1,10 +1,10 @@
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 
 #include "base/check.h"
 #include "coord/codec/time_text.h"
-#include "coordd/config_check.h"
-#include "coordd/config_file.h"
-#include "coordd/config_table.h"
+#include "coordd/config/config_check.h"
+#include "coordd/config/config_file.h"
+#include "coordd/config/config_table.h"
 
 #include <errno.h>
 #include <stdio.h>

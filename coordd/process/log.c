@@ -1,8 +1,8 @@
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 #include "base/check.h"
 #include "base/json.h"
-#include "coordd/clock.h"
+#include "coordd/process/clock.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-#include "coordd/config_file.h"
+#include "coordd/config/config_file.h"
 
 #include "base/json.h"
 #include "base/buffer.h"

@@ -1,6 +1,6 @@
-#include "coordd/admin_tokens.h"
+#include "coordd/credentials/admin_tokens.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 /* Released versions accept a token of any length, so a short one only causes a warning. */
 static bool read_token(const char *option, const char *path, struct secret *token, char *error,

@@ -1,7 +1,7 @@
-#include "coordd/config_table.h"
+#include "coordd/config/config_table.h"
 
 #include "base/buffer.h"
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
-#include "coordd/limits.h"
+#include "coordd/process/limits.h"
 
 #include "base/memory_share.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 #include "storage/state_map.h"
 
 #include <malloc.h>

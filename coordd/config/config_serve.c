@@ -1,4 +1,4 @@
-#include "coordd/config_serve.h"
+#include "coordd/config/config_serve.h"
 
 #include "api/api.h"
 #include "coord/primitive/cluster.h"

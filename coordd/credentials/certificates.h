@@ -2,7 +2,7 @@
 #ifndef COORDD_CERTIFICATES_H
 #define COORDD_CERTIFICATES_H
 
-#include "coordd/certificate_file.h"
+#include "coordd/credentials/certificate_file.h"
 
 #include <openssl/ssl.h>
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #define COORDD_LIMITS_H
 
 #include "api/api.h"
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 
 /* Finds out how much memory the process may use, and sizes the shares of base/memory_share.h, the thread
  * stacks and the allocator to fit. Call it

@@ -1,10 +1,10 @@
-#include "coordd/api_tls.h"
+#include "coordd/credentials/api_tls.h"
 
 #include "api/call/certificate.h"
-#include "coordd/certificates.h"
-#include "coordd/clock.h"
-#include "coordd/file_watch.h"
-#include "coordd/log.h"
+#include "coordd/credentials/certificates.h"
+#include "coordd/process/clock.h"
+#include "coordd/credentials/file_watch.h"
+#include "coordd/process/log.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>

@@ -3,7 +3,7 @@
 #ifndef COORDD_CONFIG_SERVE_H
 #define COORDD_CONFIG_SERVE_H
 
-#include "coordd/config.h"
+#include "coordd/config/config.h"
 
 /* On failure, returns false with one line for the operator in `error`. */
 bool config_can_serve(const struct config *config, char *error, size_t error_size);

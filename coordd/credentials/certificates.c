@@ -1,8 +1,8 @@
-#include "coordd/certificates.h"
+#include "coordd/credentials/certificates.h"
 
 #include "base/check.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 
 #include <openssl/buffer.h>
 #include <openssl/err.h>

@@ -1,6 +1,6 @@
-#include "coordd/notify.h"
+#include "coordd/process/notify.h"
 
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 #include <errno.h>
 #include <stddef.h>

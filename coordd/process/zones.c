@@ -1,11 +1,11 @@
-#include "coordd/zones.h"
+#include "coordd/process/zones.h"
 
 #include "api/call/mailbox.h"
 #include "base/memory.h"
 #include "coord/codec/time_text.h"
 #include "coord/calendar/tzif.h"
-#include "coordd/clock.h"
-#include "coordd/log.h"
+#include "coordd/process/clock.h"
+#include "coordd/process/log.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,9 +1,9 @@
-#include "coordd/secret_file.h"
+#include "coordd/credentials/secret_file.h"
 
 #include "api/http/origin_check.h"
 #include "base/json.h"
 #include "base/slice.h"
-#include "coordd/log.h"
+#include "coordd/process/log.h"
 
 #include <ctype.h>
 #include <errno.h>
