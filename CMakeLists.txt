@@ -47,7 +47,7 @@ if(COORDD_STATIC)
     set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES ${${name}_ARCHIVE})
   endforeach()
 endif()
-pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/curl.h
+pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/http/curl.h
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 include(deploy/h2o/h2o.cmake)
@@ -80,7 +80,7 @@ endif()
 
 embed_files(api openapi_files api/openapi base.json examples.json)
 
-file(GLOB daemon_sources CONFIGURE_DEPENDS coordd/*.c coordd/*/*.c coordd/node/*/*.c)
+file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS coordd/*.c)
 list(REMOVE_ITEM daemon_sources ${CMAKE_SOURCE_DIR}/coordd/main.c)
 if(daemon_sources)
   add_library(daemon STATIC ${daemon_sources})

@@ -1,7 +1,7 @@
 #include "coordd/client/cli_args.h"
-#include "coordd/client/endpoints.h"
+#include "coordd/client/http/endpoints.h"
 #include "coordd/client/help.h"
-#include "coordd/client/pipes.h"
+#include "coordd/client/http/pipes.h"
 #include "coordd/client/table.h"
 #include "coordd/client/wording.h"
 

@@ -3,7 +3,7 @@
 #ifndef COORDD_CLIENT_CLI_ARGS_H
 #define COORDD_CLIENT_CLI_ARGS_H
 
-#include "coordd/client/client.h"
+#include "coordd/client/http/client.h"
 
 enum { OPERANDS_MAX = 64, OPTIONS_MAX = 16 };
 

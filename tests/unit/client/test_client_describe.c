@@ -1,6 +1,6 @@
 // links: daemon
 /* Tests the help of `coordd call`, and that the operation tables hold everything that it needs. */
-#include "coordd/client/describe.h"
+#include "coordd/client/commands/describe.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdlib.h>

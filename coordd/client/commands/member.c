@@ -1,0 +1,285 @@
+/* coordd member: runs a command as a member of a group, and sends heartbeats while the command runs. */
+#include "coordd/client/supervision/run.h"
+#include "coordd/client/supervision/waiting.h"
+#include "coordd/commands.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct usage usage = {
+    .name = "member",
+    .operands = "GROUP ID",
+    .min_operands = 2,
+    .max_operands = 2,
+    .runs_command = true,
+    .text =
+        "Joins GROUP as the member ID, runs COMMAND, and sends heartbeats until COMMAND exits. Then it "
+        "leaves\n"
+        "the group and exits with the status of COMMAND. At SIGTERM, the member is drained while COMMAND\n"
+        "shuts down.\n\n"
+        "COMMAND keeps running if no node responds, and the member rejoins if it was marked as failed.\n"
+        "If another process joins with the same ID, COMMAND is stopped and the exit code is 120.",
+    .options = {
+        {"address", "HOST:PORT", "Address at which clients reach this member", false},
+        {"zone", "TEXT", "Availability zone of this member", false},
+        {"version", "TEXT", "Software version of this member", false},
+        {"tags", "TAG,...", "Tags by which clients can filter members", false},
+        {"weight", "N", "Relative share of picks and shards (default: 100)", false},
+        {"meta", "TEXT", "Metadata that other clients can read, stored as a string", false},
+        {"check", "COMMAND", "Shell command to run before each heartbeat; exit status 0 means healthy", true},
+        {"load", "NUMBER", "Load to report with each heartbeat, e.g. 0.35", true},
+        {"ttl", "DURATION",
+         "Time without a heartbeat after which the member fails (default: the group's TTL)", false},
+        {"no-drain", NULL, "At SIGTERM, leave the group immediately instead of draining", true},
+        {"wait", "DURATION", "How long to wait for a node at the start (default: 30s)", true},
+        {"on-conflict", "reject", "Fail if a live member has the same ID (default: replace that member)",
+         false}}};
+
+enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2 };
+
+struct member {
+    const struct cli_args *args;
+    char token[24];
+    bool drained, left, load_rejected;
+    bool failure_reported; /* the last message about the health check said that it fails */
+};
+
+static void add_path(struct buffer *target, const struct member *member)
+{
+    target_add(target, "/v1/groups/%s/members/%s", member->args->operands[0], member->args->operands[1]);
+}
+
+/* An older node does not know the parameter, and a newer one rejects it until the cluster has level 5. */
+static bool may_lack_health_parameter(const struct response *response)
+{
+    const char *code = json_string_value(json_object_get(response->json, "code"));
+    return response->status == 400 || (code && strcmp(code, "cluster_level") == 0);
+}
+
+/* A member whose check has not passed joins as unhealthy, so that it is not eligible even briefly. */
+static bool join(struct run *run, struct client *client, uint64_t until_ms, struct response *response)
+{
+    struct member *member = run->context;
+    struct buffer target = {0};
+    bool unhealthy = *run->check_failure;
+    add_path(&target, member);
+    cli_parameters(member->args, &target);
+    size_t size_without_health = target.size;
+    if (unhealthy) {
+        target_parameter(&target, "initial_health");
+        target_add(&target, "fail");
+    }
+    struct request request = {.method = "PUT", .target = target_text(&target), .until_ms = until_ms};
+    bool joined = client_send(client, &request, response);
+    if (unhealthy && !joined && may_lack_health_parameter(response)) {
+        target.size = size_without_health;
+        request.target = target_text(&target);
+        joined = client_send(client, &request, response);
+    }
+    if (joined) {
+        client_lease_confirm(&run->lease, response);
+        snprintf(member->token, sizeof member->token, "%llu",
+                 (unsigned long long)response_number(response, "token"));
+        member->drained = false;
+    }
+    buffer_free(&target);
+    return joined;
+}
+
+static enum renewal send_heartbeat(struct run *run, struct client *client, uint64_t until_ms,
+                                   struct response *response)
+{
+    struct member *member = run->context;
+    struct buffer target = {0};
+    const char *load = member->load_rejected ? NULL : cli_option(member->args, "load");
+    add_path(&target, member);
+    target_add(&target, "/heartbeat?token=%s", member->token);
+    if (run->check && !run->shutting_down)
+        target_add(&target, "&health=%s", *run->check_failure ? "fail" : "pass");
+    size_t size_without_load = target.size;
+    if (load) target_add(&target, "&load=%s", load);
+    enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, response);
+    if (load && response->status == 400) { /* nodes of an older version accept only whole numbers */
+        cli_message(run->args, "%s; sending heartbeats without --load", response->reason);
+        member->load_rejected = true;
+        target.size = size_without_load;
+        renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, response);
+    }
+    buffer_free(&target);
+    return renewal;
+}
+
+/* Below level 5, a new member counts as healthy until it has reported `fall` failures in a row. Report them
+ * immediately, so that clients are not sent to a server that has not passed its check. */
+static void start_unhealthy(struct run *run, struct client *client)
+{
+    struct response response = {0};
+    struct buffer target = {0};
+    target_add(&target, "/v1/groups/%s", run->args->operands[0]);
+    struct request request = {.target = target_text(&target)};
+    client_lease_set_timeouts(&run->lease, &request);
+    client_send(client, &request, &response);
+    uint64_t fall =
+        (uint64_t)json_integer_value(json_object_get(json_object_get(response.json, "config"), "fall"));
+    for (uint64_t left = fall ? fall : DEFAULT_FALL; left; left--)
+        if (send_heartbeat(run, client, boot_ms(), &response) != RENEWAL_OK) break;
+    response_free(&response);
+    buffer_free(&target);
+}
+
+static void report_health(const struct run *run)
+{
+    struct member *member = run->context;
+    bool failing = *run->check_failure;
+    if (run->shutting_down || failing == member->failure_reported) return;
+    member->failure_reported = failing;
+    cli_message(run->args, "the health check %s%s", failing ? "failed: " : "passes again",
+                run->check_failure);
+}
+
+/* If no node responds, the next heartbeat tries again. */
+static void drain(struct run *run, struct client *client)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    struct buffer target = {0};
+    add_path(&target, member);
+    target_add(&target, "/drain?token=%s", member->token);
+    struct request request = {.method = "POST", .target = target_text(&target), .idempotent = true};
+    client_lease_set_timeouts(&run->lease, &request);
+    member->drained = client_send(client, &request, &response);
+    if (!member->drained && response.status)
+        cli_message(run->args, "cannot drain the member: %s", response.reason);
+    response_free(&response);
+    buffer_free(&target);
+}
+
+static void leave(struct run *run, struct client *client, struct response *response)
+{
+    struct member *member = run->context;
+    struct buffer target = {0};
+    add_path(&target, member);
+    target_add(&target, "?token=%s", member->token);
+    struct request request = {.method = "DELETE", .target = target_text(&target)};
+    client_lease_set_timeouts(&run->lease, &request);
+    member->left = client_send(client, &request, response);
+    buffer_free(&target);
+}
+
+static bool must_leave(const struct run *run)
+{
+    return run->shutting_down && cli_option(run->args, "no-drain");
+}
+
+/* Replaces the heartbeat during a shutdown with --no-drain. A failure only makes the supervisor call it again. */
+static enum renewal leave_early(struct run *run, struct client *client)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    if (!member->left) leave(run, client, &response);
+    /* The membership has ended already, for example because a replacement has joined. */
+    member->left |= response.status == 404 || response.status == 409 || response.status == 410;
+    if (member->left) run->lease.sent_ms = boot_ms();
+    response_free(&response);
+    return member->left ? RENEWAL_OK : RENEWAL_FAILED;
+}
+
+static enum renewal renew(struct run *run, struct client *client, uint64_t until_ms)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    if (must_leave(run)) return leave_early(run, client);
+    report_health(run);
+    if (run->shutting_down && !member->drained) drain(run, client);
+    enum renewal renewal = send_heartbeat(run, client, until_ms, &response);
+    if (renewal == RENEWAL_LOST && response.status == 409) {
+        snprintf(run->lease.failure, sizeof run->lease.failure,
+                 "another process has joined with the same ID");
+    } else if (renewal == RENEWAL_LOST && must_leave(run)) {
+        member->left = true;
+        renewal = RENEWAL_FAILED;
+    } else if (renewal == RENEWAL_LOST) { /* the member has failed or left, or the group was recreated */
+        cli_message(run->args, "%s; rejoining the group", response.reason);
+        renewal = join(run, client, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
+        if (renewal == RENEWAL_OK && run->shutting_down) drain(run, client);
+        if (renewal == RENEWAL_OK && !run->shutting_down && *run->check_failure) start_unhealthy(run, client);
+    }
+    if (response.permanent) renewal = RENEWAL_LOST;
+    response_free(&response);
+    return renewal;
+}
+
+static bool finish(struct run *run, struct client *client, const struct run_result *result)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    if (!member->left && !result->lost) leave(run, client, &response);
+    if (!member->left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
+    response_free(&response);
+    return member->left;
+}
+
+static bool has_valid_options(const struct cli_args *args)
+{
+    const char *load = cli_option(args, "load"), *check = cli_option(args, "check");
+    char *end = NULL;
+    if (load && (!*load || load[strspn(load, "0123456789.")] || strtod(load, &end) > LOAD_MAX || *end))
+        cli_message(args, "--load must be a number from 0 to %d, such as 3 or 0.35, but it is \"%s\"",
+                    LOAD_MAX, load);
+    else if (check && !check[strspn(check, " \t\r\n")])
+        cli_message(args,
+                    "--check is empty; give it a shell command that exits with 0 when the member is healthy");
+    else
+        return true;
+    return false;
+}
+
+/* Joins the group, waiting for a node if necessary. Prints an error and returns false on failure. */
+static bool join_at_start(struct run *run, uint64_t wait_ms)
+{
+    struct waiting waiting = {.args = run->args};
+    struct response response = {0};
+    bool joined;
+    if (!waiting_open(&waiting)) return false;
+    waiting_begin(&waiting, wait_ms);
+    do joined = join(run, waiting.client, 0, &response);
+    while (!joined && waiting_retry(&waiting, &response));
+    if (!joined && waiting.timed_out && !response.status)
+        snprintf(response.reason, sizeof response.reason, "no node responded");
+    if (!joined) cli_failed(run->args, &response);
+    client_set_poll_hook(waiting.client, NULL, NULL, NULL); /* from now on, signals are for the command */
+    if (joined && run->check) start_unhealthy(run, waiting.client);
+    waiting_close(&waiting);
+    response_free(&response);
+    return joined;
+}
+
+int member_command(int argc, char **argv)
+{
+    struct cli_args args;
+    uint64_t wait_ms;
+    int code;
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
+        !has_valid_options(&args))
+        return code;
+    /* The supervisor overwrites the command line, so it needs a copy. */
+    char *check = cli_option(&args, "check") ? strdup(cli_option(&args, "check")) : NULL;
+    struct member member = {.args = &args};
+    struct run run = {.args = &args,
+                      .outlives_lease = true,
+                      .input = -1,
+                      .check = check,
+                      .context = &member,
+                      .renew = renew,
+                      .finish = finish};
+    if (check) snprintf(run.check_failure, sizeof run.check_failure, "it has not run yet");
+    if (join_at_start(&run, wait_ms)) {
+        /* The token of an enclosing lock or election is the one that protects the command's writes. */
+        if (!getenv("COORD_TOKEN")) run_export_token(member.token);
+        struct run_result result = run_command(&run);
+        code = run_exit_code(&run, &result, "the group membership");
+    }
+    free(check);
+    return code;
+}

@@ -1,0 +1,150 @@
+/* coordd top: shows nodes, queues, locks, elections and groups on one screen. */
+#include "coordd/client/http/events.h"
+#include "coordd/client/cli_args.h"
+#include "coordd/client/commands/lists.h"
+#include "coordd/client/commands/status.h"
+#include "coordd/commands.h"
+
+#include <jansson.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+static const struct usage usage = {
+    .name = "top",
+    .operands = "",
+    .text =
+        "Shows the nodes and the busiest queues, locks, elections and groups, and refreshes the screen until "
+        "you press Ctrl-C. If standard output is not a terminal, it prints the complete lists once.",
+    .options = {{"every", "DURATION", "Time between refreshes, at least 100ms (default: 2s)", true}}};
+
+enum { LISTS = 4, INTERVAL_MIN_MS = 100 };
+static const struct list *const lists[LISTS] = {&listed_queues, &listed_locks, &listed_elections,
+                                                &listed_groups};
+
+/* Moves the `count` rows with the largest list->order values to the front, in descending order. */
+static void sort(const struct list *list, json_t *rows, size_t count)
+{
+    for (size_t i = 0; i < count && i < json_array_size(rows); i++) {
+        size_t best = i;
+        for (size_t j = i + 1; j < json_array_size(rows); j++)
+            if (json_integer_value(table_value(json_array_get(rows, j), list->order)) >
+                json_integer_value(table_value(json_array_get(rows, best), list->order)))
+                best = j;
+        json_t *row = json_incref(json_array_get(rows, best));
+        json_array_remove(rows, best);
+        json_array_insert_new(rows, i, row);
+    }
+}
+
+/* Prints at most `max_rows` rows, or all rows if it is 0. */
+static void write_list(FILE *out, const struct list *list, json_t *rows, size_t max_rows)
+{
+    size_t size = json_array_size(rows), left_out = max_rows && size > max_rows ? size - max_rows : 0;
+    fputc('\n', out);
+    sort(list, rows, max_rows);
+    while (json_array_size(rows) > size - left_out) json_array_remove(rows, json_array_size(rows) - 1);
+    table_write(out, list->columns, rows);
+    if (left_out) fprintf(out, "and %zu more %s\n", left_out, list->title);
+}
+
+/* Reports a failed request: on the screen while it is being refreshed, and otherwise on standard error. */
+static int report(FILE *out, const struct cli_args *args, const char *title, const struct response *response)
+{
+    struct buffer line = {0};
+    buffer_printf(&line, "cannot list the %s: ", title);
+    table_add_text(&line, response->reason);
+    buffer_add_text(&line, response_hint(response));
+    if (out == stdout)
+        cli_message(args, "%s", target_text(&line));
+    else
+        fprintf(out, "%s\n", target_text(&line));
+    buffer_free(&line);
+    return cli_exit_code(args, response);
+}
+
+/* Prints the status and all non-empty lists, and returns the exit code. The lists share `lines` lines equally; 0 means no limit. */
+static int write_all(FILE *out, const struct cli_args *args, struct client *client, struct response *response,
+                     size_t lines)
+{
+    json_t *rows[LISTS];
+    size_t used = 0, max_rows = 0;
+    int code = EXIT_DONE;
+    if (!status_fetch(client, response)) return report(out, args, "nodes", response);
+    status_write(out, client, response);
+    size_t head = json_array_size(json_object_get(response->json, "members")) + 3;
+    for (size_t i = 0; i < LISTS; i++) {
+        /* After one list has timed out, the others would too. */
+        rows[i] =
+            code == EXIT_NO_RESPONSE ? NULL : events_current_objects(client, lists[i]->prefix, response);
+        if (!rows[i]) code = report(out, args, lists[i]->title, response);
+        head += !rows[i];
+        list_remove_unused(lists[i], rows[i]);
+        used += json_array_size(rows[i]) > 0;
+    }
+    if (lines && used) max_rows = lines > head ? (lines - head) / used : 0;
+    /* Each list also needs a blank line, a heading and the "and N more" line. */
+    if (lines) max_rows = max_rows > 4 ? max_rows - 3 : 1;
+    for (size_t i = 0; i < LISTS; i++) {
+        if (json_array_size(rows[i])) write_list(out, lists[i], rows[i], max_rows);
+        json_decref(rows[i]);
+    }
+    return code;
+}
+
+/* Replaces the screen contents with `text`, clipped to the size of the terminal. */
+static void show(const char *text, const struct winsize *size)
+{
+    fputs("\033[H", stdout);
+    for (unsigned row = 0; *text && row + 1 < size->ws_row; row++) {
+        unsigned column = 0;
+        for (; *text && *text != '\n'; text++) {
+            column += (*text & 0xc0) != 0x80;
+            if (column <= size->ws_col) putchar(*text);
+        }
+        fputs("\033[K\n", stdout);
+        text += *text == '\n';
+    }
+    fputs("\033[J", stdout);
+    fflush(stdout);
+}
+
+static void refresh(const struct cli_args *args, struct client *client, struct response *response)
+{
+    char *text = NULL;
+    size_t text_size = 0;
+    struct winsize size = {.ws_row = 24, .ws_col = 80};
+    ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
+    FILE *out = open_memstream(&text, &text_size);
+    if (!out) abort();
+    write_all(out, args, client, response, size.ws_row);
+    fclose(out);
+    show(text, &size);
+    free(text);
+}
+
+int top_command(int argc, char **argv)
+{
+    struct cli_args args;
+    struct response response = {0};
+    uint64_t interval_ms;
+    int code = EXIT_USAGE;
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "every", 2000, &interval_ms))
+        return code;
+    if (interval_ms < INTERVAL_MIN_MS) {
+        cli_message(&args, "--every must be at least 100ms");
+        return EXIT_USAGE;
+    }
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
+    if (isatty(STDOUT_FILENO)) {
+        fputs("\033[2J", stdout);
+        while (refresh(&args, client, &response), !response.permanent)
+            client_pause(client, boot_ms() + interval_ms);
+        code = EXIT_NO_RESPONSE;
+    } else {
+        code = write_all(stdout, &args, client, &response, 0);
+    }
+    response_free(&response);
+    client_close(client);
+    return code;
+}

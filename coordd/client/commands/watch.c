@@ -1,0 +1,137 @@
+/* coordd watch: prints changes as they happen, and resumes on another node if the stream ends. */
+#include "coordd/client/http/events.h"
+#include "coordd/client/cli_args.h"
+#include "coordd/client/table.h"
+#include "coordd/commands.h"
+
+#include <jansson.h>
+
+static const struct usage usage = {
+    .name = "watch",
+    .operands = "[PREFIX]",
+    .max_operands = 1,
+    .json = true,
+    .text = "Prints each change to the objects whose paths start with PREFIX, such as /locks/, /kv/app/ or "
+            "/queues/mail, until it is stopped. Without PREFIX, it watches all objects.\n\n"
+            "If a node fails, the watch resumes on another node without missing or repeating a change. Only "
+            "the output of --initial may start again. If the history no longer reaches back far enough, it "
+            "prints a warning and continues with new changes.",
+    .options = {{"since", "REVISION",
+                 "Start with the first change after this revision (default: the current revision)", true},
+                {"types", "TYPE,...",
+                 "Print only events of these types, e.g. acquired,released (default: all types)", false},
+                {"initial", NULL, "Print the existing objects before the changes", true},
+                {"events", "N", "Exit after N events (default: no limit)", true}}};
+
+struct watch {
+    const struct cli_args *args;
+    char since[24];
+    bool initial;       /* the initial state has not been received completely */
+    bool history_lost;  /* the history no longer reaches back to `since` */
+    unsigned long left; /* events still to print; 0: unlimited */
+    bool done;
+    uint64_t pause_ms; /* before the next reconnect */
+    /* `printed` counts the events received so far of an incomplete revision. The node sends them again
+     * after a reconnect, and `skip` counts how many of them must still be dropped. */
+    unsigned printed, skip;
+};
+
+static void print_event(struct watch *watch, const json_t *event, const char *type)
+{
+    struct buffer text = {0};
+    const json_t *path = json_object_get(event, "path");
+    if (!watch->args->json) {
+        const char *time = json_string_value(json_object_get(event, "time"));
+        table_add_text(&text, json_is_string(path) ? json_string_value(path) : "(not UTF-8)");
+        printf("%s  %-12s %.*s  ", time ? time : "-", type, SLICE_ARGS(buffer_slice(&text)));
+    }
+    table_print_json(stdout, watch->args->json ? event : json_object_get(event, "data"));
+    putchar('\n');
+    watch->done = fflush(stdout) || ferror(stdout) || (watch->left && --watch->left == 0);
+    buffer_free(&text);
+}
+
+static bool handle_event(void *context, json_t *event)
+{
+    struct watch *watch = context;
+    const char *type = json_string_value(json_object_get(event, "type"));
+    json_int_t revision = json_integer_value(json_object_get(event, "revision"));
+    if (!type || strcmp(type, "end") == 0) return true;
+    watch->pause_ms = EVENTS_PAUSE_MS;
+    watch->history_lost = strcmp(type, "reset") == 0;
+    if (watch->history_lost) return false;
+    if (strcmp(type, "bookmark") == 0)
+        watch->initial = false;
+    else if (watch->skip)
+        watch->skip--;
+    else
+        print_event(watch, event, type);
+    watch->printed++;
+    if (watch->done) return false;
+    if (watch->initial || json_is_true(json_object_get(event, "more"))) return true;
+    snprintf(watch->since, sizeof watch->since, "%lld", (long long)revision);
+    watch->printed = watch->skip = 0;
+    return true;
+}
+
+static void read_once(struct watch *watch, struct client *client, struct response *response)
+{
+    struct buffer target = {0};
+    const char *prefix = watch->args->operands[0];
+    watch->skip = watch->initial ? 0 : watch->printed;
+    watch->printed = 0;
+    target_add(&target, "/v1/watch?prefix=%s", prefix ? prefix : "/");
+    cli_parameters(watch->args, &target);
+    if (watch->initial)
+        buffer_add_text(&target, "&initial=true");
+    else if (*watch->since)
+        target_add(&target, "&since=%s", watch->since);
+    events_read(client, &(struct request){.target = target_text(&target)}, handle_event, watch, response);
+    buffer_free(&target);
+}
+
+int watch_command(int argc, char **argv)
+{
+    struct cli_args args;
+    struct response response = {0};
+    unsigned long events;
+    int code = EXIT_USAGE;
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_count(&args, "events", &events)) return code;
+    const char *since = cli_option(&args, "since");
+    struct watch watch = {
+        .args = &args, .initial = cli_option(&args, "initial"), .left = events, .pause_ms = EVENTS_PAUSE_MS};
+    if (watch.initial && since && *since) {
+        cli_message(
+            &args,
+            "--since and --initial cannot be combined, because the initial state is always the current one");
+        return EXIT_USAGE;
+    }
+    snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
+    client_set_poll_hook(client, NULL, events_poll_hook, NULL);
+    for (bool connected = false;; connected = true) {
+        read_once(&watch, client, &response);
+        if (watch.done) break;
+        if (response.status == 410)
+            watch.history_lost = true;
+        else if (response.status != 200 &&
+                 (!connected || response.permanent ||
+                  (response.status && response.status < 500 && response.status != 429)))
+            break;
+        if (watch.history_lost) {
+            cli_message(&args,
+                        "the history since revision %s is no longer available, so some changes were missed; "
+                        "continuing with new changes",
+                        watch.since);
+            *watch.since = 0;
+            watch.history_lost = false;
+        }
+        client_pause(client, boot_ms() + watch.pause_ms);
+        watch.pause_ms = events_next_pause_ms(watch.pause_ms);
+    }
+    code = watch.done ? EXIT_DONE : cli_failed(&args, &response);
+    response_free(&response);
+    client_close(client);
+    return code;
+}

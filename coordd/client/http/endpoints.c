@@ -1,0 +1,128 @@
+#include "coordd/client/http/endpoints.h"
+
+#include "base/memory.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <strings.h>
+
+#define SEPARATORS ", \t\r\n"
+
+/* --- parsing --- */
+
+static const char *copy_text(struct arena *arena, const char *prefix, const char *text, size_t size)
+{
+    size_t total = strlen(prefix) + size + 1;
+    char *copy = arena_alloc(arena, total);
+    snprintf(copy, total, "%s%.*s", prefix, (int)size, text);
+    return copy;
+}
+
+static bool has_scheme(const char *text, const char *scheme)
+{
+    return strncasecmp(text, scheme, strlen(scheme)) == 0;
+}
+
+static bool parse_one(struct arena *arena, struct endpoint *endpoint, const char *text, bool tls_by_default)
+{
+    *endpoint = (struct endpoint){.text = text, .name = text, .host = ""};
+    if (strncmp(text, "unix:", 5) == 0) {
+        endpoint->socket = text + 5;
+        return *endpoint->socket;
+    }
+    if (!strstr(text, "://") && strstr(text, ":/") && !strchr(text, '@'))
+        return false; /* a mistyped scheme */
+    if (!strstr(text, "://"))
+        text = copy_text(arena, tls_by_default ? "https://" : "http://", text, strlen(text));
+    const char *authority = strstr(text, "://") + 3, *user_end = strrchr(authority, '@');
+    const char *host = user_end ? user_end + 1 : authority;
+    endpoint->text = text;
+    endpoint->name =
+        copy_text(arena, copy_text(arena, "", text, (size_t)(authority - text)), host, strlen(host));
+    endpoint->host = *host == '[' ? copy_text(arena, "", host + 1, strcspn(host + 1, "]"))
+                                  : copy_text(arena, "", host, strcspn(host, ":/"));
+    endpoint->tls = has_scheme(text, "https://");
+    return *endpoint->host && (endpoint->tls || has_scheme(text, "http://"));
+}
+
+bool endpoints_parse(struct endpoints *endpoints, const struct cluster *cluster, char *error,
+                     size_t error_size)
+{
+    const char *list =
+        cluster->endpoints && *cluster->endpoints ? cluster->endpoints : "http://127.0.0.1:7400";
+    bool tls_by_default = cluster->ca || cluster->cert || strcasestr(list, "https://");
+    *endpoints = (struct endpoints){0};
+    endpoints->items = arena_alloc(&endpoints->arena, (strlen(list) / 2 + 1) * sizeof *endpoints->items);
+    for (; *(list += strspn(list, SEPARATORS)); list += strcspn(list, SEPARATORS)) {
+        struct endpoint *endpoint = &endpoints->items[endpoints->count++];
+        size_t size = strcspn(list, SEPARATORS);
+        while (size > 1 && list[size - 1] == '/' && list[size - 2] != ':') size--;
+        const char *text = copy_text(&endpoints->arena, "", list, size);
+        if (!parse_one(&endpoints->arena, endpoint, text, tls_by_default)) {
+            snprintf(error, error_size,
+                     "invalid endpoint %s; use http://HOST:PORT, https://HOST:PORT or unix:/PATH",
+                     endpoint->name);
+            return false;
+        }
+        endpoints->any_tls |= endpoint->tls;
+    }
+    if (!endpoints->count)
+        snprintf(error, error_size, "--endpoints or COORDD_ENDPOINTS contains no endpoint");
+    return endpoints->count > 0;
+}
+
+void endpoints_free(struct endpoints *endpoints)
+{
+    arena_free(&endpoints->arena);
+}
+
+static bool is_loopback(const char *host)
+{
+    uint8_t address[4];
+    return strcasecmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+           (inet_pton(AF_INET, host, address) == 1 && address[0] == 127);
+}
+
+const struct endpoint *endpoints_find_unencrypted(const struct endpoints *endpoints)
+{
+    for (size_t i = 0; i < endpoints->count; i++) {
+        const struct endpoint *endpoint = &endpoints->items[i];
+        if (!endpoint->tls && !endpoint->socket && !is_loopback(endpoint->host)) return endpoint;
+    }
+    return NULL;
+}
+
+/* --- addresses that have worked --- */
+
+static struct address {
+    struct address *next;
+    char *endpoint;
+    char entry[400];
+} * addresses;
+
+static struct address *find_address(const struct endpoint *endpoint)
+{
+    struct address *address = addresses;
+    while (address && strcmp(address->endpoint, endpoint->name) != 0) address = address->next;
+    return address;
+}
+
+void endpoint_remember_address(const struct endpoint *endpoint, const char *address, long port)
+{
+    struct address *known = find_address(endpoint);
+    bool ipv6 = strchr(address, ':');
+    if (!known) {
+        known = memory_new(sizeof *known);
+        *known = (struct address){.next = addresses, .endpoint = strdup(endpoint->name)};
+        addresses = known;
+    }
+    /* The plus makes the entry expire from libcurl's cache like the result of a lookup. */
+    snprintf(known->entry, sizeof known->entry, "+%s:%ld:%s%s%s", endpoint->host, port, ipv6 ? "[" : "",
+             address, ipv6 ? "]" : "");
+}
+
+const char *endpoint_last_address(const struct endpoint *endpoint)
+{
+    const struct address *known = find_address(endpoint);
+    return known ? known->entry : NULL;
+}

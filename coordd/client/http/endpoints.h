@@ -1,0 +1,36 @@
+/* Parses the list of nodes in --endpoints. */
+#ifndef COORDD_CLIENT_ENDPOINTS_H
+#define COORDD_CLIENT_ENDPOINTS_H
+
+#include "base/arena.h"
+#include "coordd/client/http/client.h"
+
+struct endpoint {
+    const char *text;   /* with its scheme, and possibly with a password */
+    const char *name;   /* for messages: `text` without a user and password */
+    const char *socket; /* the path of a Unix socket, or NULL */
+    const char *host;   /* "" for a Unix socket */
+    bool tls;
+};
+
+struct endpoints {
+    struct arena arena;
+    struct endpoint *items;
+    size_t count;
+    bool any_tls;
+};
+
+/* An endpoint without a scheme uses TLS if --ca or --cert is set, or if another endpoint is https://. Returns
+ * false with the cause in `error` if the list is invalid. The caller frees `endpoints` in either case. */
+bool endpoints_parse(struct endpoints *endpoints, const struct cluster *cluster, char *error,
+                     size_t error_size);
+void endpoints_free(struct endpoints *endpoints);
+/* Returns the first endpoint that is reached over a network without TLS, or NULL. */
+const struct endpoint *endpoints_find_unencrypted(const struct endpoints *endpoints);
+
+/* Keeps the address at which a node responded, for the rest of this process and for its forked children. */
+void endpoint_remember_address(const struct endpoint *endpoint, const char *address, long port);
+/* Returns that address as an entry of CURLOPT_RESOLVE, or NULL if there is none. */
+const char *endpoint_last_address(const struct endpoint *endpoint);
+
+#endif

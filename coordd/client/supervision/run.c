@@ -1,0 +1,175 @@
+#include "coordd/client/supervision/run.h"
+
+#include "coordd/client/supervision/supervisor.h"
+#include "coordd/client/signals.h"
+#include "coordd/client/supervision/tree.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    STUCK_MS = 1000,
+    /* How long a termination signal waits for a release in progress. In a container, the supervisor is
+     * killed as soon as the main process exits. */
+    RELEASE_WAIT_MS = 3000,
+    /* Forwarding is delayed so that a sender that signals each process in turn reaches the supervisor
+     * first. The supervisor then recognizes the forwarded signal as a duplicate. */
+    FORWARD_DELAY_MS = 50
+};
+
+/* A terminal signals the whole job, except that it sends a hangup only to the session leader. */
+static bool went_to_whole_job(const siginfo_t *info)
+{
+    int number = info->si_signo;
+    if (info->si_code <= 0) return false; /* sent by a process */
+    return number == SIGINT || number == SIGQUIT || number == SIGWINCH ||
+           (number == SIGHUP && getsid(0) != getpid());
+}
+
+/* Forwards a signal to the supervisor, unless the command already has it. */
+static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_result *result)
+{
+    if (signals_is_termination(info->si_signo)) result->signal = info->si_signo;
+    if (went_to_whole_job(info)) return;
+    usleep(FORWARD_DELAY_MS * 1000);
+    kill(supervisor, info->si_signo);
+}
+
+/* Reaps all children that have exited. Returns true if the supervisor was among them. */
+static bool reap(pid_t supervisor)
+{
+    pid_t id;
+    bool ended = false;
+    while ((id = waitpid(-1, NULL, WNOHANG)) > 0) ended |= id == supervisor;
+    return ended;
+}
+
+static void kill_descendants(void)
+{
+    while (tree_signal(getpid(), SIGKILL)) {
+        usleep(10000);
+        reap(0);
+    }
+}
+
+/* Returns true if the supervisor should have reaped the command by now, which means that the supervisor
+ * hangs or has been suspended. */
+static bool is_stuck(const struct shared *shared)
+{
+    uint64_t kill_ms = atomic_load(&shared->kill_ms);
+    return !shared->ended && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
+}
+
+/* If the release takes longer than RELEASE_WAIT_MS, the supervisor finishes it on its own. */
+static _Noreturn void exit_after_release(pid_t supervisor, int number)
+{
+    for (uint64_t end_ms = boot_ms() + RELEASE_WAIT_MS; !reap(supervisor) && boot_ms() < end_ms;)
+        usleep(10000);
+    signals_exit(number);
+}
+
+static void wait_for(pid_t supervisor, struct shared *shared, const sigset_t *signals)
+{
+    do {
+        siginfo_t info;
+        int ms = shared_enforce_deadlines(shared, supervisor);
+        if (is_stuck(shared)) kill(supervisor, SIGKILL);
+        struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
+        int number = sigtimedwait(signals, &info, &limit);
+        if (shared->ended && signals_is_termination(number)) exit_after_release(supervisor, number);
+        if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
+    } while (!reap(supervisor));
+}
+
+static void finish_for_supervisor(struct run *run, struct shared *shared)
+{
+    char error[512];
+    shared->result.orphaned = true;
+    if (!shared->result.error && !shared->ended) shared->result.lost = true;
+    if (!shared->ended) kill_descendants();
+    struct client *client = client_open(&run->args->cluster, error, sizeof error);
+    shared->result.release_failed = !client || !run->finish(run, client, &shared->result);
+    client_close(client);
+}
+
+static void warn_without_proc(const struct cli_args *args)
+{
+    static bool checked;
+    if (!checked && !tree_is_visible())
+        cli_message(args, "warning: /proc is missing or belongs to another PID namespace, so processes that "
+                          "the command starts cannot be stopped; mount /proc");
+    checked = true;
+}
+
+struct run_result run_command(struct run *run)
+{
+    warn_without_proc(run->args);
+    const sigset_t *signals = signals_block();
+    struct shared *shared =
+        mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (shared == MAP_FAILED) abort();
+    shared_set_deadlines(shared, run);
+    tree_exclude_existing();
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    fflush(NULL);
+    pid_t self = getpid(), supervisor = fork();
+    if (supervisor == 0) supervisor_main(run, shared, self);
+    if (supervisor < 0)
+        shared->result.error = errno;
+    else
+        wait_for(supervisor, shared, signals);
+    run->lease.sent_ms = shared->sent_ms;
+    if (!shared->finished) finish_for_supervisor(run, shared);
+    struct run_result result = shared->result;
+    munmap(shared, sizeof *shared);
+    return result;
+}
+
+void run_describe_status(int status, char *text, size_t size)
+{
+    snprintf(text, size, WIFSIGNALED(status) ? "killed by signal %d" : "exit status %d",
+             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+void run_export_token(const char *token)
+{
+    setenv("COORD_FENCING_TOKEN", token, 1);
+    setenv("COORD_TOKEN", token, 1);
+}
+
+void run_report_loss(const struct run *run, const struct run_result *result, const char *description)
+{
+    const char *cause = "the lease was not renewed in time, probably because this process was paused";
+    const char *detail = "";
+    if (result->rejected) {
+        cause = result->failure;
+    } else if (result->orphaned) {
+        cause = "the keeper process, which renews the lease, was killed or stopped responding";
+    } else if (boot_ms() >= run_timeout_stop_ms(run)) {
+        cause = "the time limit of --max-hold was about to expire";
+    } else if (*result->failure) {
+        cause = "the lease could not be renewed in time: ";
+        detail = result->failure;
+    }
+    cli_message(run->args, "lost %s and stopped the command: %s%s", description, cause, detail);
+}
+
+int run_exit_code(const struct run *run, const struct run_result *result, const char *description)
+{
+    if (result->error) {
+        cli_message(run->args, "cannot run %s: %s", run->args->command[0], strerror(result->error));
+        return result->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+    }
+    if (result->lost) {
+        run_report_loss(run, result, description);
+        return EXIT_LOST;
+    }
+    if (!WIFSIGNALED(result->status)) return WEXITSTATUS(result->status);
+    if (WTERMSIG(result->status) == SIGINT && result->signal == SIGINT) signals_exit(SIGINT);
+    return 128 + WTERMSIG(result->status);
+}

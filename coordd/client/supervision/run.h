@@ -1,0 +1,79 @@
+/* Runs a command while the client holds a grant (a lock, leadership, a task or a group membership), and stops
+ * the command before the grant can expire. Three processes are involved:
+ *
+ *   coordd lock     the main process, which the caller sees; forwards signals
+ *     supervisor    renews the lease; appears as "keeper" in process listings
+ *       COMMAND
+ *
+ * The main process and the supervisor both know the earliest time at which the lease can expire. Each stops
+ * the command in time even if the other is blocked, for example by a DNS lookup or SIGSTOP. Both are child
+ * subreapers, so they find every descendant of the command, whatever its process group is. They share the
+ * command's process group, so a terminal treats all three as one job.
+ *
+ * SIGKILL is handled as follows:
+ * - If the main process is killed, the supervisor stops the command. The supervisor has a different name and
+ *   command line, so that killall and pkill miss it.
+ * - If the supervisor is killed, the kernel kills the command (PR_SET_PDEATHSIG) and the main process kills
+ *   the command's descendants.
+ * - If both are killed, the kernel kills the command, but its descendants may keep running.
+ * The surviving process, if there is one, releases the grant. */
+#ifndef COORDD_CLIENT_RUN_H
+#define COORDD_CLIENT_RUN_H
+
+#include "coordd/client/supervision/lease.h"
+
+enum { RUN_TAIL_MAX = 900 };
+
+struct run_result {
+    int status;          /* wait status, as from waitpid */
+    int error;           /* errno if the command could not be started */
+    bool lost;           /* the command was stopped because its grant was lost or about to end */
+    int signal;          /* the termination signal received during the run, or 0 */
+    bool in_grace;       /* that signal was held back, so the command has not been interrupted */
+    bool rejected;       /* the cluster reported that the grant has ended */
+    char failure[512];   /* why the last renewal failed; empty if it succeeded */
+    bool orphaned;       /* the supervisor was killed, so the captured output is lost */
+    bool release_failed; /* the grant could not be released and will end with its lease */
+};
+
+struct run {
+    struct cli_args *args; /* args->command is the command to run */
+    struct client_lease lease;
+    bool outlives_lease; /* the command keeps running when the lease expires */
+    /* The grant ends timeout_ms after started_ms, even if it is renewed. A timeout of 0 means no limit. */
+    uint64_t started_ms, timeout_ms;
+    int input;             /* descriptor for the command's standard input; -1: inherit */
+    struct buffer *output; /* captures up to output_max + 1 bytes of standard output; NULL: inherit */
+    size_t output_max;
+    struct buffer *output_tail; /* receives the last RUN_TAIL_MAX bytes of the captured output */
+    uint64_t grace_ms;          /* how long SIGTERM is held back, so that the command can finish */
+    const char *check;          /* shell command that runs before each renewal, or NULL */
+    /* The supervisor sets the next two fields for the `renew` callback. */
+    char check_failure[64]; /* why the check failed; empty if it passed */
+    bool
+        shutting_down; /* SIGTERM, SIGINT or SIGQUIT has arrived; with outlives_lease, `renew` is called next */
+    void *context;
+    /* Both callbacks run in the supervisor, so the main process does not see what they change in memory.
+     * If the supervisor was killed, the main process calls `finish` instead. `finish` returns false if it
+     * could not release the grant (see run_result.release_failed). */
+    enum renewal (*renew)(struct run *run, struct client *client, uint64_t until_ms);
+    bool (*finish)(struct run *run, struct client *client, const struct run_result *result);
+};
+
+/* Returns the boot_ms time at which the command gets SIGTERM because of run->timeout_ms, or UINT64_MAX if
+ * there is no timeout. */
+uint64_t run_timeout_stop_ms(const struct run *run);
+/* Runs the command and waits for it to end. Afterwards, run->lease reflects the last renewal. */
+struct run_result run_command(struct run *run);
+/* Prints why the command was stopped after its grant was lost. `description` names the grant. */
+void run_report_loss(const struct run *run, const struct run_result *result, const char *description);
+/* Writes a wait status as "exit status N" or "killed by signal N". */
+void run_describe_status(int status, char *text, size_t size);
+/* Sets COORD_FENCING_TOKEN and its alias COORD_TOKEN for the command. */
+void run_export_token(const char *token);
+/* Returns the exit code for a finished run. `description` names the grant in the message if it was lost.
+ * If SIGINT (Ctrl-C) ended the command, this function does not return: the process dies by the same
+ * signal, so that a calling script stops too. */
+int run_exit_code(const struct run *run, const struct run_result *result, const char *description);
+
+#endif

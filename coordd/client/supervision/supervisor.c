@@ -1,0 +1,393 @@
+#include "coordd/client/supervision/supervisor.h"
+
+#include "coordd/client/signals.h"
+#include "coordd/client/supervision/tree.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/select.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    READS_MAX = 256,          /* reads of the command's output in a row, so that it cannot delay a renewal */
+    KILL_POLL_MS = 20,        /* SIGKILL is repeated at this interval, to catch newly started processes */
+    GRACE_MS = 10000,         /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+    DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
+};
+
+/* --- in both processes --- */
+
+uint64_t run_timeout_stop_ms(const struct run *run)
+{
+    if (!run->timeout_ms) return UINT64_MAX;
+    return run->started_ms + run->timeout_ms - min_ms(run->timeout_ms / 4, GRACE_MS * 3 / 2);
+}
+
+void shared_set_deadlines(struct shared *shared, const struct run *run)
+{
+    uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
+    if (run->timeout_ms)
+        kill_ms = run->started_ms + run->timeout_ms - min_ms(run->timeout_ms / 10, GRACE_MS / 2);
+    if (!run->outlives_lease) {
+        stop_ms = min_ms(stop_ms, client_lease_stop_ms(&run->lease));
+        kill_ms = min_ms(kill_ms, client_lease_kill_ms(&run->lease));
+    }
+    atomic_store(&shared->sent_ms, run->lease.sent_ms);
+    atomic_store(&shared->kill_ms, kill_ms);
+    atomic_store(&shared->stop_ms, stop_ms);
+}
+
+/* Sends SIGCHLD to this process at the boot_ms time `ms`. A poll timeout does not advance while the
+ * machine is suspended, but this timer fires immediately on resume if the time has passed. */
+static void wake_at(uint64_t ms)
+{
+    static timer_t timer;
+    static pid_t owner; /* the process that created the timer, since fork does not inherit timers */
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCHLD};
+    struct itimerspec at = {
+        .it_value = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000}};
+    if (owner != getpid() && timer_create(CLOCK_BOOTTIME, &event, &timer)) return;
+    owner = getpid();
+    timer_settime(timer, TIMER_ABSTIME, &at, NULL);
+}
+
+static void signal_all(struct shared *shared, pid_t supervisor, int number)
+{
+    if (tree_signal(supervisor, number)) return;
+    pid_t command = atomic_load(&shared->command); /* without /proc, no other process is known */
+    if (command > 0) kill(command, number);
+}
+
+int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
+{
+    uint64_t now = boot_ms(), kill_ms = atomic_load(&shared->kill_ms),
+             stop_ms = atomic_load(&shared->stop_ms);
+    if (now >= kill_ms) {
+        shared->result.lost |= !atomic_exchange(&shared->stopping, true);
+        signal_all(shared, supervisor, SIGKILL);
+        return KILL_POLL_MS;
+    }
+    if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
+        shared->result.lost = true;
+        signal_all(shared, supervisor, SIGTERM);
+    }
+    uint64_t next = now >= stop_ms ? kill_ms : stop_ms;
+    if (next != UINT64_MAX) wake_at(next);
+    return next - now < 1000 ? (int)(next - now) : 1000;
+}
+
+/* --- in the supervisor --- */
+
+struct supervisor {
+    struct run *run;
+    struct shared *shared;
+    struct client *client;
+    pid_t parent, command;
+    int fds[2]; /* the signalfd, and the pipe from the command's standard output */
+    uint64_t renew_ms;
+    uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
+    pid_t check;           /* the running health check, or 0 */
+    int check_status;
+    bool pausing, woken; /* pause_until is running; something has happened that ends the pause */
+    /* When each signal last arrived from a sender other than the main process. */
+    uint64_t direct_signal_ms[_NSIG];
+    uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
+    bool exited, childless;       /* the command has exited; no descendant remains */
+};
+
+/* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
+static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
+{
+    char **command = supervisor->run->args->command;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != parent) _exit(EXIT_LOST);
+    if (supervisor->run->input >= 0) dup2(supervisor->run->input, STDIN_FILENO);
+    if (output >= 0) dup2(output, STDOUT_FILENO);
+    cli_export(supervisor->run->args); /* for coordd commands that the command itself runs */
+    signals_restore();
+    /* The process may have been stopped, or the machine suspended, since the grant was received. */
+    if (boot_ms() >= atomic_load(&supervisor->shared->stop_ms)) {
+        supervisor->shared->result.lost = true;
+        _exit(EXIT_LOST);
+    }
+    execvp(command[0], command);
+    supervisor->shared->result.error = errno;
+    _exit(EXIT_NOT_FOUND);
+}
+
+static void start_command(struct supervisor *supervisor)
+{
+    int ends[2] = {-1, -1};
+    pid_t self = getpid();
+    if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
+    supervisor->command = fork();
+    if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
+    if (supervisor->command > 0) atomic_store(&supervisor->shared->command, supervisor->command);
+    if (supervisor->command < 0) {
+        supervisor->shared->result.error = errno;
+        supervisor->exited = supervisor->childless = true;
+    }
+    if (ends[1] >= 0) close(ends[1]);
+    if (ends[0] >= 0) fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    supervisor->fds[1] = ends[0];
+}
+
+static void capture(struct run *run, const char *data, size_t size)
+{
+    struct buffer *tail = run->output_tail;
+    size_t capacity = run->output_max + 1 - run->output->size;
+    buffer_add(run->output, data, size < capacity ? size : capacity);
+    buffer_add(tail, data, size);
+    if (tail->size <= RUN_TAIL_MAX) return;
+    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
+    tail->size = RUN_TAIL_MAX;
+}
+
+/* Captures the command's output. Output above the limit is read and discarded, so that the command never
+ * blocks on a full pipe. */
+static void read_output(struct supervisor *supervisor)
+{
+    char chunk[4096];
+    for (int reads = 0; supervisor->fds[1] >= 0 && reads < READS_MAX; reads++) {
+        ssize_t got = read(supervisor->fds[1], chunk, sizeof chunk);
+        if (got < 0 && errno != EINTR) return;
+        if (got > 0) capture(supervisor->run, chunk, (size_t)got);
+        if (got) continue;
+        close(supervisor->fds[1]);
+        supervisor->fds[1] = -1;
+    }
+}
+
+/* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
+static void note_termination(struct supervisor *supervisor, int number)
+{
+    supervisor->shared->result.signal = number;
+    if (number == SIGHUP || number == SIGALRM || supervisor->run->shutting_down) return;
+    supervisor->run->shutting_down = supervisor->woken = true;
+    if (supervisor->run->outlives_lease) supervisor->renew_ms = 0;
+}
+
+/* Delivers to the command a signal that the main process forwards. If the supervisor has just received
+ * the same signal directly, it went to the whole process group, so the command already has it. */
+static void handle_signal(struct supervisor *supervisor, int number, bool forwarded)
+{
+    struct run_result *result = &supervisor->shared->result;
+    if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
+    bool deliver =
+        !supervisor->exited && boot_ms() >= supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
+    if (signals_is_termination(number)) note_termination(supervisor, number);
+    if (number == SIGTERM && supervisor->run->grace_ms && !supervisor->grace_end_ms) {
+        supervisor->grace_end_ms = boot_ms() + supervisor->run->grace_ms;
+        result->in_grace = deliver;
+    }
+    if (number == SIGTERM && supervisor->grace_end_ms && forwarded) return;
+    if (signals_is_termination(number)) result->in_grace = false;
+    if (deliver) kill(supervisor->command, number);
+}
+
+/* Returns true if SIGCHLD was among the signals. */
+static bool read_signals(struct supervisor *supervisor)
+{
+    struct signalfd_siginfo info;
+    bool child_changed = false;
+    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+        if (info.ssi_signo == SIGCHLD)
+            child_changed = true;
+        else
+            handle_signal(supervisor, (int)info.ssi_signo, (pid_t)info.ssi_pid == supervisor->parent);
+    return child_changed;
+}
+
+static void reap(struct supervisor *supervisor)
+{
+    int status;
+    pid_t id;
+    while ((id = waitpid(-1, &status, WNOHANG)) > 0)
+        if (id == supervisor->command) {
+            supervisor->exited = true;
+            atomic_store(&supervisor->shared->command, 0);
+            supervisor->shared->result.status = status;
+        } else if (id == supervisor->check) {
+            supervisor->check = 0;
+            supervisor->check_status = status;
+            supervisor->woken = true;
+        }
+    supervisor->childless = id < 0 && errno == ECHILD;
+}
+
+/* Makes SIGTERM due immediately, and SIGKILL after the grace period at the latest. */
+static void stop_soon(struct supervisor *supervisor)
+{
+    uint64_t kill_ms = boot_ms() + GRACE_MS;
+    if (kill_ms < atomic_load(&supervisor->shared->kill_ms))
+        atomic_store(&supervisor->shared->kill_ms, kill_ms);
+    atomic_store(&supervisor->shared->stop_ms, 0);
+}
+
+/* Stops the remaining processes after the command was interrupted or the main process died. This does not
+ * count as a lost grant. */
+static void stop_descendants(struct supervisor *supervisor)
+{
+    if (atomic_exchange(&supervisor->shared->stopping, true)) return;
+    stop_soon(supervisor);
+    signal_all(supervisor->shared, getpid(), SIGTERM);
+}
+
+/* Returns true when the run has finished. If the command exited on its own, background processes that it
+ * started are allowed to continue. If it is being stopped, all its descendants must have exited too. */
+static bool is_finished(const struct supervisor *supervisor)
+{
+    return supervisor->exited && (supervisor->childless || !atomic_load(&supervisor->shared->stopping));
+}
+
+static int poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    read_output(supervisor);
+    /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
+     * Reap again after each SIGCHLD, because the command may have exited in between. */
+    do reap(supervisor);
+    while (read_signals(supervisor));
+    struct run_result *result = &supervisor->shared->result;
+    uint64_t now = boot_ms(), grace_end_ms = supervisor->grace_end_ms ? supervisor->grace_end_ms : UINT64_MAX;
+    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
+    bool grace_expired = !supervisor->exited && now >= grace_end_ms;
+    if (grace_expired) result->in_grace = false;
+    if (!supervisor->childless && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
+        stop_descendants(supervisor);
+    if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
+    int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
+    return now < grace_end_ms ? (int)min_ms((uint64_t)next_ms, grace_end_ms - now) : next_ms;
+}
+
+/* Returns early when the run has finished, when a shutdown begins, or when the health check exits. */
+static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
+{
+    supervisor->pausing = true;
+    supervisor->woken = false;
+    client_pause(supervisor->client, until_ms);
+    supervisor->pausing = false;
+}
+
+/* The check has its own process group, so that everything that it has started can be killed. */
+static _Noreturn void exec_check(const struct run *run)
+{
+    int null = open("/dev/null", O_RDWR);
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(null, STDIN_FILENO);
+    dup2(null, STDOUT_FILENO);
+    for (int file = STDERR_FILENO + 1; file < FD_SETSIZE; file++) close(file); /* connections to the nodes */
+    cli_export(run->args);
+    signals_restore();
+    execl("/bin/sh", "sh", "-c", run->check, (char *)NULL);
+    _exit(EXIT_NOT_FOUND);
+}
+
+/* Runs the health check for at most half of the renewal interval, so that the renewal is still in time. */
+static void run_check(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    uint64_t limit_ms = (client_lease_due_ms(&run->lease) - run->lease.sent_ms) / 2;
+    uint64_t end_ms = boot_ms() + limit_ms;
+    pid_t check = fork();
+    if (check == 0) exec_check(run);
+    if (check < 0) {
+        snprintf(run->check_failure, sizeof run->check_failure, "%s", strerror(errno));
+        return;
+    }
+    setpgid(check, check); /* the child may not have run yet */
+    supervisor->check = check;
+    pause_until(supervisor, end_ms);
+    reap(supervisor);
+    int status = supervisor->check_status;
+    *run->check_failure = 0;
+    if (supervisor->check) tree_signal(check, SIGKILL); /* programs such as timeout leave the process group */
+    kill(-check, SIGKILL); /* also after a normal exit, or background processes would pile up */
+    if (supervisor->check) {
+        snprintf(run->check_failure, sizeof run->check_failure, "it did not finish within %llums",
+                 (unsigned long long)limit_ms);
+    } else if (status) {
+        run_describe_status(status, run->check_failure, sizeof run->check_failure);
+    }
+    supervisor->check = 0;
+}
+
+/* The poll hook while the grant is released. It cancels the release CLIENT_RETRY_MS after the main process
+ * has exited. */
+static int cleanup_poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    if (getppid() == supervisor->parent) supervisor->cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    return boot_ms() < supervisor->cleanup_deadline_ms ? 1000 : -1;
+}
+
+static void renew(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    struct run_result *result = &supervisor->shared->result;
+    if (run->check && !run->shutting_down) run_check(supervisor);
+    if (is_finished(supervisor)) return;
+    bool was_shutting_down = run->shutting_down;
+    uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
+    if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
+    enum renewal renewal = run->renew(run, supervisor->client, limit_ms);
+    supervisor->renew_ms =
+        renewal == RENEWAL_OK ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
+    if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
+    snprintf(result->failure, sizeof result->failure, "%s", run->lease.failure);
+    result->rejected = renewal == RENEWAL_LOST;
+    if (renewal == RENEWAL_OK && !atomic_load(&supervisor->shared->stopping))
+        shared_set_deadlines(supervisor->shared, run);
+    if (renewal == RENEWAL_LOST) stop_soon(supervisor);
+}
+
+/* Renewals end once the command is being stopped, except that a member that shuts down must still drain. */
+static uint64_t next_renewal_ms(const struct supervisor *supervisor)
+{
+    const struct run *run = supervisor->run;
+    bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
+    return atomic_load(&supervisor->shared->stopping) && !drains ? UINT64_MAX : supervisor->renew_ms;
+}
+
+void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
+{
+    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
+    char error[512];
+    sigset_t signals;
+    sigfillset(&signals); /* includes Ctrl-Z, so that the lease of a suspended job is still renewed */
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+    prctl(PR_SET_NAME, "keeper"); /* killall -9 coordd then misses this process, which cleans up */
+    prctl(PR_SET_PDEATHSIG, SIGCHLD);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    supervisor.fds[0] = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    /* clears the inherited list, since every future descendant belongs to the command */
+    tree_exclude_existing();
+    start_command(&supervisor);    /* before any connection exists that the command could inherit */
+    cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
+    supervisor.client = client_open(&run->args->cluster, error, sizeof error);
+    if (!supervisor.client) abort();
+    supervisor.renew_ms = client_lease_due_ms(&run->lease);
+    client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
+    while (poll_hook(&supervisor) >= 0)
+        if (boot_ms() < next_renewal_ms(&supervisor))
+            pause_until(&supervisor, next_renewal_ms(&supervisor));
+        else
+            renew(&supervisor);
+    atomic_store(&shared->stop_ms, UINT64_MAX);
+    atomic_store(&shared->kill_ms, UINT64_MAX);
+    shared->ended = true;
+    read_output(&supervisor);
+    supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
+    shared->result.release_failed = !run->finish(run, supervisor.client, &shared->result);
+    client_close(supervisor.client);
+    shared->finished = true;
+    _exit(0);
+}

@@ -1,0 +1,29 @@
+/* The supervisor process, which renews the lease and is the parent of the command. See run.h. */
+#ifndef COORDD_CLIENT_SUPERVISOR_H
+#define COORDD_CLIENT_SUPERVISOR_H
+
+#include "coordd/client/supervision/run.h"
+
+#include <stdatomic.h>
+#include <sys/types.h>
+
+/* The memory that the main process and the supervisor share. All times are boot_ms values. */
+struct shared {
+    _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
+    atomic_bool stopping;              /* SIGTERM has been sent */
+    _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
+    _Atomic pid_t command;             /* 0 before the command has started and after it has exited */
+    struct run_result result;
+    bool ended;    /* the command has ended */
+    bool finished; /* the supervisor has run the finish callback */
+};
+
+/* Recomputes the deadlines from the lease and the timeout. Call it at the start and after each renewal. */
+void shared_set_deadlines(struct shared *shared, const struct run *run);
+/* Sends SIGTERM or SIGKILL to all descendants of the supervisor once the deadline for that signal has
+ * passed. Returns the number of milliseconds until the next call is due. */
+int shared_enforce_deadlines(struct shared *shared, pid_t supervisor);
+
+_Noreturn void supervisor_main(struct run *run, struct shared *shared, pid_t parent);
+
+#endif

@@ -1,0 +1,264 @@
+#include "coordd/client/supervision/waiting.h"
+
+#include "coordd/client/supervision/nesting.h"
+#include "coordd/client/signals.h"
+#include "coordd/client/wording.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    WAIT_MAX_MS = 600000, /* the longest wait that a node accepts in one request */
+    PAUSE_MS = 1000,
+    CONNECT_PAUSE_MS = 250, /* between attempts to reach a node that may still be starting */
+    DEADLOCK_CHECK_MS = 2000,
+    GRACE_MS = 3000 /* extra time after --wait, for the node's response or a leader election */
+};
+
+const char *waiting_default_owner(void)
+{
+    static char name[128];
+    char host[100] = "";
+    gethostname(host, sizeof host - 1);
+    snprintf(name, sizeof name, "%s:%d", host, (int)getpid());
+    return name;
+}
+
+/* --- the lease --- */
+
+static bool renew(struct waiting *waiting)
+{
+    struct response response = {0};
+    struct buffer target = {0};
+    target_add(&target, "/v1/leases/%s/renew", waiting->lease.id);
+    enum renewal renewal =
+        client_lease_renew(&waiting->lease, waiting->renewer, target_text(&target), boot_ms(), &response);
+    if (renewal == RENEWAL_LOST) *waiting->lease.id = 0;
+    response_free(&response);
+    buffer_free(&target);
+    return renewal != RENEWAL_LOST;
+}
+
+/* Signals that do not terminate are meant for the command, and are dropped while none is running. */
+static void read_signals(struct waiting *waiting)
+{
+    struct signalfd_siginfo info;
+    while (read(waiting->fds[0], &info, sizeof info) == sizeof info)
+        if (signals_is_termination((int)info.ssi_signo)) waiting->signal = (int)info.ssi_signo;
+    /* This process adopts what earlier commands left running and, as process 1, every orphan. */
+    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
+}
+
+static bool is_deadlocked(struct waiting *waiting)
+{
+    if (!waiting->deadlocked && waiting->deadlock_check_ms && boot_ms() >= waiting->deadlock_check_ms) {
+        waiting->deadlocked = nesting_finds_deadlock(waiting->args, waiting->renewer, &waiting->lease,
+                                                     waiting->path, waiting->description);
+        waiting->deadlock_check_ms = boot_ms() + DEADLOCK_CHECK_MS;
+    }
+    return waiting->deadlocked;
+}
+
+static int poll_hook(void *context)
+{
+    struct waiting *waiting = context;
+    read_signals(waiting);
+    waiting->timed_out = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= GRACE_MS;
+    if (waiting->signal || waiting->timed_out) return -1;
+    if (!*waiting->lease.id) return PAUSE_MS;
+    if (boot_ms() >= client_lease_due_ms(&waiting->lease) && !renew(waiting)) return -1;
+    if (is_deadlocked(waiting)) return -1;
+    uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
+             retry_ms = waiting->lease.ttl_ms / 20;
+    return (int)min_ms(due_ms > now + retry_ms ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
+}
+
+bool waiting_open(struct waiting *waiting)
+{
+    waiting->client = cli_client(waiting->args);
+    waiting->renewer = waiting->client ? cli_client(waiting->args) : NULL;
+    if (!waiting->renewer) return false;
+    waiting->fds[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
+    waiting->fds[1] = -1;
+    client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
+    return true;
+}
+
+void waiting_close(struct waiting *waiting)
+{
+    client_close(waiting->client);
+    client_close(waiting->renewer);
+    waiting->client = waiting->renewer = NULL;
+    close(waiting->fds[0]);
+}
+
+static int cleanup_poll_hook(void *context)
+{
+    const struct waiting *waiting = context;
+    return boot_ms() < waiting->end_ms ? GRACE_MS / 10 : -1;
+}
+
+void waiting_end(struct waiting *waiting)
+{
+    waiting->end_ms = boot_ms() + GRACE_MS;
+    client_set_poll_hook(waiting->client, NULL, cleanup_poll_hook, waiting);
+    client_lease_revoke(&waiting->lease, waiting->client);
+    waiting_close(waiting);
+}
+
+/* --- requesting the grant --- */
+
+static _Noreturn void end_by_signal(struct waiting *waiting)
+{
+    int number = waiting->signal;
+    waiting_end(waiting);
+    signals_exit(number);
+}
+
+static const char *holder_in(const struct waiting *waiting, const struct response *response)
+{
+    json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
+    return json_string_value(json_object_get(holder, waiting->holder[1]));
+}
+
+void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response)
+{
+    const char *holder = holder_in(waiting, response);
+    struct buffer text = {0};
+    if (holder) buffer_printf(&text, ", which is held by %s", holder);
+    /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
+    if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
+        buffer_add_text(&text, holder ? "; " : ": ");
+        wording_with_options(waiting->args, response, &text);
+    }
+    cli_message(waiting->args, "%s %s%.*s", prefix, waiting->description, SLICE_ARGS(buffer_slice(&text)));
+    buffer_free(&text);
+}
+
+static bool request_grant(struct waiting *waiting, const char *target, uint64_t wait_ms,
+                          struct response *response)
+{
+    struct buffer full_target = {0};
+    buffer_add_text(&full_target, target);
+    target_parameter(&full_target, "lease");
+    buffer_printf(&full_target, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
+    struct request request = {.method = "POST",
+                              .target = target_text(&full_target),
+                              .idempotent = waiting->idempotent,
+                              .wait_ms = wait_ms,
+                              .until_ms = boot_ms() + CLIENT_RETRY_MS};
+    client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
+    waiting->requested_ms = boot_ms();
+    bool granted = client_send(waiting->client, &request, response) &&
+                   (!waiting->is_granted || response_is_truncated(response) || waiting->is_granted(response));
+    buffer_free(&full_target);
+    if (waiting->signal) end_by_signal(waiting);
+    return granted;
+}
+
+static bool is_unavailable(const struct response *response)
+{
+    return response->status == 0 || response->status == 429 || response->status >= 500;
+}
+
+void waiting_begin(struct waiting *waiting, uint64_t wait_ms)
+{
+    uint64_t now = boot_ms();
+    waiting->end_ms = wait_ms < UINT64_MAX - now ? now + wait_ms : UINT64_MAX;
+    waiting->connect_end_ms = wait_ms == UINT64_MAX ? now + CLIENT_RETRY_MS : waiting->end_ms;
+}
+
+/* Before the first contact, a wrong endpoint is as likely as an outage, so the retries are limited. */
+static bool may_be_starting(const struct waiting *waiting, const struct response *response)
+{
+    bool not_ready = !response->status || (response->status >= 502 && response->status <= 504);
+    if (response->tls_failed || response->misdirected) return false;
+    return not_ready && boot_ms() < waiting->connect_end_ms;
+}
+
+bool waiting_retry(struct waiting *waiting, const struct response *response)
+{
+    if (waiting->signal) end_by_signal(waiting);
+    if (waiting->timed_out || waiting->deadlocked || response->permanent) return false;
+    if (waiting->connected ? !is_unavailable(response) : !may_be_starting(waiting, response)) return false;
+    if (!waiting->outage_reported) cli_message(waiting->args, "%s; retrying", response->reason);
+    waiting->outage_reported = true;
+    client_pause(waiting->client, boot_ms() + (waiting->connected ? PAUSE_MS : CONNECT_PAUSE_MS));
+    if (waiting->signal) end_by_signal(waiting);
+    return true;
+}
+
+/* Makes one attempt: creates a lease if there is none, and otherwise requests the grant on it. Returns
+ * false on an error that retrying will not fix. */
+static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
+                     bool *granted)
+{
+    bool proceed;
+    *granted = false;
+    if (*waiting->lease.id) {
+        *granted = request_grant(waiting, target, wait_ms, response);
+        bool lease_ended = response->status == 410 || !*waiting->lease.id;
+        if (lease_ended || (is_unavailable(response) && !waiting->idempotent && !waiting->deadlocked))
+            *waiting->lease.id = 0; /* start again with a new lease */
+        proceed = *granted || lease_ended || response->status == 423 || response->status == 200;
+    } else {
+        proceed =
+            client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner, response);
+        waiting->connected |= proceed;
+    }
+    if (proceed) waiting->outage_reported = false;
+    return proceed || waiting_retry(waiting, response);
+}
+
+/* Returns false if the command must not start, because the grant may have ended by now. */
+static bool is_usable(struct waiting *waiting, const struct response *grant)
+{
+    waiting->deadlock_check_ms = 0;
+    if (response_is_truncated(grant)) return false; /* It may lack the token or the task. */
+    if (waiting->confirm) {
+        uint64_t end_ms = waiting->end_ms;
+        waiting->end_ms = UINT64_MAX; /* --wait limits only the wait for the grant */
+        bool confirmed = waiting->confirm(waiting, grant);
+        waiting->end_ms = end_ms;
+        if (waiting->signal) end_by_signal(waiting);
+        if (!confirmed) return false;
+    }
+    return *waiting->lease.id && boot_ms() < client_lease_stop_ms(&waiting->lease);
+}
+
+int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response)
+{
+    bool nested = waiting->path && nesting_is_nested(), granted = false;
+    /* A probe is a first request that does not wait, and shows which client is in the way. */
+    bool probe = nested || (waiting->holder[0] && isatty(STDERR_FILENO));
+    waiting_begin(waiting, wait_ms);
+    for (uint64_t end_ms = waiting->end_ms;;) {
+        bool fresh = !*waiting->lease.id;
+        uint64_t now = boot_ms();
+        wait_ms = probe || now >= end_ms ? 0 : min_ms(end_ms - now, WAIT_MAX_MS);
+        bool proceed = try_once(waiting, target, wait_ms, response, &granted);
+        if (waiting->deadlocked) return EXIT_FAILED;
+        if (waiting->timed_out && !granted) {
+            if (!response->status && !response->tls_failed && !response->misdirected)
+                snprintf(response->reason, sizeof response->reason, "no node responded");
+            return EXIT_TIMEOUT;
+        }
+        if (!proceed && waiting->settled_code &&
+            strcmp(response_string(response, "code"), waiting->settled_code) == 0)
+            return 0;
+        if (!proceed) return cli_failed(waiting->args, response);
+        if (granted && is_usable(waiting, response)) return 0;
+        if (granted) client_lease_revoke(&waiting->lease, waiting->client);
+        if (fresh || granted) continue;
+        if (probe && response->status == 423 && boot_ms() < end_ms) {
+            if (nested) waiting->deadlock_check_ms = boot_ms();
+            if (is_deadlocked(waiting)) return EXIT_FAILED;
+            if (holder_in(waiting, response)) waiting_report(waiting, "waiting for", response);
+        }
+        if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
+        probe = probe && response->status != 423 && boot_ms() < end_ms;
+    }
+}
