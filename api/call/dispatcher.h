@@ -20,6 +20,7 @@
 #include "api/call/inbox.h"
 #include "api/call/quota.h"
 #include "api/metrics/metrics.h"
+#include "api/metrics/node_view.h"
 #include "base/heap.h"
 
 #include <sys/queue.h>

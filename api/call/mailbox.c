@@ -5,6 +5,8 @@
  * about to be. 3. A call is in one list at most. */
 #include "api/call/inbox.h"
 
+#include "api/call/boottime.h"
+#include "api/metrics/node_view.h"
 #include "base/check.h"
 #include "base/memory.h"
 

@@ -1,6 +1,7 @@
 /* Starts and stops the API threads, and runs their event loops. */
 #include "api/http/http.h"
 
+#include "api/call/boottime.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_share.h"

@@ -1,5 +1,5 @@
 /* The disk metrics of the node. The node thread fills them in and publishes them as part of struct
- * node_view (api/call/mailbox.h). */
+ * node_view (node_view.h). */
 #ifndef COORDD_API_METRICS_DISK_H
 #define COORDD_API_METRICS_DISK_H
 

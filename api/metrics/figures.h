@@ -6,9 +6,10 @@
 #ifndef COORDD_API_FIGURES_H
 #define COORDD_API_FIGURES_H
 
-#include "api/call/mailbox.h"
+#include "api/metrics/node_view.h"
 #include "api/metrics/busiest.h"
 #include "coord/event.h"
+#include "coord/operation.h"
 #include "coord/store/key.h"
 
 #include <pthread.h>

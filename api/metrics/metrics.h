@@ -3,7 +3,8 @@
 #ifndef COORDD_API_METRICS_H
 #define COORDD_API_METRICS_H
 
-#include "api/call/mailbox.h"
+#include "api/metrics/node_view.h"
+#include "coord/operation.h"
 
 #include <stdatomic.h>
 

@@ -8,6 +8,8 @@
 #ifndef COORDD_NODE_CONTEXT_H
 #define COORDD_NODE_CONTEXT_H
 
+#include "api/call/boottime.h"
+#include "api/metrics/node_view.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/cluster/module.h"
 #include "coordd/node/disk/module.h"

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "api/http/h2o_tls.h"
-#include "api/call/mailbox.h"
 #include "coordd/process/clock.h"
 
 #include <errno.h>

@@ -7,7 +7,6 @@
 #include "coordd/peers/peers_internal.h"
 
 #include "base/check.h"
-#include "api/call/mailbox.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 

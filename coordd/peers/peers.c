@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_share.h"
-#include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"

@@ -2,6 +2,7 @@
 #ifndef COORDD_PEERS_INTERNAL_H
 #define COORDD_PEERS_INTERNAL_H
 
+#include "api/call/boottime.h"
 #include "base/arena.h"
 #include "coordd/credentials/file_watch.h"
 #include "coordd/peers/peer_link.h"

@@ -1,9 +1,8 @@
-/* The node's clocks and its source of randomness. The simulator links its own implementations. boottime_ms
- * is declared in api/call/mailbox.h, because the API threads use it too. */
+/* The node's clocks and its source of randomness. The simulator links its own implementations. */
 #ifndef COORDD_CLOCK_H
 #define COORDD_CLOCK_H
 
-#include <stdint.h>
+#include "api/call/boottime.h"
 
 uint64_t wallclock_ms(void); /* Milliseconds since 1970. This clock can jump. */
 /* Returns the current time for reads, so that ages and rates keep advancing while nothing is written. The

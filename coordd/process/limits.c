@@ -1,5 +1,6 @@
 #include "coordd/process/limits.h"
 
+#include "api/call/boottime.h"
 #include "base/memory_share.h"
 #include "coordd/process/log.h"
 #include "storage/state_map.h"

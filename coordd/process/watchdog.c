@@ -4,6 +4,8 @@
  * because only the node thread starts such work. */
 #include "coordd/process/watchdog.h"
 
+#include "api/call/boottime.h"
+#include "api/metrics/node_view.h"
 #include "coordd/process/log.h"
 #include "storage/progress.h"
 

@@ -1,6 +1,5 @@
 #include "coordd/process/zones.h"
 
-#include "api/call/mailbox.h"
 #include "base/memory.h"
 #include "coord/codec/time_text.h"
 #include "coord/calendar/tzif.h"

@@ -2,6 +2,7 @@
 #ifndef COORDD_WATCH_INTERNAL_H
 #define COORDD_WATCH_INTERNAL_H
 
+#include "api/call/boottime.h"
 #include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "base/map.h"

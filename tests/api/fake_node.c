@@ -12,6 +12,7 @@
  * fails for lack of a leader, that of lease 3 waits for "answer", and leases 4 to 99 have their ID as their TTL
  * in seconds. No other lease exists. */
 #include "api/api.h"
+#include "api/call/boottime.h"
 #include "base/memory.h"
 #include "coord/lease/lease.h"
 #include "tests/unit/api/api_tables.h"

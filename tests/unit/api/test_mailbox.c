@@ -2,6 +2,7 @@
 /* The mailboxes: order, one wake-up for many, barriers, the window; and two threads at once (TSan watches).
  */
 #include "api/call/inbox.h"
+#include "api/metrics/node_view.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
 

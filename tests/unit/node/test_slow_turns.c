@@ -1,6 +1,8 @@
 // links: daemon -Wl,--allow-multiple-definition
 /* A whole single-node cluster runs on a clock that the test controls. Each of its event-loop iterations takes
  * longer than a heartbeat interval, as it does on a slow disk under load. */
+#include "api/call/boottime.h"
+#include "api/metrics/node_view.h"
 #include "coord/lease/lease.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"

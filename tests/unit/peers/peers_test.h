@@ -3,7 +3,7 @@
 #ifndef COORDD_TESTS_UNIT_PEERS_PEERS_TEST_H
 #define COORDD_TESTS_UNIT_PEERS_PEERS_TEST_H
 
-#include "api/call/mailbox.h"
+#include "api/call/boottime.h"
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "coordd/peers/peers.h"

@@ -1,5 +1,6 @@
 // links: daemon support
 /* Streams that hold a lock, and the node's session to which their grants are attached. */
+#include "api/call/boottime.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/lease/lease.h"

@@ -3,6 +3,7 @@
 #ifndef COORDD_TESTS_UNIT_WATCH_WATCHES_TEST_H
 #define COORDD_TESTS_UNIT_WATCH_WATCHES_TEST_H
 
+#include "api/call/boottime.h"
 #include "coordd/watch/watch.h"
 
 #include "base/memory.h"
