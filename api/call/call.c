@@ -2,7 +2,7 @@
  *
  * Invariants:
  * 1. The node returns every submitted call exactly once, even after the client has stopped waiting.
- * 2. exchange->call and call->request point to each other, or both are NULL.
+ * 2. exchange->call and call->exchange point to each other, or both are NULL.
  * 3. An exchange is in dispatcher->deadlines exactly while it has a call.
  * 4. A grant is either passed to send_response or returned to the node. */
 #include "api/call/call_internal.h"
@@ -37,7 +37,8 @@ bool call_may_grant(const struct operation *operation)
 
 bool call_is_long_lived(const struct exchange *exchange)
 {
-    return exchange->stream || (exchange->call && (exchange->call->wait_ms || exchange->call->stream));
+    return exchange->stream ||
+           (exchange->call && (exchange->call->request.wait_ms || exchange->call->stream));
 }
 
 /* --- secrets --- */
@@ -52,30 +53,31 @@ static const struct field *secret_field(const struct record *record)
 /* Only the digest goes into the arguments, so the secret never reaches the log. */
 static void create_secret(struct call *call)
 {
-    const struct field *field = secret_field(call->operation->args);
+    const struct field *field = secret_field(call->request.operation->args);
     struct slice digest;
     if (!field) return;
-    secret_make(&call->arena, &call->secret, &digest);
-    memcpy((char *)call->args + field->offset, &digest, sizeof digest);
+    secret_make(&call->arena, &call->request.secret, &digest);
+    memcpy((char *)call->request.args + field->offset, &digest, sizeof digest);
 }
 
 /* A replayed response belongs to an earlier request, which had a different secret. Clients rely on a replayed
  * creation being a success, so it only gets a warning. */
 static void reveal_secret(struct call *call)
 {
-    const struct field *field = secret_field(call->operation->result);
+    const struct field *field = secret_field(call->request.operation->result);
     struct slice advice = SLICE("an earlier request with this Idempotency-Key succeeded, but coordd does not "
                                 "store its secret; rotate the token with a new key to get one");
-    if (!field || problem_facts(call->outcome)->status >= 300) return;
-    if (!call->replayed) {
-        memcpy((char *)call->result + field->offset, &call->secret, sizeof call->secret);
-    } else if (call->outcome == OUTCOME_CREATED) {
-        call->warning = advice;
+    if (!field || problem_facts(call->response.outcome)->status >= 300) return;
+    if (!call->response.replayed) {
+        memcpy((char *)call->response.result + field->offset, &call->request.secret,
+               sizeof call->request.secret);
+    } else if (call->response.outcome == OUTCOME_CREATED) {
+        call->response.warning = advice;
     } else {
-        call->outcome = OUTCOME_SECRET_NOT_REPLAYED;
-        call->detail = advice;
-        call->shape = NULL;
-        call->result = NULL;
+        call->response.outcome = OUTCOME_SECRET_NOT_REPLAYED;
+        call->response.detail = advice;
+        call->response.shape = NULL;
+        call->response.result = NULL;
     }
 }
 
@@ -85,32 +87,34 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
 {
     struct client_connection *connection = exchange->connection;
     struct dispatcher *dispatcher = connection->dispatcher;
-    call->caller = caller_of(info->authorization, info->certificate, dispatcher->shared->admin, &call->arena);
+    call->request.caller =
+        caller_of(info->authorization, info->certificate, dispatcher->shared->admin, &call->arena);
     if (!dispatcher_view(dispatcher)->access_on) return;
     if (!connection->address_text[0]) {
         struct slice address = connection->protocol->address(connection, &call->arena);
         if (address.size)
             snprintf(connection->address_text, sizeof connection->address_text, "%.*s", SLICE_ARGS(address));
     }
-    call->address = arena_copy(&call->arena, slice_text(connection->address_text));
-    call->path = arena_copy(&call->arena, info->path);
+    call->request.address = arena_copy(&call->arena, slice_text(connection->address_text));
+    call->request.path = arena_copy(&call->arena, info->path);
 }
 
 /* Renewals and releases may exceed the limit by a quarter, so that other requests cannot crowd them out. */
 static bool has_too_many_calls(const struct dispatcher *dispatcher, const struct call *call)
 {
     if (dispatcher->call_count < dispatcher->calls_max) return false;
-    bool vital = call_is_vital(call->operation) || command_releases(call->operation, call->args);
+    bool vital = call_is_vital(call->request.operation) ||
+                 command_releases(call->request.operation, call->request.args);
     return !vital || dispatcher->call_count >= dispatcher->calls_max + dispatcher->calls_max / 4;
 }
 
 static bool has_memory_for(const struct dispatcher *dispatcher, const struct call *call)
 {
     const struct capacity *capacity = dispatcher->shared->capacity;
-    bool lasts = call->wait_ms || call->operation->kind == OPERATION_STREAM;
+    bool lasts = call->request.wait_ms || call->request.operation->kind == OPERATION_STREAM;
     return capacity_overhead_free(capacity, lasts ? CAPACITY_FOR_LASTING : CAPACITY_FOR_REQUESTS) ||
-           call_is_vital(call->operation) ||
-           (command_releases(call->operation, call->args) &&
+           call_is_vital(call->request.operation) ||
+           (command_releases(call->request.operation, call->request.args) &&
             capacity_overhead_free(capacity, CAPACITY_FOR_RENEWALS));
 }
 
@@ -129,7 +133,8 @@ static void count_memory(struct dispatcher *dispatcher, size_t before, size_t af
 static bool is_within_limits(const struct dispatcher *dispatcher, const struct call *call,
                              struct problem *problem)
 {
-    if (call->operation->kind == OPERATION_STREAM && dispatcher->stream_count >= dispatcher->streams_max) {
+    if (call->request.operation->kind == OPERATION_STREAM &&
+        dispatcher->stream_count >= dispatcher->streams_max) {
         problem->limit = dispatcher->streams_max;
         problem->detail =
             SLICE("too many streams are open on this node; use another node, or raise --streams-max");
@@ -137,7 +142,7 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
         problem->limit = dispatcher_calls_max();
         problem->detail =
             SLICE("too many requests are in progress on this node; retry later or use another node");
-    } else if (call->wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
+    } else if (call->request.wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
         problem->limit = CALLS_WAITING_MAX;
         problem->detail =
             SLICE("too many requests are waiting on this node; retry later or use another node");
@@ -154,8 +159,10 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
 /* An entry with an argument outside its bounds could abort every replica. */
 static bool is_within_bounds(struct call *call, struct problem *problem)
 {
-    struct slice error = call->guard ? record_check_bounds(&guarded_record, call->guard, &call->arena)
-                                     : record_check_bounds(call->operation->args, call->args, &call->arena);
+    struct slice error =
+        call->request.guard
+            ? record_check_bounds(&guarded_record, call->request.guard, &call->arena)
+            : record_check_bounds(call->request.operation->args, call->request.args, &call->arena);
     if (!error.size) return true;
     problem->outcome = OUTCOME_BAD_FIELD;
     problem->detail = error;
@@ -166,27 +173,29 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
                               struct problem *problem)
 {
     const struct client_connection *connection = exchange->connection;
-    const struct operation *operation = call->operation;
+    const struct operation *operation = call->request.operation;
     CHECK(exchange->admitted || call_is_vital(operation));
     if (!is_within_bounds(call, problem)) return false;
-    if (operation->flags & OPERATION_WAITS) call->wait_ms = operation_wait_ms(operation, call->args);
-    if (operation_has_audited(operation, call->args)) {
+    if (operation->flags & OPERATION_WAITS)
+        call->request.wait_ms = operation_wait_ms(operation, call->request.args);
+    if (operation_has_audited(operation, call->request.args)) {
         struct slice address = connection->protocol->address(connection, &call->arena);
-        call->caller = caller_for_audit(call->caller, info->trace, info->reason, address, &call->arena);
+        call->request.caller =
+            caller_for_audit(call->request.caller, info->trace, info->reason, address, &call->arena);
         create_secret(call); /* Every operation that creates a credential is audited. */
     }
-    if (operation->kind == OPERATION_COMMAND && info->body_size > LARGE_BODY_BYTES && !call->wait_ms)
-        call->large = info->body_size;
-    call->size = info->body_size;
-    call->read_only = txn_is_read_only(operation, call->args, call->guard);
-    bool identified = call->caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
-    call->client = identified ? quota_client(call->caller->key) : connection->address;
+    if (operation->kind == OPERATION_COMMAND && info->body_size > LARGE_BODY_BYTES && !call->request.wait_ms)
+        call->request.large = info->body_size;
+    call->request.size = info->body_size;
+    call->request.read_only = txn_is_read_only(operation, call->request.args, call->request.guard);
+    bool identified = call->request.caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
+    call->request.client = identified ? quota_client(call->request.caller->key) : connection->address;
     if (!is_within_limits(connection->dispatcher, call, problem)) return false;
     if (operation == operation_backup) {
-        call->wait_ms = BACKUP_WAIT_MS;
+        call->request.wait_ms = BACKUP_WAIT_MS;
         return exchange_take_backup_slot(exchange, problem);
     }
-    bool waits = call->wait_ms || operation->kind == OPERATION_STREAM;
+    bool waits = call->request.wait_ms || operation->kind == OPERATION_STREAM;
     return !waits || exchange_take_waiting_slot(exchange, problem);
 }
 
@@ -198,7 +207,7 @@ static struct problem certificate_expired(void)
 bool call_prepare(struct exchange *exchange, struct call *call, const struct request_info *info,
                   struct problem *problem)
 {
-    CHECK(call->caller && !exchange->operation);
+    CHECK(call->request.caller && !exchange->operation);
     if (dispatcher_of(exchange)->draining) {
         problem->outcome = OUTCOME_SHUTTING_DOWN;
         return false;
@@ -207,13 +216,14 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
         *problem = certificate_expired();
         return false;
     }
-    if (!call->page && !call->operation->may && !call->operation->path) { /* Only nodes propose it. */
+    if (!call->request.page && !call->request.operation->may &&
+        !call->request.operation->path) { /* Only nodes propose it. */
         problem->outcome = OUTCOME_ROUTE_NOT_FOUND;
         return false;
     }
     /* The access check for a page is exempt from the limits, so that an overloaded node can be monitored. */
-    if (!call->page && !prepare_operation(exchange, call, info, problem)) return false;
-    exchange->operation = call->operation;
+    if (!call->request.page && !prepare_operation(exchange, call, info, problem)) return false;
+    exchange->operation = call->request.operation;
     LIST_INSERT_HEAD(&exchange->connection->exchanges, exchange, link);
     return true;
 }
@@ -221,23 +231,22 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
 void call_submit(struct exchange *exchange, struct call *call, size_t metrics_row)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
-    CHECK(exchange->operation == call->operation && !exchange->call && !exchange->stream);
-    if (call->operation->kind == OPERATION_STREAM)
-        call->stream = stream_new(dispatcher, call->number, call->form);
+    CHECK(exchange->operation == call->request.operation && !exchange->call && !exchange->stream);
+    if (call->request.operation->kind == OPERATION_STREAM)
+        call->stream = stream_new(dispatcher, call->number, call->request.form);
     exchange->call = call;
     exchange->metrics_row = metrics_row;
     exchange->started_ns = dispatcher_now_ns(dispatcher);
-    call->request = exchange;
+    call->exchange = exchange;
     call->home = &dispatcher->inbox;
-    call->arrived_ms = dispatcher_now_ms(dispatcher);
-    call->next = NULL;
-    *dispatcher->submitted_end = call;
-    dispatcher->submitted_end = &call->next;
+    call->request.arrived_ms = dispatcher_now_ms(dispatcher);
+    CHAIN_APPEND(&dispatcher->submitted, call, link);
     dispatcher->call_count++;
     call->request_bytes = arena_size(&call->arena);
     count_memory(dispatcher, 0, counted_bytes(call));
-    dispatcher->waiting_count += call->wait_ms != 0;
-    heap_set(&dispatcher->deadlines, &exchange->deadline, call->arrived_ms + call->wait_ms + CALL_TIMEOUT_MS);
+    dispatcher->waiting_count += call->request.wait_ms != 0;
+    heap_set(&dispatcher->deadlines, &exchange->deadline,
+             call->request.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS);
 }
 
 void call_shorten_deadline(struct exchange *exchange, uint64_t at_ms)
@@ -251,7 +260,7 @@ void call_shorten_deadline(struct exchange *exchange, uint64_t at_ms)
 static void unlink_call(struct exchange *exchange)
 {
     heap_remove(&dispatcher_of(exchange)->deadlines, &exchange->deadline);
-    exchange->call->request = NULL;
+    exchange->call->exchange = NULL;
     exchange->call = NULL;
 }
 
@@ -283,7 +292,7 @@ void call_fail(struct exchange *exchange, const struct problem *problem)
 static bool is_read(const struct exchange *exchange)
 {
     enum operation_kind kind = exchange->operation->kind;
-    return kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->read_only;
+    return kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->request.read_only;
 }
 
 /* A read can simply be retried, but a write may still take effect. */
@@ -327,7 +336,8 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
 {
     /* The node may have got NOTICE_GONE before it opened the stream, so stream_detach repeats the notice. */
     if (call->stream) stream_detach(call->stream);
-    if (!call->read_only && call_may_grant(call->operation) && problem_facts(call->outcome)->status < 300) {
+    if (!call->request.read_only && call_may_grant(call->request.operation) &&
+        problem_facts(call->response.outcome)->status < 300) {
         metric_add(&dispatcher->metrics->undelivered, 1);
         notify_node(dispatcher,
                     &(struct notice){.kind = NOTICE_UNDELIVERED, .number = call->number, .call = call});
@@ -354,42 +364,43 @@ static void withhold(struct exchange *exchange, struct call *call)
  * writable. */
 static void convert_response(struct call *call)
 {
-    bool condition = (call->operation->flags & OPERATION_CONDITION) || call_waits_settled(call);
-    if (call->outcome == OUTCOME_UNCHANGED && condition) {
-        call->outcome = OUTCOME_PRECONDITION_FAILED;
-        call->detail = SLICE("the wait timed out before the condition was met");
+    bool condition = (call->request.operation->flags & OPERATION_CONDITION) || call_waits_settled(call);
+    if (call->response.outcome == OUTCOME_UNCHANGED && condition) {
+        call->response.outcome = OUTCOME_PRECONDITION_FAILED;
+        call->response.detail = SLICE("the wait timed out before the condition was met");
     }
-    if (call->shape) wall_time_show(call->shape, (void *)call->result, call->ahead_ms);
-    call->ahead_ms = 0; /* The times must not be converted twice if the call returns to the node. */
-    if (call->secret.size) reveal_secret(call);
+    if (call->response.shape)
+        wall_time_show(call->response.shape, (void *)call->response.result, call->response.ahead_ms);
+    call->response.ahead_ms = 0; /* The times must not be converted twice if the call returns to the node. */
+    if (call->request.secret.size) reveal_secret(call);
 }
 
 static void respond(struct exchange *exchange, struct call *call)
 {
     const struct protocol *protocol = exchange->protocol;
     convert_response(call);
-    if (call->outcome == OUTCOME_OVERLOADED)
+    if (call->response.outcome == OUTCOME_OVERLOADED)
         metric_add(&dispatcher_of(exchange)->metrics->refused[REFUSED_BACKLOG], 1);
     size_t size = protocol->encode_response(exchange, call);
-    if (call->operation->kind != OPERATION_RENEWAL &&
+    if (call->request.operation->kind != OPERATION_RENEWAL &&
         !capacity_has_bytes(dispatcher_of(exchange)->shared->capacity, size)) {
         withhold(exchange, call);
         return;
     }
     /* The protocol counts a page itself, because the page has its own outcome. */
-    if (!call_allows_page(call)) count_request(exchange, call->outcome);
-    if (call->file_size) exchange->backup_call = call->number;
+    if (!call_allows_page(call)) count_request(exchange, call->response.outcome);
+    if (call->response.file_size) exchange->backup_call = call->number;
     protocol->send_response(exchange, call);
     call_free(call);
 }
 
 void call_finish(struct dispatcher *dispatcher, struct call *call)
 {
-    struct exchange *exchange = call->request;
+    struct exchange *exchange = call->exchange;
     dispatcher->call_count--;
     count_memory(dispatcher, counted_bytes(call), 0);
-    dispatcher->waiting_count -= call->wait_ms != 0;
-    if (call->stream && call->outcome != OUTCOME_OK) {
+    dispatcher->waiting_count -= call->request.wait_ms != 0;
+    if (call->stream && call->response.outcome != OUTCOME_OK) {
         stream_free(call->stream);
         call->stream = NULL;
     }
@@ -402,8 +413,8 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
         respond(exchange, call);
         return;
     }
-    count_request(exchange, call->outcome);
-    exchange->stream_revision = call->revision;
+    count_request(exchange, call->response.outcome);
+    exchange->stream_revision = call->response.revision;
     stream_attach(call->stream, exchange);
     call_free(call);
 }

@@ -8,7 +8,7 @@
  * 1. exchange_open, and call_new for the call.
  * 2. call_identify determines the caller.
  * 3. exchange_admit applies the client's quotas. Skip it if call_is_vital.
- * 4. The protocol sets call->operation (operation_by_name), call->args and the options of the call. It calls
+ * 4. The protocol sets the operation (operation_by_name), arguments and options in call->request. It calls
  *    argument_done last, which applies the defaults and checks the required arguments.
  * 5. call_prepare rejects internal operations, checks the arguments' bounds and applies the node's limits.
  * 6. call_submit passes the call, and its ownership, to the node.
@@ -71,10 +71,9 @@ struct exchange {
     struct client_connection *connection;
     const struct protocol *protocol; /* that of the connection, unless exchange_open_part gave another */
     LIST_ENTRY(exchange) link;
-    /* The requested operation, once call_prepare has succeeded. Read this instead of call->operation, which
-     * the node may change while it owns the call. */
+    /* The requested operation, once call_prepare has succeeded. It outlasts the call. */
     const struct operation *operation;
-    struct call *call;        /* Set while the node has the call; call->request points back here. */
+    struct call *call;        /* Set while the node has the call; call->exchange points back here. */
     struct stream *stream;    /* Set once the node has accepted the stream. */
     uint64_t stream_revision; /* the revision of the response with which the node accepted the stream */
     struct timer deadline;
@@ -144,7 +143,7 @@ bool call_may_grant(const struct operation *operation);
 /* Returns true if the call was the access check for a page, and the node has allowed it. */
 static inline bool call_allows_page(const struct call *call)
 {
-    return call->page && call->outcome == OUTCOME_OK;
+    return call->request.page && call->response.outcome == OUTCOME_OK;
 }
 
 /* Sets call->caller. If access control is on, it also saves what the audit log needs to report a denial. */

@@ -42,8 +42,8 @@ void stream_cancel(struct stream *stream);
 /* Ends the response of a hold stream with the event `end`, after the chunks that are queued. */
 void stream_end_hold(struct stream *stream, struct slice detail);
 
-/* Queues these batches, which may be NULL, and distributes a bounded part of the queue. */
-void streams_receive(struct dispatcher *dispatcher, struct stream_batch *batches);
+/* Queues these batches, if any, and distributes a bounded part of the queue. */
+void streams_receive(struct dispatcher *dispatcher, struct batch_chain batches);
 void streams_discard_batches(struct dispatcher *dispatcher);
 void streams_expire_holds(struct dispatcher *dispatcher, uint64_t now_ms);
 void streams_cancel_all(struct dispatcher *dispatcher);

@@ -101,9 +101,9 @@ static bool guard(const struct conditions *conditions, const struct operation *o
     if (conditions->fence.data &&
         !read_fence(argument, fence_name, !conditions->as_arguments, conditions->fence, guard))
         return false;
-    *item = (struct operation_item){operation, call->args};
+    *item = (struct operation_item){operation, call->request.args};
     guard->operation = (struct list){item, 1};
-    call->guard = guard;
+    call->request.guard = guard;
     return true;
 }
 

@@ -18,27 +18,16 @@ void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *sh
     dispatcher->shared = shared;
     dispatcher->metrics = metrics;
     dispatcher->view = mailbox_view(shared->mailbox);
-    dispatcher->submitted_end = &dispatcher->submitted;
-    dispatcher->large_end = &dispatcher->large;
-    dispatcher->batches_end = &dispatcher->batches;
     dispatcher->calls_max = dispatcher_calls_max() / shared->threads;
     dispatcher->waiting_max = CALLS_WAITING_MAX / shared->threads;
     dispatcher->streams_max = shared->streams_max / shared->threads;
     if (!dispatcher->streams_max) dispatcher->streams_max = shared->streams_max ? 1 : STREAMS_MAX_DEFAULT;
 }
 
-static void free_barriers(struct notice *notice)
-{
-    for (struct notice *next; notice; notice = next) {
-        next = notice->next;
-        free(notice);
-    }
-}
-
 void dispatcher_close(struct dispatcher *dispatcher)
 {
-    free_barriers(dispatcher->barriers);
-    free_barriers(dispatcher->next_barriers);
+    CHAIN_EACH (notice, &dispatcher->barriers, link) free(notice);
+    CHAIN_EACH (notice, &dispatcher->next_barriers, link) free(notice);
     streams_discard_batches(dispatcher);
     heap_free(&dispatcher->deadlines);
     inbox_close(&dispatcher->inbox);
@@ -73,26 +62,21 @@ static void update_gauges(struct dispatcher *dispatcher)
 /* Encoding a large response takes a millisecond or more, so large responses are queued and sent one in each
  * pass. A stream's response is never queued: it is short even if its request was large, and it must precede
  * the stream's events. */
-static void finish_calls(struct dispatcher *dispatcher, struct call *calls)
+static void finish_calls(struct dispatcher *dispatcher, struct call_chain calls)
 {
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
-        if (!response_is_large(call) || call->stream) {
+    CHAIN_EACH (call, &calls, link) {
+        if (response_is_large(call) && !call->stream)
+            CHAIN_APPEND(&dispatcher->large, call, link);
+        else
             call_finish(dispatcher, call);
-            continue;
-        }
-        call->next = NULL;
-        *dispatcher->large_end = call;
-        dispatcher->large_end = &call->next;
     }
     update_gauges(dispatcher);
 }
 
 static void finish_large_call(struct dispatcher *dispatcher)
 {
-    struct call *call = dispatcher->large;
-    dispatcher->large = call->next;
-    if (!dispatcher->large) dispatcher->large_end = &dispatcher->large;
+    struct call *call = dispatcher->large.first;
+    CHAIN_REMOVE(&dispatcher->large, call, link);
     call_finish(dispatcher, call);
     update_gauges(dispatcher);
 }
@@ -100,9 +84,7 @@ static void finish_large_call(struct dispatcher *dispatcher)
 void dispatcher_receive(struct dispatcher *dispatcher)
 {
     struct inbox inbox = inbox_take(&dispatcher->inbox);
-    struct notice **end = &dispatcher->next_barriers;
-    while (*end) end = &(*end)->next;
-    *end = inbox.barriers;
+    CHAIN_SPLICE(&dispatcher->next_barriers, &inbox.barriers, link);
     finish_calls(dispatcher, inbox.calls);
     streams_receive(dispatcher, inbox.batches);
 }
@@ -116,29 +98,25 @@ void dispatcher_wake(struct dispatcher *dispatcher)
 
 bool dispatcher_begin_pass(struct dispatcher *dispatcher)
 {
-    bool busy = dispatcher->barriers || dispatcher->large;
+    bool busy = dispatcher->barriers.first || dispatcher->large.first;
     dispatcher->now_ns = 0;
     dispatcher->view_checked = false;
-    if (dispatcher->large) finish_large_call(dispatcher);
+    if (dispatcher->large.first) finish_large_call(dispatcher);
     return busy;
 }
 
 static void submit_calls(struct dispatcher *dispatcher)
 {
-    if (!dispatcher->submitted) return;
+    if (!dispatcher->submitted.first) return;
     update_gauges(dispatcher);
     mailbox_submit(dispatcher->shared->mailbox, dispatcher->submitted);
-    dispatcher->submitted = NULL;
-    dispatcher->submitted_end = &dispatcher->submitted;
+    dispatcher->submitted = (struct call_chain){0};
 }
 
 static void answer_barriers(struct dispatcher *dispatcher)
 {
-    while (dispatcher->barriers) {
-        struct notice *notice = dispatcher->barriers;
-        dispatcher->barriers = notice->next;
-        mailbox_notify(dispatcher->shared->mailbox, notice);
-    }
+    CHAIN_EACH (notice, &dispatcher->barriers, link) mailbox_notify(dispatcher->shared->mailbox, notice);
+    dispatcher->barriers = (struct notice_chain){0};
 }
 
 void dispatcher_postpone_barrier(struct dispatcher *dispatcher)
@@ -149,10 +127,9 @@ void dispatcher_postpone_barrier(struct dispatcher *dispatcher)
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all)
 {
     submit_calls(dispatcher);
-    if (dispatcher->barriers && --dispatcher->barrier_passes == 0) answer_barriers(dispatcher);
-    if (!dispatcher->barriers && dispatcher->next_barriers) {
-        dispatcher->barriers = dispatcher->next_barriers;
-        dispatcher->next_barriers = NULL;
+    if (dispatcher->barriers.first && --dispatcher->barrier_passes == 0) answer_barriers(dispatcher);
+    if (!dispatcher->barriers.first && dispatcher->next_barriers.first) {
+        CHAIN_SPLICE(&dispatcher->barriers, &dispatcher->next_barriers, link);
         dispatcher->barrier_passes = passes_to_read_all ? passes_to_read_all : 1;
     }
 }
@@ -177,8 +154,8 @@ void dispatcher_drain(struct dispatcher *dispatcher)
 {
     dispatcher->draining = true;
     dispatcher_receive(dispatcher);
-    while (dispatcher->large) finish_large_call(dispatcher);
-    while (dispatcher->batches) streams_receive(dispatcher, NULL);
+    while (dispatcher->large.first) finish_large_call(dispatcher);
+    while (dispatcher->batches.first) streams_receive(dispatcher, (struct batch_chain){0});
     /* The node never took these calls, so the clients can safely retry them. */
     for (struct timer *first; (first = heap_first(&dispatcher->deadlines));)
         call_fail(CONTAINER_OF(first, struct exchange, deadline),

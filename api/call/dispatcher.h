@@ -56,21 +56,21 @@ struct dispatcher {
     uint64_t view_version;
     struct node_view view;
 
-    struct call *submitted, **submitted_end; /* These go to the node at the end of the pass. */
-    struct call *large, **large_end;         /* Large responses, of which each pass sends one. */
-    size_t call_count, calls_max;            /* Abandoned calls count until the node returns them. */
+    struct call_chain submitted;  /* These go to the node at the end of the pass. */
+    struct call_chain large;      /* Large responses, of which each pass sends one. */
+    size_t call_count, calls_max; /* Abandoned calls count until the node returns them. */
     size_t waiting_count, waiting_max;
     struct heap deadlines; /* of the exchanges that wait for a response */
 
-    struct stream_batch *batches, **batches_end; /* received, but not yet distributed to their streams */
-    size_t batch_position;                       /* the next stream of the first batch */
-    size_t stream_count, streams_max;            /* Abandoned streams count until the node ends them. */
-    size_t streams_peak;                         /* the highest stream_count since the last malloc_trim */
-    LIST_HEAD(, stream) holds, watches;          /* open streams that do and do not hold a grant */
-    uint64_t holds_check_ms;                     /* when the session behind `holds` is checked next */
+    struct batch_chain batches;         /* received, but not yet distributed to their streams */
+    size_t batch_position;              /* the next stream of the first batch */
+    size_t stream_count, streams_max;   /* Abandoned streams count until the node ends them. */
+    size_t streams_peak;                /* the highest stream_count since the last malloc_trim */
+    LIST_HEAD(, stream) holds, watches; /* open streams that do and do not hold a grant */
+    uint64_t holds_check_ms;            /* when the session behind `holds` is checked next */
 
-    struct notice *barriers, *next_barriers; /* `next_barriers` arrived after the countdown began. */
-    size_t barrier_passes;                   /* passes until `barriers` are answered */
+    struct notice_chain barriers, next_barriers; /* `next_barriers` arrived after the countdown began. */
+    size_t barrier_passes;                       /* passes until `barriers` are answered */
 };
 
 /* Returns CALLS_MAX, or less on a node with little memory. */
@@ -105,14 +105,14 @@ void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_al
 /* While this is true, a protocol must accept its whole listen backlog in each pass. */
 static inline bool dispatcher_has_barrier(const struct dispatcher *dispatcher)
 {
-    return dispatcher->barriers != NULL;
+    return dispatcher->barriers.first != NULL;
 }
 
 /* Returns true if dispatcher_end_pass is about to answer a barrier. A protocol that still holds renewals that
  * it has read then calls dispatcher_postpone_barrier, which adds one pass. */
 static inline bool dispatcher_barrier_is_due(const struct dispatcher *dispatcher)
 {
-    return dispatcher->barriers && dispatcher->barrier_passes == 1;
+    return dispatcher->barriers.first && dispatcher->barrier_passes == 1;
 }
 void dispatcher_postpone_barrier(struct dispatcher *dispatcher);
 

@@ -24,15 +24,16 @@ static bool is_membership_option(const struct operation *operation, const struct
 
 void empty_put_warn(struct call *call, const struct argument *argument, uint64_t path_fields)
 {
-    const struct operation *operation = call->operation;
+    const struct operation *operation = call->request.operation;
     if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
     uint64_t given = argument->setting.given & ~path_fields;
     for (size_t i = 0; i < operation->args->field_count; i++) {
         const struct field *field = &operation->args->fields[i];
         if ((given >> i & 1) && is_setting(field) && !is_membership_option(operation, field)) return;
     }
-    call->warning = arena_printf(&call->arena, WARNING "%s%.*s", call->warning.size ? "; " : "",
-                                 SLICE_ARGS(call->warning));
+    call->response.warning =
+        arena_printf(&call->arena, WARNING "%s%.*s", call->response.warning.size ? "; " : "",
+                     SLICE_ARGS(call->response.warning));
 }
 
 void empty_put_warn_nested(const struct operation *operation, struct argument *argument)
@@ -52,18 +53,19 @@ void empty_put_warn_nested(const struct operation *operation, struct argument *a
 /* A join creates a membership even if it replaces a member, so its result has a hidden field for that. */
 static bool has_replaced(const struct call *call)
 {
-    if (call->outcome != OUTCOME_CREATED) return call->outcome == OUTCOME_OK;
-    for (size_t i = 0; call->shape && i < call->shape->field_count; i++) {
-        const struct field *field = &call->shape->fields[i];
+    if (call->response.outcome != OUTCOME_CREATED) return call->response.outcome == OUTCOME_OK;
+    for (size_t i = 0; call->response.shape && i < call->response.shape->field_count; i++) {
+        const struct field *field = &call->response.shape->fields[i];
         if (field->type == FIELD_BOOL && strcmp(field->name, "replaced") == 0)
-            return *(const bool *)((const char *)call->result + field->offset);
+            return *(const bool *)((const char *)call->response.result + field->offset);
     }
     return false;
 }
 
 struct slice call_warning(const struct call *call)
 {
-    if (!slice_starts_with(call->warning, SLICE(WARNING)) || has_replaced(call)) return call->warning;
+    if (!slice_starts_with(call->response.warning, SLICE(WARNING)) || has_replaced(call))
+        return call->response.warning;
     size_t own = strlen(WARNING "; ");
-    return call->warning.size > own ? slice_skip(call->warning, own) : (struct slice){0};
+    return call->response.warning.size > own ? slice_skip(call->response.warning, own) : (struct slice){0};
 }

@@ -13,12 +13,11 @@ struct api_loop {
     int event_fd; /* readable when something has arrived */
     pthread_mutex_t mutex;
     bool woken; /* event_fd has been written and not yet read. */
-    struct call *calls, **calls_end;
-    struct notice *barriers, **barriers_end;
-    struct stream_batch *batches, **batches_end;
-    struct call *staged_calls,
-        **staged_calls_end; /* Only the node thread uses these, during one mailbox_deliver... */
-    struct stream_batch *staged_batches, **staged_batches_end; /* ...and these, during one mailbox_post. */
+    struct call_chain calls;
+    struct notice_chain barriers;
+    struct batch_chain batches;
+    struct call_chain staged_calls;    /* Only the node thread uses these, during one mailbox_deliver... */
+    struct batch_chain staged_batches; /* ...and these, during one mailbox_post. */
     struct api_loop *next_staged;
 };
 
@@ -29,9 +28,9 @@ void inbox_open(struct api_loop *loop, struct mailbox *mailbox);
 void inbox_close(struct api_loop *loop);
 
 struct inbox {
-    struct call *calls;           /* calls with their responses, in order */
-    struct notice *barriers;      /* requests for barriers, which go back through mailbox_notify */
-    struct stream_batch *batches; /* in order; they must be handled after the calls */
+    struct call_chain calls;      /* calls with their responses, in order */
+    struct notice_chain barriers; /* requests for barriers, which go back through mailbox_notify */
+    struct batch_chain batches;   /* in order; they must be handled after the calls */
 };
 struct inbox inbox_take(struct api_loop *loop);
 /* Makes event_fd readable. Any thread may call this. */

@@ -24,10 +24,10 @@ struct mailbox {
     pthread_mutex_t mutex;
     int event_fd; /* readable when something came */
     bool woken;
-    struct call *calls, **calls_end;
-    struct call *large, **large_end; /* apart from the others */
-    bool large_went;                 /* some of them, the last time */
-    struct notice *notices, **notices_end;
+    struct call_chain calls;
+    struct call_chain large; /* apart from the others */
+    bool large_went;         /* some of them, the last time */
+    struct notice_chain notices;
     struct api_loop *loops[LOOPS_MAX];
     size_t loop_count;
     pthread_mutex_t view_mutex;
@@ -50,7 +50,7 @@ static void free_spare(void *arg)
     struct spare_calls *calls = arg;
     while (calls->first) {
         struct call *call = calls->first;
-        calls->first = call->next;
+        calls->first = call->link.next;
         arena_free(&call->arena);
         free(call);
     }
@@ -67,7 +67,7 @@ struct call *call_new(void)
     static _Atomic uint64_t numbers;
     struct call *call = spare.first;
     if (call) {
-        spare.first = call->next;
+        spare.first = call->link.next;
         spare.count--;
         struct arena arena = call->arena;
         *call = (struct call){.arena = arena};
@@ -80,7 +80,7 @@ struct call *call_new(void)
 
 void call_free(struct call *call)
 {
-    if (call->file_size) close(call->file);
+    if (call->response.file_size) close(call->response.file);
     response_backlog_remove(call);
     if (spare.count == SPARE_CALLS_MAX) {
         arena_free(&call->arena);
@@ -92,36 +92,21 @@ void call_free(struct call *call)
         pthread_setspecific(spare_key, &spare);
     }
     arena_reset(&call->arena);
-    call->next = spare.first;
+    call->link.next = spare.first;
     spare.first = call;
     spare.count++;
 }
 
-static void free_calls(struct call *calls)
+static void free_calls(struct call_chain calls)
 {
-    while (calls) {
-        struct call *next = calls->next;
-        call_free(calls);
-        calls = next;
-    }
+    CHAIN_EACH (call, &calls, link) call_free(call);
 }
 
-static void free_notices(struct notice *notices)
+static void free_notices(struct notice_chain notices)
 {
-    while (notices) {
-        struct notice *next = notices->next;
-        if (notices->call) call_free(notices->call);
-        free(notices);
-        notices = next;
-    }
-}
-
-static void free_parcels(struct stream_batch *parcels)
-{
-    while (parcels) {
-        struct stream_batch *next = parcels->next;
-        stream_batch_free(parcels);
-        parcels = next;
+    CHAIN_EACH (notice, &notices, link) {
+        if (notice->call) call_free(notice->call);
+        free(notice);
     }
 }
 
@@ -134,9 +119,6 @@ struct mailbox *mailbox_new(void)
     CHECK(mailbox->event_fd >= 0);
     CHECK(pthread_mutex_init(&mailbox->mutex, NULL) == 0);
     CHECK(pthread_mutex_init(&mailbox->view_mutex, NULL) == 0);
-    mailbox->calls_end = &mailbox->calls;
-    mailbox->large_end = &mailbox->large;
-    mailbox->notices_end = &mailbox->notices;
     mailbox->view.role = "follower";
     return mailbox;
 }
@@ -174,25 +156,19 @@ static void unlock_and_wake(struct mailbox *mailbox)
     unlock_and_write(&mailbox->mutex, &mailbox->woken, mailbox->event_fd);
 }
 
-void mailbox_submit(struct mailbox *mailbox, struct call *calls)
+void mailbox_submit(struct mailbox *mailbox, struct call_chain calls)
 {
-    if (!calls) return;
+    if (!calls.first) return;
     pthread_mutex_lock(&mailbox->mutex);
-    for (struct call *call = calls; call; call = call->next) {
-        struct call ***end = call->large ? &mailbox->large_end : &mailbox->calls_end;
-        **end = call;
-        *end = &call->next;
-    }
-    *mailbox->calls_end = *mailbox->large_end = NULL;
+    CHAIN_EACH (call, &calls, link)
+        CHAIN_APPEND(call->request.large ? &mailbox->large : &mailbox->calls, call, link);
     unlock_and_wake(mailbox);
 }
 
 void mailbox_notify(struct mailbox *mailbox, struct notice *notice)
 {
-    notice->next = NULL;
     pthread_mutex_lock(&mailbox->mutex);
-    *mailbox->notices_end = notice;
-    mailbox->notices_end = &notice->next;
+    CHAIN_APPEND(&mailbox->notices, notice, link);
     unlock_and_wake(mailbox);
 }
 
@@ -202,27 +178,27 @@ void mailbox_wake(struct mailbox *mailbox)
     unlock_and_wake(mailbox);
 }
 
-static bool has_barrier(const struct notice *notices)
+static bool has_barrier(struct notice_chain notices)
 {
-    while (notices && notices->kind != NOTICE_BARRIER) notices = notices->next;
-    return notices;
+    CHAIN_EACH (notice, &notices, link)
+        if (notice->kind == NOTICE_BARRIER) return true;
+    return false;
 }
 
 /* Each costs a turn milliseconds, which all that it takes beside it wait for. What came during such a turn
  * goes before the next. */
 static void take_large(struct mailbox *mailbox, size_t bytes)
 {
-    struct call *first = mailbox->large, *last = first;
-    bool barrier = has_barrier(mailbox->notices), others_first = mailbox->large_went && mailbox->calls;
-    mailbox->large_went = first && (barrier || (bytes && !others_first));
+    size_t taken = 0;
+    bool barrier = has_barrier(mailbox->notices), others_first = mailbox->large_went && mailbox->calls.first;
+    mailbox->large_went = mailbox->large.first && (barrier || (bytes && !others_first));
     if (!mailbox->large_went) return;
-    if (barrier) bytes = SIZE_MAX;
-    for (size_t taken = first->large; last->next && taken + last->next->large <= bytes; last = last->next)
-        taken += last->next->large;
-    mailbox->large = last->next;
-    if (!mailbox->large) mailbox->large_end = &mailbox->large;
-    last->next = NULL;
-    *mailbox->calls_end = first;
+    CHAIN_EACH (call, &mailbox->large, link) {
+        if (taken && !barrier && taken + call->request.large > bytes) break;
+        taken += call->request.large;
+        CHAIN_REMOVE(&mailbox->large, call, link);
+        CHAIN_APPEND(&mailbox->calls, call, link);
+    }
 }
 
 struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
@@ -230,11 +206,9 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
     pthread_mutex_lock(&mailbox->mutex);
     take_large(mailbox, large_bytes);
     struct mail mail = {mailbox->calls, mailbox->notices};
-    mailbox->calls = NULL;
-    mailbox->calls_end = &mailbox->calls;
-    mailbox->notices = NULL;
-    mailbox->notices_end = &mailbox->notices;
-    if (!mailbox->large || !large_bytes) read_event(&mailbox->woken, mailbox->event_fd);
+    mailbox->calls = (struct call_chain){0};
+    mailbox->notices = (struct notice_chain){0};
+    if (!mailbox->large.first || !large_bytes) read_event(&mailbox->woken, mailbox->event_fd);
     pthread_mutex_unlock(&mailbox->mutex);
     return mail;
 }
@@ -252,11 +226,6 @@ void inbox_open(struct api_loop *loop, struct mailbox *mailbox)
     loop->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     CHECK(loop->event_fd >= 0);
     CHECK(pthread_mutex_init(&loop->mutex, NULL) == 0);
-    loop->calls_end = &loop->calls;
-    loop->barriers_end = &loop->barriers;
-    loop->staged_calls_end = &loop->staged_calls;
-    loop->batches_end = &loop->batches;
-    loop->staged_batches_end = &loop->staged_batches;
     pthread_mutex_lock(&mailbox->mutex);
     CHECK(mailbox->loop_count < LOOPS_MAX);
     mailbox->loops[mailbox->loop_count++] = loop;
@@ -273,7 +242,7 @@ void inbox_close(struct api_loop *loop)
     pthread_mutex_unlock(&mailbox->mutex);
     free_calls(loop->calls);
     free_notices(loop->barriers);
-    free_parcels(loop->batches);
+    CHAIN_EACH (batch, &loop->batches, link) stream_batch_free(batch);
     close(loop->event_fd);
     pthread_mutex_destroy(&loop->mutex);
 }
@@ -292,55 +261,37 @@ void inbox_wake(struct api_loop *loop)
 static void deliver_batch(struct api_loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
-    *loop->calls_end = loop->staged_calls;
-    loop->calls_end = loop->staged_calls_end;
+    CHAIN_SPLICE(&loop->calls, &loop->staged_calls, link);
+    CHAIN_SPLICE(&loop->batches, &loop->staged_batches, link);
     unlock_and_wake_loop(loop);
-    loop->staged_calls = NULL;
-    loop->staged_calls_end = &loop->staged_calls;
 }
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
     struct api_loop *touched = NULL;
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
+    CHAIN_EACH (call, &calls, link) {
         struct api_loop *loop = call->home;
-        if (!loop->staged_calls) {
+        if (!loop->staged_calls.first) {
             loop->next_staged = touched;
             touched = loop;
         }
-        call->next = NULL;
-        *loop->staged_calls_end = call;
-        loop->staged_calls_end = &call->next;
+        CHAIN_APPEND(&loop->staged_calls, call, link);
     }
     for (; touched; touched = touched->next_staged) deliver_batch(touched);
 }
 
-static void post_batch(struct api_loop *loop)
-{
-    pthread_mutex_lock(&loop->mutex);
-    *loop->batches_end = loop->staged_batches;
-    loop->batches_end = loop->staged_batches_end;
-    unlock_and_wake_loop(loop);
-    loop->staged_batches = NULL;
-    loop->staged_batches_end = &loop->staged_batches;
-}
-
-void mailbox_post(struct stream_batch *parcels)
+void mailbox_post(struct batch_chain parcels)
 {
     struct api_loop *touched = NULL;
-    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
-        next = parcel->next;
+    CHAIN_EACH (parcel, &parcels, link) {
         struct api_loop *loop = parcel->home;
-        if (!loop->staged_batches) {
+        if (!loop->staged_batches.first) {
             loop->next_staged = touched;
             touched = loop;
         }
-        parcel->next = NULL;
-        *loop->staged_batches_end = parcel;
-        loop->staged_batches_end = &parcel->next;
+        CHAIN_APPEND(&loop->staged_batches, parcel, link);
     }
-    for (; touched; touched = touched->next_staged) post_batch(touched);
+    for (; touched; touched = touched->next_staged) deliver_batch(touched);
 }
 
 void mailbox_ask_barrier(struct mailbox *mailbox, uint64_t number)
@@ -351,8 +302,7 @@ void mailbox_ask_barrier(struct mailbox *mailbox, uint64_t number)
         struct notice *notice = memory_new(sizeof *notice);
         *notice = (struct notice){.kind = NOTICE_BARRIER, .number = number};
         pthread_mutex_lock(&loop->mutex);
-        *loop->barriers_end = notice;
-        loop->barriers_end = &notice->next;
+        CHAIN_APPEND(&loop->barriers, notice, link);
         unlock_and_wake_loop(loop);
     }
     pthread_mutex_unlock(&mailbox->mutex);
@@ -371,12 +321,9 @@ struct inbox inbox_take(struct api_loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
     struct inbox inbox = {loop->calls, loop->barriers, loop->batches};
-    loop->calls = NULL;
-    loop->calls_end = &loop->calls;
-    loop->barriers = NULL;
-    loop->barriers_end = &loop->barriers;
-    loop->batches = NULL;
-    loop->batches_end = &loop->batches;
+    loop->calls = (struct call_chain){0};
+    loop->barriers = (struct notice_chain){0};
+    loop->batches = (struct batch_chain){0};
     read_event(&loop->woken, loop->event_fd);
     pthread_mutex_unlock(&loop->mutex);
     return inbox;

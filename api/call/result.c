@@ -5,7 +5,7 @@
 
 bool call_is_truncated(const struct call *call)
 {
-    return call->replayed && call->detail.size;
+    return call->response.replayed && call->response.detail.size;
 }
 
 static bool is_empty(const struct field *field, const void *data)
@@ -19,11 +19,12 @@ static bool is_empty(const struct field *field, const void *data)
 /* A field that was not stored is empty. It is left out, because null or [] would look like its real value. */
 static void write_truncated(const struct call *call, struct json *json)
 {
-    for (size_t i = 0; call->shape && i < call->shape->field_count; i++) {
-        struct field field = call->shape->fields[i];
+    for (size_t i = 0; call->response.shape && i < call->response.shape->field_count; i++) {
+        struct field field = call->response.shape->fields[i];
         field.flags &= (uint16_t)~FIELD_OMISSIBLE; /* It refers to a different field of the record. */
-        struct record single = {call->shape->name, call->shape->size, &field, 1};
-        if (!is_empty(&field, call->result)) record_json_members(&single, call->result, json);
+        struct record single = {call->response.shape->name, call->response.shape->size, &field, 1};
+        if (!is_empty(&field, call->response.result))
+            record_json_members(&single, call->response.result, json);
     }
     json_key(json, "response_truncated");
     json_bool(json, true);
@@ -35,8 +36,8 @@ void call_result_json(const struct call *call, struct buffer *out)
     json_open(&json, '{');
     if (call_is_truncated(call))
         write_truncated(call, &json);
-    else if (call->shape)
-        record_json_members(call->shape, call->result, &json);
+    else if (call->response.shape)
+        record_json_members(call->response.shape, call->response.result, &json);
     struct slice warning = call_warning(call);
     if (warning.size) {
         json_key(&json, "warning");
@@ -48,10 +49,10 @@ void call_result_json(const struct call *call, struct buffer *out)
 
 struct problem call_problem(const struct call *call)
 {
-    return (struct problem){.outcome = call->outcome,
-                            .detail = call->detail,
-                            .shape = call->shape,
-                            .facts = call->result,
-                            .limit = call->outcome == OUTCOME_BODY_TOO_LARGE ? COMMAND_ARGS_MAX : 0,
+    return (struct problem){.outcome = call->response.outcome,
+                            .detail = call->response.detail,
+                            .shape = call->response.shape,
+                            .facts = call->response.result,
+                            .limit = call->response.outcome == OUTCOME_BODY_TOO_LARGE ? COMMAND_ARGS_MAX : 0,
                             .warning = call_warning(call)};
 }

@@ -10,6 +10,7 @@
 #define COORDD_API_CALL_STREAM_H
 
 #include "api/call/encoder.h"
+#include "base/chain.h"
 
 #include <stdatomic.h>
 
@@ -40,7 +41,7 @@ uint64_t chunk_bytes_per_revision(void);
 uint64_t chunk_bytes_ceiling(void);
 
 struct stream_batch {
-    struct stream_batch *next;
+    CHAIN_LINK(stream_batch) link;
     struct api_loop *home;
     struct chunk *chunk; /* NULL if the batch only ends its streams */
     uint64_t sequence;   /* for the node: the order in which batches were created */
@@ -48,6 +49,7 @@ struct stream_batch {
     size_t count, capacity;
     struct stream **streams;
 };
+CHAIN(batch_chain, stream_batch);
 
 /* The batch takes its own reference to the chunk. */
 struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last);

@@ -291,32 +291,30 @@ static void receive(struct stream *stream, struct chunk *chunk, bool last)
 
 static void drop_first_batch(struct dispatcher *dispatcher)
 {
-    struct stream_batch *batch = dispatcher->batches;
-    dispatcher->batches = batch->next;
-    if (!dispatcher->batches) dispatcher->batches_end = &dispatcher->batches;
+    struct stream_batch *batch = dispatcher->batches.first;
+    CHAIN_REMOVE(&dispatcher->batches, batch, link);
     dispatcher->batch_position = 0;
     stream_batch_free(batch);
 }
 
 /* Each write takes about 10 microseconds. An event for thousands of streams is therefore distributed over
  * several passes, so that other clients are served in between. */
-void streams_receive(struct dispatcher *dispatcher, struct stream_batch *batches)
+void streams_receive(struct dispatcher *dispatcher, struct batch_chain batches)
 {
-    *dispatcher->batches_end = batches;
-    while (*dispatcher->batches_end) dispatcher->batches_end = &(*dispatcher->batches_end)->next;
-    for (size_t left = STREAMS_PER_PASS; dispatcher->batches && left;) {
-        struct stream_batch *batch = dispatcher->batches;
+    CHAIN_SPLICE(&dispatcher->batches, &batches, link);
+    for (size_t left = STREAMS_PER_PASS; dispatcher->batches.first && left;) {
+        struct stream_batch *batch = dispatcher->batches.first;
         for (; left && dispatcher->batch_position < batch->count; left--)
             receive(batch->streams[dispatcher->batch_position++], batch->chunk, batch->last);
         if (dispatcher->batch_position == batch->count) drop_first_batch(dispatcher);
     }
     write_paced(dispatcher);
-    if (dispatcher->batches || !TAILQ_EMPTY(&paced_streams)) dispatcher_wake(dispatcher);
+    if (dispatcher->batches.first || !TAILQ_EMPTY(&paced_streams)) dispatcher_wake(dispatcher);
 }
 
 void streams_discard_batches(struct dispatcher *dispatcher)
 {
-    while (dispatcher->batches) drop_first_batch(dispatcher);
+    while (dispatcher->batches.first) drop_first_batch(dispatcher);
 }
 
 /* --- hold streams that end without the node --- */

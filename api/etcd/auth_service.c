@@ -10,15 +10,15 @@ static void checked(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
     struct etcd_authenticate_response *response = rpc_state(rpc);
-    const struct auth_me *me = call->result;
-    if (call->outcome == OUTCOME_UNAUTHENTICATED) {
+    const struct auth_me *me = call->response.result;
+    if (call->response.outcome == OUTCOME_UNAUTHENTICATED) {
         rpc_finish(rpc, ETCD_AUTH_FAILED);
-    } else if (call->outcome != OUTCOME_OK) {
+    } else if (call->response.outcome != OUTCOME_OK) {
         rpc_fail_call(rpc, call);
     } else if (!me->access_control) {
         rpc_finish(rpc, ETCD_AUTH_NOT_ENABLED); /* Clients then continue without a token. */
     } else {
-        response->header = rpc_header(rpc, call->revision);
+        response->header = rpc_header(rpc, call->response.revision);
         rpc_send(rpc, response);
     }
 }

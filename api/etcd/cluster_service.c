@@ -26,13 +26,13 @@ static struct etcd_member convert_member(const struct cluster_member *member, st
 static void send_members(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
-    if (call->outcome != OUTCOME_OK) {
+    if (call->response.outcome != OUTCOME_OK) {
         rpc_fail_call(rpc, call);
         return;
     }
-    const struct cluster_view *view = call->result;
+    const struct cluster_view *view = call->response.result;
     const struct cluster_member *members = view->members.items;
-    if (!call->stale && !view->leader.size) { /* The node has fallen back on its own view. */
+    if (!call->request.stale && !view->leader.size) { /* The node has fallen back on its own view. */
         rpc_finish(rpc, ETCD_NO_LEADER);
         return;
     }
@@ -40,7 +40,7 @@ static void send_members(struct rpc *rpc, const struct call *call, void *context
     for (size_t i = 0; i < view->members.count; i++)
         converted[i] = convert_member(&members[i], rpc_arena(rpc));
     rpc_send(rpc, &(struct etcd_member_list_response){
-                      .header = rpc_header(rpc, call->revision),
+                      .header = rpc_header(rpc, call->response.revision),
                       .members = {.items = converted, .count = view->members.count}});
 }
 
@@ -49,7 +49,7 @@ static void member_list(struct rpc *rpc, const void *message)
 {
     const struct etcd_member_list_request *request = message;
     struct call *call = rpc_call_new(rpc, operation_cluster_get);
-    call->stale = !request->linearizable;
+    call->request.stale = !request->linearizable;
     rpc_submit(rpc, call, send_members, NULL);
 }
 

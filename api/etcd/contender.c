@@ -70,7 +70,7 @@ static void win(struct rpc *rpc, struct contender *contender)
 static void access_checked(struct rpc *rpc, const struct call *call, void *context)
 {
     struct contender *contender = context;
-    if (call->outcome != OUTCOME_OK)
+    if (call->response.outcome != OUTCOME_OK)
         rpc_fail_call(rpc, call);
     else
         win(rpc, contender);
@@ -79,7 +79,7 @@ static void access_checked(struct rpc *rpc, const struct call *call, void *conte
 static void check_access(struct rpc *rpc, struct contender *contender)
 {
     struct call *call = rpc_call_new(rpc, &check_use);
-    struct kv_delete_args *args = call->args;
+    struct kv_delete_args *args = call->request.args;
     args->key = arena_copy(&call->arena, contender->key);
     rpc_submit(rpc, call, access_checked, contender);
 }
@@ -105,9 +105,9 @@ static void wake_up(struct rpc *rpc, struct rpc_call **ended)
 
 static void watch_began(struct rpc *rpc, const struct call *call, void *place)
 {
-    if (call->outcome == OUTCOME_REVISION_GONE)
+    if (call->response.outcome == OUTCOME_REVISION_GONE)
         wake_up(rpc, place);
-    else if (call->outcome != OUTCOME_OK)
+    else if (call->response.outcome != OUTCOME_OK)
         rpc_fail_call(rpc, call);
 }
 
@@ -127,10 +127,10 @@ static void watch_deletion(struct rpc *rpc, struct slice key, uint64_t since, st
 {
     static const struct rpc_stream_handler handler = {.begin = watch_began, .chunks = watch_received};
     struct call *call = watch_call_new(rpc, key, (struct slice){0});
-    struct watch_keys_args *args = call->args;
+    struct watch_keys_args *args = call->request.args;
     args->no_puts = true;
-    call->since_given = true;
-    call->since = since;
+    call->request.since_given = true;
+    call->request.since = since;
     *place = rpc_submit_stream(rpc, call, &handler, place);
 }
 
@@ -186,8 +186,8 @@ static void read_queue(struct rpc *rpc)
 static void key_put(struct rpc *rpc, const struct call *call, void *context)
 {
     struct contender *contender = context;
-    const struct kv_put_result *result = call->result;
-    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_CREATED) {
+    const struct kv_put_result *result = call->response.result;
+    if (call->response.outcome != OUTCOME_OK && call->response.outcome != OUTCOME_CREATED) {
         rpc_fail_call(rpc, call);
         return;
     }
@@ -202,7 +202,7 @@ static void put_key(struct rpc *rpc, struct contender *contender)
 {
     struct arena *arena = rpc_arena(rpc);
     struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_PUT));
-    struct kv_put_args *args = call->args;
+    struct kv_put_args *args = call->request.args;
     contender->key =
         joined(arena, contender->prefix, arena_printf(arena, "%llx", (unsigned long long)contender->lease));
     args->key = arena_copy(&call->arena, contender->key);
@@ -214,8 +214,8 @@ static void put_key(struct rpc *rpc, struct contender *contender)
 static void lease_created(struct rpc *rpc, const struct call *call, void *context)
 {
     struct contender *contender = context;
-    const struct lease_result *result = call->result;
-    if (call->outcome != OUTCOME_CREATED) {
+    const struct lease_result *result = call->response.result;
+    if (call->response.outcome != OUTCOME_CREATED) {
         rpc_fail_call(rpc, call);
         return;
     }
@@ -237,7 +237,7 @@ void contender_start(struct rpc *rpc)
         put_key(rpc, contender);
     } else {
         struct call *call = rpc_call_new(rpc, operation_lease_create);
-        struct lease_create_args *args = call->args;
+        struct lease_create_args *args = call->request.args;
         args->ttl_ms = DEFAULT_TTL_MS;
         rpc_submit(rpc, call, lease_created, contender);
     }
@@ -265,7 +265,7 @@ void contender_close(struct rpc *rpc)
     if (contender->has_won || !contender->put_revision) return;
     if (!created && (!contender->predecessor_created || rpc_was_denied(rpc))) return;
     struct call *call = rpc_call_new(rpc, operation_txn);
-    struct txn_args *txn = call->args;
+    struct txn_args *txn = call->request.args;
     struct operation_item *items = arena_alloc(&call->arena, 3 * sizeof *items);
     items[0] = item_of(&call->arena, KV_OP_DELETE, &(struct kv_delete_args){.key = contender->key});
     items[1] = item_of(&call->arena, KV_OP_COMPARE,

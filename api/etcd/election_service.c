@@ -131,9 +131,9 @@ static void report(struct rpc *rpc, struct observer *observer, uint64_t revision
 
 static void watch_began(struct rpc *rpc, const struct call *call, void *observer)
 {
-    if (call->outcome == OUTCOME_REVISION_GONE)
+    if (call->response.outcome == OUTCOME_REVISION_GONE)
         search(rpc, observer);
-    else if (call->outcome != OUTCOME_OK)
+    else if (call->response.outcome != OUTCOME_OK)
         rpc_fail_call(rpc, call);
 }
 
@@ -183,8 +183,8 @@ static void watch_leader(struct rpc *rpc, struct observer *observer, uint64_t si
     struct call *call = observer->leader.create_revision
                             ? watch_call_new(rpc, observer->leader.key, (struct slice){0})
                             : watch_call_new(rpc, observer->prefix, observer->end);
-    call->since_given = true;
-    call->since = since;
+    call->request.since_given = true;
+    call->request.since = since;
     observer->watch = rpc_submit_stream(rpc, call, &handler, observer);
 }
 
@@ -193,8 +193,8 @@ static void read_part(struct rpc *rpc, struct observer *observer, const struct k
 static void part_read(struct rpc *rpc, const struct call *call, void *context)
 {
     struct observer *observer = context;
-    const struct kv_range_result *part = call->result;
-    if (call->outcome != OUTCOME_OK) {
+    const struct kv_range_result *part = call->response.result;
+    if (call->response.outcome != OUTCOME_OK) {
         rpc_fail_call(rpc, call);
         return;
     }
@@ -222,7 +222,7 @@ static void part_read(struct rpc *rpc, const struct call *call, void *context)
 static void read_part(struct rpc *rpc, struct observer *observer, const struct kv_range_result *previous)
 {
     struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_RANGE));
-    struct kv_range_args *args = call->args;
+    struct kv_range_args *args = call->request.args;
     *args = (struct kv_range_args){.prefix = arena_copy(&call->arena, observer->keys.prefix),
                                    .from = arena_copy(&call->arena, observer->keys.from),
                                    .to = arena_copy(&call->arena, observer->keys.to),

@@ -19,14 +19,14 @@ struct reading {
 static void submit(struct rpc *rpc, struct reading *reading, bool stale, rpc_done *done)
 {
     struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_RANGE));
-    struct kv_range_args *args = call->args;
+    struct kv_range_args *args = call->request.args;
     *args = reading->next;
     args->key = arena_copy(&call->arena, args->key);
     args->prefix = arena_copy(&call->arena, args->prefix);
     args->from = arena_copy(&call->arena, args->from);
     args->to = arena_copy(&call->arena, args->to);
-    call->stale = stale;
-    call->continues = args->continued;
+    call->request.stale = stale;
+    call->request.continues = args->continued;
     rpc_submit(rpc, call, done, reading);
 }
 
@@ -35,8 +35,8 @@ static void submit(struct rpc *rpc, struct reading *reading, bool stale, rpc_don
 static const struct kv_range_result *result_of(struct rpc *rpc, const struct reading *reading,
                                                const struct call *call)
 {
-    if (call->outcome == OUTCOME_OK) return call->result;
-    if (call->outcome == OUTCOME_REVISION_GONE && reading->range.at == reading->revision)
+    if (call->response.outcome == OUTCOME_OK) return call->response.result;
+    if (call->response.outcome == OUTCOME_REVISION_GONE && reading->range.at == reading->revision)
         rpc_fail(rpc, RPC_UNAVAILABLE,
                  "coordd: the revision left the event history while the range was being read; retry, or read "
                  "a smaller range");
@@ -146,7 +146,7 @@ static void part_read(struct rpc *rpc, const struct call *call, void *context)
     const struct kv_range_result *part = result_of(rpc, reading, call);
     if (!part) return;
     bool first = !reading->revision, paging = reading->known.from.size > 0;
-    if (first) reading->revision = call->revision;
+    if (first) reading->revision = call->response.revision;
     reading->range.at = part->revision;
     if (first && !part->cursor.size && !paging && reading->next.keys_only == reading->range.keys_only) {
         reading->joined = *part;

@@ -114,11 +114,12 @@ void *etcd_response_of(struct arena *arena, const struct operation *operation, c
 void etcd_kv_fail(struct rpc *rpc, const struct call *call)
 {
     struct call cause = *call;
-    while (cause.outcome == OUTCOME_TXN_REFUSED) {
-        const struct operation_result *inner = ((const struct txn_refusal *)cause.result)->refused.items;
-        cause.outcome = inner->outcome;
-        cause.result = inner->data;
-        cause.detail = inner->detail;
+    while (cause.response.outcome == OUTCOME_TXN_REFUSED) {
+        const struct operation_result *inner =
+            ((const struct txn_refusal *)cause.response.result)->refused.items;
+        cause.response.outcome = inner->outcome;
+        cause.response.result = inner->data;
+        cause.response.detail = inner->detail;
     }
     rpc_fail_call(rpc, &cause);
 }

@@ -11,12 +11,13 @@ struct continuation {
 static void applied(struct rpc *rpc, const struct call *call, void *context)
 {
     const struct continuation *next = context;
-    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_CREATED) {
+    if (call->response.outcome != OUTCOME_OK && call->response.outcome != OUTCOME_CREATED) {
         etcd_kv_fail(rpc, call);
         return;
     }
-    struct etcd_header header = rpc_header(rpc, call->revision);
-    next->done(rpc, etcd_response_of(rpc_arena(rpc), call->operation, call->result, header), next->context);
+    struct etcd_header header = rpc_header(rpc, call->response.revision);
+    next->done(rpc, etcd_response_of(rpc_arena(rpc), call->request.operation, call->response.result, header),
+               next->context);
 }
 
 static bool are_serializable(const struct etcd_request_op *requests, size_t count)
@@ -45,8 +46,8 @@ static void submit_command(struct rpc *rpc, const struct etcd_request_op *reques
     struct continuation *next = arena_alloc(rpc_arena(rpc), sizeof *next);
     *next = (struct continuation){done, context};
     struct call *call = rpc_call_new(rpc, etcd_operation_of(request));
-    etcd_set_args(&call->arena, request, call->args);
-    call->stale = is_serializable(request->txn);
+    etcd_set_args(&call->arena, request, call->request.args);
+    call->request.stale = is_serializable(request->txn);
     rpc_submit(rpc, call, applied, next);
 }
 
@@ -92,8 +93,8 @@ static void txn(struct rpc *rpc, const void *request)
 static void compacted(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
-    if (call->outcome == OUTCOME_OK)
-        rpc_send(rpc, &(struct etcd_header_response){rpc_header(rpc, call->revision)});
+    if (call->response.outcome == OUTCOME_OK)
+        rpc_send(rpc, &(struct etcd_header_response){rpc_header(rpc, call->response.revision)});
     else
         etcd_kv_fail(rpc, call);
 }
@@ -107,7 +108,7 @@ static void compact(struct rpc *rpc, const void *message)
         return;
     }
     struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_COMPACT));
-    ((struct kv_compact_args *)call->args)->revision = (uint64_t)request->revision;
+    ((struct kv_compact_args *)call->request.args)->revision = (uint64_t)request->revision;
     rpc_submit(rpc, call, compacted, NULL);
 }
 

@@ -20,13 +20,13 @@ enum {
 static struct call *lease_call(struct rpc *rpc, const struct operation *operation, int64_t id)
 {
     struct call *call = rpc_call_new(rpc, operation);
-    ((struct lease_id_args *)call->args)->id = id > 0 ? (uint64_t)id : NO_SUCH_LEASE;
+    ((struct lease_id_args *)call->request.args)->id = id > 0 ? (uint64_t)id : NO_SUCH_LEASE;
     return call;
 }
 
 static bool is_missing(const struct call *call)
 {
-    return call->outcome == OUTCOME_LEASE_NOT_FOUND || call->outcome == OUTCOME_LEASE_OVER;
+    return call->response.outcome == OUTCOME_LEASE_NOT_FOUND || call->response.outcome == OUTCOME_LEASE_OVER;
 }
 
 static int64_t seconds(uint64_t ms)
@@ -39,11 +39,11 @@ static int64_t seconds(uint64_t ms)
 static void granted(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
-    const struct lease_result *lease = call->result;
-    if (call->outcome != OUTCOME_CREATED)
+    const struct lease_result *lease = call->response.result;
+    if (call->response.outcome != OUTCOME_CREATED)
         rpc_fail_call(rpc, call);
     else
-        rpc_send(rpc, &(struct etcd_lease_grant_response){.header = rpc_header(rpc, call->revision),
+        rpc_send(rpc, &(struct etcd_lease_grant_response){.header = rpc_header(rpc, call->response.revision),
                                                           .id = (int64_t)lease->lease,
                                                           .ttl = seconds(lease->ttl_ms)});
 }
@@ -58,7 +58,7 @@ static void grant(struct rpc *rpc, const void *message)
                  "coordd chooses lease IDs itself; send LeaseGrant with ID 0 and use the ID in the response");
     } else {
         struct call *call = rpc_call_new(rpc, operation_lease_create);
-        struct lease_create_args *args = call->args;
+        struct lease_create_args *args = call->request.args;
         args->ttl_ms = (uint64_t)(request->ttl < TTL_MIN_S ? TTL_MIN_S : request->ttl) * 1000;
         rpc_submit(rpc, call, granted, NULL);
     }
@@ -67,10 +67,10 @@ static void grant(struct rpc *rpc, const void *message)
 static void revoked(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
-    if (call->outcome != OUTCOME_NOTHING)
+    if (call->response.outcome != OUTCOME_NOTHING)
         rpc_fail_call(rpc, call);
     else
-        rpc_send(rpc, &(struct etcd_header_response){rpc_header(rpc, call->revision)});
+        rpc_send(rpc, &(struct etcd_header_response){rpc_header(rpc, call->response.revision)});
 }
 
 static void revoke_lease(struct rpc *rpc, const void *message)
@@ -141,8 +141,8 @@ static void send_complete_renewals(struct rpc *rpc)
 static void renewed(struct rpc *rpc, const struct call *call, void *context)
 {
     struct queued_renewal *renewal = context;
-    if (call->outcome == OUTCOME_OK) {
-        const struct lease_result *lease = call->result;
+    if (call->response.outcome == OUTCOME_OK) {
+        const struct lease_result *lease = call->response.result;
         renewal->response.ttl = seconds(lease->expires_in_ms);
         if (!renewal->response.ttl)
             rpc_fail(rpc, RPC_FAILED_PRECONDITION,
@@ -152,7 +152,7 @@ static void renewed(struct rpc *rpc, const struct call *call, void *context)
     } else if (!is_missing(call)) {
         rpc_fail_call(rpc, call);
     }
-    renewal->response.header = rpc_header(rpc, call->revision);
+    renewal->response.header = rpc_header(rpc, call->response.revision);
     renewal->completed_ms = dispatcher_now_ms(rpc_dispatcher(rpc));
     send_complete_renewals(rpc); /* This sends nothing if the RPC has failed. */
 }
@@ -189,8 +189,8 @@ static void send_time_to_live(struct rpc *rpc, const struct call *call, void *co
 {
     (void)context;
     struct etcd_lease_time_to_live_response *response = rpc_state(rpc);
-    if (call->outcome == OUTCOME_OK) {
-        const struct lease_view *lease = call->result;
+    if (call->response.outcome == OUTCOME_OK) {
+        const struct lease_view *lease = call->response.result;
         const struct lease_tag *attached = lease->tags.items;
         struct slice *keys = arena_alloc(rpc_arena(rpc), lease->tags.count * sizeof *keys);
         size_t bytes = 0;
@@ -209,7 +209,7 @@ static void send_time_to_live(struct rpc *rpc, const struct call *call, void *co
         rpc_fail_call(rpc, call);
         return;
     }
-    response->header = rpc_header(rpc, call->revision);
+    response->header = rpc_header(rpc, call->response.revision);
     rpc_send(rpc, response);
 }
 
@@ -219,7 +219,7 @@ static void time_to_live(struct rpc *rpc, const void *message)
     struct etcd_lease_time_to_live_response *response = rpc_state(rpc);
     struct call *call = lease_call(rpc, operation_lease_get, request->id);
     response->id = request->id;
-    ((struct lease_id_args *)call->args)->tags_of = request->keys ? KV_CODE : 0;
+    ((struct lease_id_args *)call->request.args)->tags_of = request->keys ? KV_CODE : 0;
     rpc_submit(rpc, call, send_time_to_live, NULL);
 }
 
@@ -234,11 +234,11 @@ static void add_page(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
     struct buffer *ids = rpc_state(rpc);
-    if (call->outcome != OUTCOME_OK) {
+    if (call->response.outcome != OUTCOME_OK) {
         rpc_fail_call(rpc, call);
         return;
     }
-    const struct lease_list_result *page = call->result;
+    const struct lease_list_result *page = call->response.result;
     const struct lease_view *leases = page->leases.items;
     if (!rpc_reserve(rpc, page->leases.count * sizeof(struct etcd_lease_id))) return;
     for (size_t i = 0; i < page->leases.count; i++)
@@ -247,7 +247,7 @@ static void add_page(struct rpc *rpc, const struct call *call, void *context)
         request_page(rpc, page->cursor);
     else
         rpc_send(rpc, &(struct etcd_lease_leases_response){
-                          .header = rpc_header(rpc, call->revision),
+                          .header = rpc_header(rpc, call->response.revision),
                           .leases = {.items = (const void *)ids->data,
                                      .count = ids->size / sizeof(struct etcd_lease_id)}});
 }
@@ -255,7 +255,7 @@ static void add_page(struct rpc *rpc, const struct call *call, void *context)
 static void request_page(struct rpc *rpc, uint64_t cursor)
 {
     struct call *call = rpc_call_new(rpc, operation_lease_list);
-    *(struct lease_list_args *)call->args =
+    *(struct lease_list_args *)call->request.args =
         (struct lease_list_args){.limit = LEASE_PAGE_MAX, .cursor = cursor};
     rpc_submit(rpc, call, add_page, NULL);
 }

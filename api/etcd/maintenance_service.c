@@ -11,12 +11,12 @@ static void send_status(struct rpc *rpc, const struct call *call, void *context)
 {
     (void)context;
     const struct node_view *view = dispatcher_view(rpc_dispatcher(rpc));
-    const struct auth_me *caller = call->outcome == OUTCOME_OK ? call->result : NULL;
-    if (call->outcome == OUTCOME_UNAUTHENTICATED) {
+    const struct auth_me *caller = call->response.outcome == OUTCOME_OK ? call->response.result : NULL;
+    if (call->response.outcome == OUTCOME_UNAUTHENTICATED) {
         rpc_fail_call(rpc, call);
         return;
     }
-    uint64_t applied = call->revision > view->applied ? call->revision : view->applied;
+    uint64_t applied = call->response.revision > view->applied ? call->response.revision : view->applied;
     struct slice errors[1 + VIEW_MEMBERS_MAX];
     struct etcd_status_response response = {
         .header = rpc_header(rpc, applied),
@@ -44,7 +44,7 @@ static void status(struct rpc *rpc, const void *message)
 {
     (void)message;
     struct call *call = rpc_call_new(rpc, operation_by_name(SLICE("auth.me")));
-    call->stale = true;
+    call->request.stale = true;
     rpc_submit(rpc, call, send_status, NULL);
 }
 

@@ -115,9 +115,10 @@ static bool has_capacity(const struct rpc *rpc, size_t more)
 static void fail_for_capacity(struct rpc *rpc)
 {
     metric_add(&rpc->host->dispatcher->metrics->refused[REFUSED_BYTES], 1);
-    rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_OVERLOADED,
-                                      .detail = SLICE("this node has no memory left for so large a response; "
-                                                      "retry later, or request fewer keys")});
+    rpc_fail_call(
+        rpc, &(struct call){.response.outcome = OUTCOME_OVERLOADED,
+                            .response.detail = SLICE("this node has no memory left for so large a response; "
+                                                     "retry later, or request fewer keys")});
 }
 
 bool rpc_reserve(struct rpc *rpc, size_t bytes)
@@ -312,7 +313,8 @@ static bool admit(struct rpc *rpc, size_t size)
     if (problem.outcome == OUTCOME_TOO_MANY_REQUESTS && (rpc->method->flags & RPC_CLIENT_STREAM))
         rpc_finish(rpc, (struct rpc_status){RPC_UNAVAILABLE, ETCD_TOO_MANY_REQUESTS.message});
     else
-        rpc_fail_call(rpc, &(struct call){.outcome = problem.outcome, .detail = problem.detail});
+        rpc_fail_call(rpc,
+                      &(struct call){.response.outcome = problem.outcome, .response.detail = problem.detail});
     return false;
 }
 
@@ -454,7 +456,8 @@ static void check_leader(struct rpc_host *host, uint64_t now_ms)
         host->leaderless_ms = now_ms;
     } else if (now_ms >= host->leaderless_ms + LEADERLESS_MS) {
         for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
-            if (is_leader_stream(rpc)) rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_NO_LEADER});
+            if (is_leader_stream(rpc))
+                rpc_fail_call(rpc, &(struct call){.response.outcome = OUTCOME_NO_LEADER});
     }
 }
 

@@ -116,7 +116,8 @@ static void complete(struct rpc_call *call, const struct call *response)
     rpc_done *done = call->done;
     void *context = call->context;
     const struct operation *submitted = call->exchange.operation;
-    if (submitted && submitted->kind == OPERATION_COMMAND && !may_have_taken_effect(response->outcome))
+    if (submitted && submitted->kind == OPERATION_COMMAND &&
+        !may_have_taken_effect(response->response.outcome))
         rpc->commands--;
     destroy(call);
     done(rpc, response, context);
@@ -136,9 +137,9 @@ static void send_response(struct exchange *exchange, struct call *call)
 
 static void send_error(struct exchange *exchange, const struct problem *problem)
 {
-    complete(call_of(exchange), &(struct call){.operation = exchange->operation,
-                                               .outcome = problem->outcome,
-                                               .detail = problem->detail});
+    complete(call_of(exchange), &(struct call){.request.operation = exchange->operation,
+                                               .response.outcome = problem->outcome,
+                                               .response.detail = problem->detail});
 }
 
 /* --- streams --- */
@@ -146,8 +147,9 @@ static void send_error(struct exchange *exchange, const struct problem *problem)
 static void stream_begin(struct exchange *exchange)
 {
     struct rpc_call *call = call_of(exchange);
-    struct call accepted = {
-        .operation = exchange->operation, .outcome = OUTCOME_OK, .revision = exchange->stream_revision};
+    struct call accepted = {.request.operation = exchange->operation,
+                            .response.outcome = OUTCOME_OK,
+                            .response.revision = exchange->stream_revision};
     call->rpc->has_streams = true;
     call->done(call->rpc, &accepted, call->context);
 }
@@ -271,8 +273,8 @@ static size_t metrics_row_of(struct rpc_host *host, const struct operation *oper
 struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 {
     struct call *call = call_new();
-    call->operation = operation;
-    call->args = record_with_defaults(operation->args, &call->arena);
+    call->request.operation = operation;
+    call->request.args = record_with_defaults(operation->args, &call->arena);
     call_identify(&rpc->admission, call, &rpc->info);
     return call;
 }
@@ -281,15 +283,15 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call)
 {
     struct problem problem = {0};
-    size_t row = metrics_row_of(rpc->host, call->operation);
+    size_t row = metrics_row_of(rpc->host, call->request.operation);
     exchange_open_part(exchange, &rpc->admission, &call_protocol);
     if (!call_prepare(exchange, call, &rpc->info, &problem)) {
-        call->outcome = problem.outcome;
-        call->detail = problem.detail;
+        call->response.outcome = problem.outcome;
+        call->response.detail = problem.detail;
         metrics_request(rpc->host->dispatcher->metrics, row, problem.outcome, 0);
         return false;
     }
-    rpc->commands += call->operation->kind == OPERATION_COMMAND;
+    rpc->commands += call->request.operation->kind == OPERATION_COMMAND;
     call_submit(exchange, call, row);
     return true;
 }
@@ -340,9 +342,9 @@ static struct rpc_status certificate_expired(const struct rpc *rpc)
 void rpc_fail_call(struct rpc *rpc, const struct call *call)
 {
     bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
-    bool unauthenticated = call->outcome == OUTCOME_UNAUTHENTICATED;
+    bool unauthenticated = call->response.outcome == OUTCOME_UNAUTHENTICATED;
     if (rpc->finished) return;
-    rpc->denied = unauthenticated || call->outcome == OUTCOME_FORBIDDEN;
+    rpc->denied = unauthenticated || call->response.outcome == OUTCOME_FORBIDDEN;
     /* clientv3 repeats a request after etcd's own errors for a missing or invalid token. That is safe for a
      * method whose `close` undoes its commands. */
     if (unauthenticated && rpc->commands && !rpc->method->close)
@@ -351,12 +353,12 @@ void rpc_fail_call(struct rpc *rpc, const struct call *call)
                                                "revoked; the request may have been applied"));
     else if (unauthenticated && rpc->admission.connection->certificate_expired)
         rpc_finish(rpc, certificate_expired(rpc));
-    else if (rpc->commands && problem_facts(call->outcome)->retryable)
+    else if (rpc->commands && problem_facts(call->response.outcome)->retryable)
         rpc_finish(rpc, ETCD_TIMED_OUT);
     else if (unauthenticated && anonymous)
         rpc_finish(rpc, ETCD_USER_EMPTY);
     else
-        rpc_finish(rpc, rpc_status_of(call->outcome, call->detail, &rpc->arena));
+        rpc_finish(rpc, rpc_status_of(call->response.outcome, call->response.detail, &rpc->arena));
 }
 
 bool rpc_was_denied(const struct rpc *rpc)
@@ -369,5 +371,5 @@ void rpc_host_end_expired(struct rpc_host *host)
 {
     for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
         if (!rpc->finished && rpc->admission.connection->certificate_expired && !rpc_awaits_command(rpc))
-            rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_UNAUTHENTICATED});
+            rpc_fail_call(rpc, &(struct call){.response.outcome = OUTCOME_UNAUTHENTICATED});
 }

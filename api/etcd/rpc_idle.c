@@ -63,12 +63,12 @@ void rpc_supervise(struct rpc *rpc)
 /* After any other failure, such as the lack of a leader, the next check tries again. */
 static void on_identity(struct rpc *rpc, const struct call *call, void *context)
 {
-    const struct auth_me *me = call->outcome == OUTCOME_OK ? call->result : NULL;
+    const struct auth_me *me = call->response.outcome == OUTCOME_OK ? call->response.result : NULL;
     bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
     (void)context;
     rpc->authenticated = me && (!anonymous || me->all || me->rules.count);
-    if (!rpc->authenticated && (me || call->outcome == OUTCOME_UNAUTHENTICATED) && is_idle(rpc))
-        rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_UNAUTHENTICATED});
+    if (!rpc->authenticated && (me || call->response.outcome == OUTCOME_UNAUTHENTICATED) && is_idle(rpc))
+        rpc_fail_call(rpc, &(struct call){.response.outcome = OUTCOME_UNAUTHENTICATED});
 }
 
 /* A stream of requests yields before the node has to reject new streams. A single request may be an upload that

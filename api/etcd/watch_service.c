@@ -76,14 +76,15 @@ static void refuse(struct watch_rpc *state, struct slice reason)
 static void handle_failure(struct watch_rpc *state, const struct call *call)
 {
     const struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
-    const struct outcome_facts *facts = problem_facts(call->outcome);
-    struct slice detail = call->detail.size ? call->detail : slice_text(facts->title);
-    bool full = call->outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;
-    if (call->outcome == OUTCOME_FORBIDDEN)
+    const struct outcome_facts *facts = problem_facts(call->response.outcome);
+    struct slice detail = call->response.detail.size ? call->response.detail : slice_text(facts->title);
+    bool full =
+        call->response.outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;
+    if (call->response.outcome == OUTCOME_FORBIDDEN)
         refuse(state, SLICE("rpc error: code = PermissionDenied desc = etcdserver: permission denied"));
-    else if (call->outcome == OUTCOME_UNAUTHENTICATED && !state->has_token)
+    else if (call->response.outcome == OUTCOME_UNAUTHENTICATED && !state->has_token)
         refuse(state, SLICE("rpc error: code = InvalidArgument desc = etcdserver: user name is empty"));
-    else if (call->outcome == OUTCOME_UNAUTHENTICATED)
+    else if (call->response.outcome == OUTCOME_UNAUTHENTICATED)
         refuse(state, SLICE("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"));
     else if (full || facts->status < 500)
         refuse(state, detail);
@@ -121,14 +122,14 @@ static void node_responded(struct rpc *rpc, const struct call *call, void *conte
     struct watch *watch = context;
     state->creating = NULL;
     rpc_pause(rpc, false);
-    if (call->outcome == OUTCOME_OK) {
-        send_created(state, watch, call->revision);
-        add_watch(state, watch, call->revision);
+    if (call->response.outcome == OUTCOME_OK) {
+        send_created(state, watch, call->response.revision);
+        add_watch(state, watch, call->response.revision);
         watch_deliver(state);
         return;
     }
-    if (call->outcome == OUTCOME_REVISION_GONE) {
-        const struct watch_refused *refused = call->result;
+    if (call->response.outcome == OUTCOME_REVISION_GONE) {
+        const struct watch_refused *refused = call->response.result;
         send_created(state, watch, refused->revision);
         send_canceled(state, watch->id, refused->oldest + 1, (struct slice){0});
     } else {
@@ -162,22 +163,23 @@ static void create(struct watch_rpc *state, const struct etcd_watch_create_reque
         return;
     }
     struct call *call = watch_call_new(state->rpc, key, request->range_end);
-    struct watch_keys_args *args = call->args;
+    struct watch_keys_args *args = call->request.args;
     for (size_t i = 0; i < request->filters.count; i++) {
         args->no_puts |= request->filters.items[i] == ETCD_FILTER_NOPUT;
         args->no_deletes |= request->filters.items[i] == ETCD_FILTER_NODELETE;
     }
-    state->has_token = call->caller->kind != CALLER_NOBODY && call->caller->kind != CALLER_CERTIFICATE;
-    if (request->prev_kv) call->form = STREAM_ETCD_PREV;
-    call->since_given = request->start_revision > 0;
-    call->since = call->since_given ? (uint64_t)request->start_revision - 1 : 0;
+    state->has_token =
+        call->request.caller->kind != CALLER_NOBODY && call->request.caller->kind != CALLER_CERTIFICATE;
+    if (request->prev_kv) call->request.form = STREAM_ETCD_PREV;
+    call->request.since_given = request->start_revision > 0;
+    call->request.since = call->request.since_given ? (uint64_t)request->start_revision - 1 : 0;
     struct watch *watch = memory_new(sizeof *watch);
     *watch = (struct watch){.id = request->watch_id,
                             .progress_notify = request->progress_notify,
                             .fragment = request->fragment,
                             .number = call->number,
-                            .complete = call->since,
-                            .replaying = call->since_given};
+                            .complete = call->request.since,
+                            .replaying = call->request.since_given};
     state->creating = watch;
     rpc_pause(state->rpc, true);
     watch->call = rpc_submit_stream(state->rpc, call, &handler, watch);
@@ -187,12 +189,12 @@ struct call *watch_call_new(struct rpc *rpc, struct slice key, struct slice rang
 {
     struct call *call = rpc_call_new(rpc, operation_by_code(WATCH_KEYS_CODE));
     struct etcd_keys keys = etcd_keys_of(&call->arena, key, range_end);
-    *(struct watch_keys_args *)call->args =
+    *(struct watch_keys_args *)call->request.args =
         (struct watch_keys_args){.key = arena_copy(&call->arena, keys.key),
                                  .prefix = arena_copy(&call->arena, keys.prefix),
                                  .from = arena_copy(&call->arena, keys.from),
                                  .to = arena_copy(&call->arena, keys.to)};
-    call->form = STREAM_ETCD;
+    call->request.form = STREAM_ETCD;
     return call;
 }
 

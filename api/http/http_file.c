@@ -119,16 +119,16 @@ void file_send(struct loop *loop, h2o_req_t *req, struct call *call)
 {
     struct file_body *body = h2o_mem_alloc_shared(&req->pool, sizeof *body, close_file);
     struct reply reply = {.status = 200,
-                          .type = operation_raw_type(call->operation),
-                          .revision = call->revision,
+                          .type = operation_raw_type(call->request.operation),
+                          .revision = call->response.revision,
                           .has_revision = true};
     *body = (struct file_body){.generator = {send_next, NULL},
                                .req = req,
                                .loop = loop,
-                               .file = call->file,
-                               .size = call->file_size,
+                               .file = call->response.file,
+                               .size = call->response.file_size,
                                .piece = h2o_mem_alloc_pool(&req->pool, PIECE_BYTES)};
-    call->file_size = 0; /* The request owns the descriptor now. */
+    call->response.file_size = 0; /* The request owns the descriptor now. */
     bool head_only = h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"));
     if (!head_only) extend_read_timeout(req);
     send_head(loop, req, &reply, body->size, &body->generator);

@@ -173,12 +173,13 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
     struct request *request = request_of(exchange);
     struct loop *loop = request->connection->loop;
     request_release(request);
-    if (call_allows_page(call) || call->file_size) return 0;
+    if (call_allows_page(call) || call->response.file_size) return 0;
     loop->scratch.size = 0;
     if (request->mcp)
         loop->reply = mcp_reply_to_call(request, call, &loop->scratch);
-    else if (exchange->operation->kind == OPERATION_STREAM && wants_error_event(request->req, call->outcome))
-        loop->reply = reply_with_error_event(loop, call->outcome, call->detail);
+    else if (exchange->operation->kind == OPERATION_STREAM &&
+             wants_error_event(request->req, call->response.outcome))
+        loop->reply = reply_with_error_event(loop, call->response.outcome, call->response.detail);
     else
         loop->reply = reply_to_call(request->route, call, request->form, &loop->scratch);
     return loop->scratch.size;
@@ -189,11 +190,11 @@ static void send_response(struct exchange *exchange, struct call *call)
     struct request *request = request_of(exchange);
     struct loop *loop = request->connection->loop;
     if (call_allows_page(call))
-        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method),
-                   slice_text(call->page->path), (struct slice){0});
-    else if (call->file_size)
+        serve_page(loop, request->req, call->request.page, slice_of_iovec(request->req->input.method),
+                   slice_text(call->request.page->path), (struct slice){0});
+    else if (call->response.file_size)
         file_send(loop, request->req, call);
-    else if (loop->reply.status == 401 || problem_facts(call->outcome)->status == 403)
+    else if (loop->reply.status == 401 || problem_facts(call->response.outcome)->status == 403)
         send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
     else
         send_reply(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));

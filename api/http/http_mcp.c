@@ -65,12 +65,13 @@ static struct parsed parse(struct request *request, const struct request_head *h
                            &parsed.status, &loop->scratch);
     if (parsed.step == MCP_SUBMIT && request->mcp->tool)
         parsed.step = reject_conditions(&head->conditions, call, &parsed.problem);
-    if (call->operation && call->operation->path) {
-        parsed.route = routes_for(loop->api->routes, call->operation);
-        parsed.vital = call_is_vital(call->operation);
+    if (call->request.operation && call->request.operation->path) {
+        parsed.route = routes_for(loop->api->routes, call->request.operation);
+        parsed.vital = call_is_vital(call->request.operation);
     } else {
         struct route *route = h2o_mem_alloc_pool(&request->req->pool, sizeof *route);
-        *route = (struct route){.operation = call->operation, .number = metrics_row_of_pages(loop->metrics)};
+        *route = (struct route){.operation = call->request.operation,
+                                .number = metrics_row_of_pages(loop->metrics)};
         parsed.route = route;
     }
     return parsed;
@@ -79,7 +80,8 @@ static struct parsed parse(struct request *request, const struct request_head *h
 /* Returns false and sets the problem if the message is invalid or exceeds a limit. */
 static bool admit(struct request *request, const struct request_info *info, struct parsed *parsed)
 {
-    if (!parsed->vital && !request_admit(request, parsed->call->caller, info->body_size, &parsed->problem))
+    if (!parsed->vital &&
+        !request_admit(request, parsed->call->request.caller, info->body_size, &parsed->problem))
         return false;
     return parsed->step == MCP_RESPOND ||
            (parsed->step == MCP_SUBMIT &&
@@ -208,7 +210,7 @@ static void reject_in_batch(const struct batch *batch, struct parsed *parsed)
         parsed->problem = (struct problem){
             .outcome = OUTCOME_OVERLOADED,
             .detail = SLICE("the call did not run, because an earlier call of its batch was interrupted")};
-    else if (record_number(call->operation->args, call->args, "wait"))
+    else if (record_number(call->request.operation->args, call->request.args, "wait"))
         parsed->problem =
             (struct problem){.outcome = OUTCOME_BAD_FIELD,
                              .field = SLICE("wait"),

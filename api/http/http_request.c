@@ -86,17 +86,18 @@ static void serve_protected_page(struct request *request, const struct request_h
     struct problem problem = {0};
     struct call *call = call_new();
     call_identify(&request->exchange, call, &info);
-    call->operation = &operation_metrics_read;
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    call->page = page;
-    call->stale = true;
+    call->request.operation = &operation_metrics_read;
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    call->request.page = page;
+    call->request.stale = true;
     if (!call_prepare(&request->exchange, call, &info, &problem)) {
         refuse(loop, request->req, metrics_row_of_pages(loop->metrics), &problem);
         call_free(call);
         return;
     }
     struct route *route = h2o_mem_alloc_pool(&request->req->pool, sizeof *route);
-    *route = (struct route){.operation = call->operation, .number = metrics_row_of_pages(loop->metrics)};
+    *route =
+        (struct route){.operation = call->request.operation, .number = metrics_row_of_pages(loop->metrics)};
     request->form = REPLY_JSON;
     request_submit(request, route, call);
 }
@@ -135,9 +136,9 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
                            struct slice query, struct call *call, struct problem *problem)
 {
     const struct operation *operation = match->route->operation;
-    call->args = arena_alloc(&call->arena, operation->args->size);
+    call->request.args = arena_alloc(&call->arena, operation->args->size);
     struct argument argument = {
-        .setting = {.record = operation->args, .data = call->args, .arena = &call->arena},
+        .setting = {.record = operation->args, .data = call->request.args, .arena = &call->arena},
         .shown = operation->shown,
         .problem = problem};
     for (size_t i = 0; i < match->route->part_count; i++)
@@ -149,13 +150,13 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
         return false;
     if (!conditions_apply(&head->conditions, operation, &argument, call)) return false;
     if (!read_body(match->route, &argument, slice_of_iovec(req->entity))) return false;
-    call->stale = options.stale;
-    call->min_revision = options.min_revision;
-    call->since_given = options.since_given;
-    call->since = options.since;
-    call->wait_ms = options.wait_ms;
+    call->request.stale = options.stale;
+    call->request.min_revision = options.min_revision;
+    call->request.since_given = options.since_given;
+    call->request.since = options.since;
+    call->request.wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
-    call->warning = problem->warning;
+    call->response.warning = problem->warning;
     empty_put_warn(call, &argument, path_fields);
     return true;
 }
@@ -198,15 +199,15 @@ static void serve_operation(struct request *request, const struct request_head *
         call_free(call);
         return;
     }
-    bool admitted = vital || request_admit(request, call->caller, req->entity.len, &problem);
+    bool admitted = vital || request_admit(request, call->request.caller, req->entity.len, &problem);
     if (admitted && found) {
         if (match.route->array && body_is_array(slice_of_iovec(req->entity)))
             match.route = match.route->array;
-        call->operation = match.route->operation;
-        if (choose_form(request, head->accept, call->operation, &problem) &&
+        call->request.operation = match.route->operation;
+        if (choose_form(request, head->accept, call->request.operation, &problem) &&
             read_arguments(req, head, &match, query, call, &problem) &&
             call_prepare(&request->exchange, call, &info, &problem)) {
-            if (call->operation->kind == OPERATION_STREAM)
+            if (call->request.operation->kind == OPERATION_STREAM)
                 request_submit_stream(request, match.route, call);
             else
                 request_submit(request, match.route, call);

@@ -89,17 +89,17 @@ struct reply reply_with_error_event(struct loop *loop, enum outcome outcome, str
 void request_submit_stream(struct request *request, const struct route *route, struct call *call)
 {
     h2o_req_t *req = request->req;
-    call->form = form_of(request);
+    call->request.form = form_of(request);
     if (h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"))) {
-        struct reply reply = stream_reply(call->form);
+        struct reply reply = stream_reply(call->request.form);
         exchange_close(&request->exchange);
         send_reply(request->connection->loop, req, &reply, (struct slice){0});
         call_free(call);
         return;
     }
-    if (call->warning.size)
-        request->warning =
-            slice_of_iovec(h2o_strdup(&req->pool, (const char *)call->warning.data, call->warning.size));
-    call->event_source = is_event_source(req);
+    if (call->response.warning.size)
+        request->warning = slice_of_iovec(
+            h2o_strdup(&req->pool, (const char *)call->response.warning.data, call->response.warning.size));
+    call->request.event_source = is_event_source(req);
     request_submit(request, route, call);
 }

@@ -86,17 +86,18 @@ static void write_success(const struct call *call, enum reply_form form, struct 
     if (reply->status == 204 || reply->status == 304) return;
     if (call_is_truncated(call)) form = REPLY_JSON; /* The other forms cannot show what is missing. */
     reply->type = form == REPLY_PLAIN ? "text/plain; charset=utf-8"
-                  : form == REPLY_RAW ? operation_raw_type(call->operation)
+                  : form == REPLY_RAW ? operation_raw_type(call->request.operation)
                                       : "application/json";
-    if (form == REPLY_RAW && call->shape) {
+    if (form == REPLY_RAW && call->response.shape) {
         struct slice value;
-        const struct field *field = record_field(call->shape, SLICE("value"));
-        memcpy(&value, (const char *)call->result + field->offset, sizeof value);
+        const struct field *field = record_field(call->response.shape, SLICE("value"));
+        memcpy(&value, (const char *)call->response.result + field->offset, sizeof value);
         buffer_add_slice(body, value);
         return;
     }
-    if (form == REPLY_PLAIN && call->shape && call->shape == call->operation->result) {
-        plain_write(call->operation, call->result, body);
+    if (form == REPLY_PLAIN && call->response.shape &&
+        call->response.shape == call->request.operation->result) {
+        plain_write(call->request.operation, call->response.result, body);
         return;
     }
     call_result_json(call, body);
@@ -121,7 +122,7 @@ static void set_id(const struct field *field, const void *data, struct reply *re
 static void set_first_headers(const struct route *route, const struct call *call, struct reply *reply)
 {
     struct list list;
-    memcpy(&list, (const char *)call->result + route->listed->offset, sizeof list);
+    memcpy(&list, (const char *)call->response.result + route->listed->offset, sizeof list);
     if (!list.count) return;
     const struct field *expires = record_field(route->listed->record, SLICE("expires_in_ms"));
     if (route->listed_id) set_id(route->listed_id, list.items, reply);
@@ -138,17 +139,18 @@ static void set_cursor(const struct field *field, const void *data, struct reply
 
 static void set_result_headers(const struct route *route, const struct call *call, struct reply *reply)
 {
-    if (call->shape != route->operation->result || !call->result) return;
-    if (route->id) set_id(route->id, call->result, reply);
+    if (call->response.shape != route->operation->result || !call->response.result) return;
+    if (route->id) set_id(route->id, call->response.result, reply);
     if (route->listed) set_first_headers(route, call, reply);
-    if (route->cursor) set_cursor(route->cursor, call->result, reply);
-    if (route->token) reply->token = number_at(route->token, call->result);
-    if (route->lease) reply->lease = number_at(route->lease, call->result);
-    if (route->revision) reply->revision = number_at(route->revision, call->result);
+    if (route->cursor) set_cursor(route->cursor, call->response.result, reply);
+    if (route->token) reply->token = number_at(route->token, call->response.result);
+    if (route->lease) reply->lease = number_at(route->lease, call->response.result);
+    if (route->revision) reply->revision = number_at(route->revision, call->response.result);
     reply->has_revision |= route->revision != NULL;
-    if (route->expires_in_ms) reply->expires_in_ms = number_at(route->expires_in_ms, call->result);
-    if (route->version) reply->version = number_at(route->version, call->result);
-    if (route->create_revision) reply->create_revision = number_at(route->create_revision, call->result);
+    if (route->expires_in_ms) reply->expires_in_ms = number_at(route->expires_in_ms, call->response.result);
+    if (route->version) reply->version = number_at(route->version, call->response.result);
+    if (route->create_revision)
+        reply->create_revision = number_at(route->create_revision, call->response.result);
     bool none = route->expires_in_ms && (route->expires_in_ms->flags & FIELD_NULL) && !reply->expires_in_ms;
     if (route->expires_in_ms) reply->has_expires = !none && reply->expires_in_ms != RECORD_UNKNOWN;
 }
@@ -180,40 +182,41 @@ struct reply reply_to_problem(const struct problem *problem, struct buffer *body
 static bool names_who_asks(const struct call *call, const struct field *field)
 {
     const struct field *who = field->type == FIELD_RECORD ? &field->record->fields[0] : NULL;
-    const struct field *given = who ? record_field(call->operation->args, slice_text(who->name)) : NULL;
+    const struct field *given =
+        who ? record_field(call->request.operation->args, slice_text(who->name)) : NULL;
     const char *holder;
     struct slice name, asked;
     if (!given || who->type != FIELD_TEXT || given->type != FIELD_TEXT) return false;
-    memcpy(&holder, (const char *)call->result + field->offset, sizeof holder);
+    memcpy(&holder, (const char *)call->response.result + field->offset, sizeof holder);
     if (!holder) return false;
     memcpy(&name, holder + who->offset, sizeof name);
-    memcpy(&asked, (const char *)call->args + given->offset, sizeof asked);
+    memcpy(&asked, (const char *)call->request.args + given->offset, sizeof asked);
     return name.size && slice_equal(name, asked);
 }
 
 /* Somebody has it who is called like who asks: nobody but the client knows whether that is itself. */
 static struct slice detail_of(const struct call *call)
 {
-    const struct operation *operation = call->operation;
-    bool held =
-        problem_facts(call->outcome)->status == 423 && call->result && call->shape == operation->refusal;
-    if (!held || call->detail.size || !record_field(operation->args, SLICE("on_conflict")))
-        return call->detail;
-    bool takes_over = record_number(operation->args, call->args, "on_conflict") == OBJECT_TAKEOVER;
-    for (size_t i = 0; i < call->shape->field_count; i++)
-        if (names_who_asks(call, &call->shape->fields[i]))
+    const struct operation *operation = call->request.operation;
+    bool held = problem_facts(call->response.outcome)->status == 423 && call->response.result &&
+                call->response.shape == operation->refusal;
+    if (!held || call->response.detail.size || !record_field(operation->args, SLICE("on_conflict")))
+        return call->response.detail;
+    bool takes_over = record_number(operation->args, call->request.args, "on_conflict") == OBJECT_TAKEOVER;
+    for (size_t i = 0; i < call->response.shape->field_count; i++)
+        if (names_who_asks(call, &call->response.shape->fields[i]))
             return takes_over
                        ? SLICE("the holder has the same name, but a takeover is not possible if the grant "
                                "has a delay, has too few permits, or belongs to another identity")
                        : SLICE("the holder has the same name; if it is a crashed instance of this client, "
                                "retry with on_conflict=takeover");
-    return call->detail;
+    return call->response.detail;
 }
 
 struct reply reply_to_call(const struct route *route, const struct call *call, enum reply_form form,
                            struct buffer *body)
 {
-    struct reply reply = {.status = problem_facts(call->outcome)->status};
+    struct reply reply = {.status = problem_facts(call->response.outcome)->status};
     if (reply.status < 400) {
         write_success(call, form, &reply, body);
     } else {
@@ -221,16 +224,16 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
         problem.detail = detail_of(call);
         reply = reply_to_problem(&problem, body);
     }
-    reply.revision = call->revision;
-    reply.has_revision = call->revision != 0;
+    reply.revision = call->response.revision;
+    reply.has_revision = call->response.revision != 0;
     if (reply.status < 400) {
         set_result_headers(route, call, &reply);
         reply.tagged = route->tagged;
     }
     reply.warning = call_warning(call);
-    if (call->caller) reply.request = call->caller->request;
-    reply.replayed = call->replayed;
-    reply.has_age = call->stale;
-    reply.age_ms = call->age_ms;
+    if (call->request.caller) reply.request = call->request.caller->request;
+    reply.replayed = call->response.replayed;
+    reply.has_age = call->request.stale;
+    reply.age_ms = call->response.age_ms;
     return reply;
 }

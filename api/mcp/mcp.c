@@ -118,16 +118,16 @@ static bool write_tools(const struct mcp_request *request, const struct auth_me 
 bool mcp_write_response(const struct mcp_request *request, const struct call *call, struct problem *problem,
                         struct buffer *out)
 {
-    if (problem_facts(call->outcome)->status < 400) {
+    if (problem_facts(call->response.outcome)->status < 400) {
         if (!request->id[0]) return true;
-        if (!request->tool) return write_tools(request, call->result, problem, out);
+        if (!request->tool) return write_tools(request, call->response.result, problem, out);
         struct json json = begin_result(request, out);
         tool_write_success(request->tool, &request->options, call, &json);
         end_response(&json);
         return true;
     }
     *problem = call_problem(call);
-    if (!mcp_is_tool_result(request, call->outcome)) return false;
+    if (!mcp_is_tool_result(request, call->response.outcome)) return false;
     mcp_write_problem(request, problem, out);
     return true;
 }
@@ -232,8 +232,8 @@ static enum mcp_step notify(const struct message *message, struct call *call)
     *message->status = 202;
     if (is_id(id)) args->id = abort_id(message, id);
     if (!args->id.size) return MCP_RESPOND;
-    call->operation = operation_wait_abort;
-    call->args = args;
+    call->request.operation = operation_wait_abort;
+    call->request.args = args;
     return MCP_SUBMIT;
 }
 
@@ -254,12 +254,12 @@ static enum mcp_step call_tool(const struct message *message, struct call *call,
     if (arguments.data[0] != '{')
         return reject(message, 200, RPC_INVALID_PARAMS, "params.arguments must be an object");
     if (slice_is(name, TOOL_CREATE_KEY)) return create_key(message);
-    call->operation = request->tool = tool_find(name);
-    if (!call->operation)
+    call->request.operation = request->tool = tool_find(name);
+    if (!call->request.operation)
         return reject(message, 200, RPC_INVALID_PARAMS,
                       "params.name is not a tool; tools/list has the names");
     if (!tool_read_arguments(arguments, call, &request->options, problem)) return MCP_REJECT;
-    struct slice id = call->operation->undo ? abort_id(message, slice_text(request->id)) : SLICE("");
+    struct slice id = call->request.operation->undo ? abort_id(message, slice_text(request->id)) : SLICE("");
     if (id.size) tool_set_abort_id(call, id);
     return MCP_SUBMIT;
 }
@@ -324,9 +324,9 @@ static enum mcp_step dispatch(const struct message *message, struct call *call, 
     if (slice_is(message->method, "tools/call")) return call_tool(message, call, problem);
     if (slice_is(message->method, "tools/list")) {
         /* A stale read lets a host connect while the cluster has no leader. */
-        call->operation = operation_by_name(SLICE("auth.me"));
-        call->args = arena_alloc(&call->arena, call->operation->args->size);
-        call->stale = true;
+        call->request.operation = operation_by_name(SLICE("auth.me"));
+        call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+        call->request.stale = true;
         return MCP_SUBMIT;
     }
     if (!slice_is(message->method, "ping"))

@@ -79,9 +79,9 @@ static bool read_options(struct slice object, struct call *call, struct tool_opt
     struct slice cursor = {0};
     *options = (struct tool_options){.max_bytes = TOOL_BYTES_DEFAULT};
     if (!read_argument(object, &(struct tool_argument){.field = option_fields}, &argument)) return false;
-    if (!tool_reads_parts(call->operation)) return true;
+    if (!tool_reads_parts(call->request.operation)) return true;
     return read_string(object, "cursor", &argument, &cursor) &&
-           (!cursor.size || tool_parse_cursor(call->operation, cursor, options) ||
+           (!cursor.size || tool_parse_cursor(call->request.operation, cursor, options) ||
             argument_refuse(&argument, SLICE("cursor"),
                             "must be the cursor of the previous result, or the name of a field"));
 }
@@ -90,14 +90,14 @@ static bool read_options(struct slice object, struct call *call, struct tool_opt
 static struct guarded_args *guard_of(struct call *call)
 {
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
-    if (call->guard) {
-        *guard = *(const struct guarded_args *)call->guard;
+    if (call->request.guard) {
+        *guard = *(const struct guarded_args *)call->request.guard;
     } else {
         struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
-        *item = (struct operation_item){call->operation, call->args};
+        *item = (struct operation_item){call->request.operation, call->request.args};
         guard->operation = (struct list){item, 1};
     }
-    call->guard = guard;
+    call->request.guard = guard;
     return guard;
 }
 
@@ -110,17 +110,17 @@ static void hide_grant(struct call *call)
     buffer_add_text(&key, "mcp:");
     base64_encode(handle_digest(guard->retry_key, &call->arena), &key);
     guard->retry_key = arena_copy(&call->arena, buffer_slice(&key));
-    call->hides_replayed_grant = true;
+    call->request.hides_replayed_grant = true;
     buffer_free(&key);
 }
 
 bool tool_read_arguments(struct slice object, struct call *call, struct tool_options *options,
                          struct problem *problem)
 {
-    const struct operation *operation = call->operation;
-    call->args = arena_alloc(&call->arena, operation->args->size);
+    const struct operation *operation = call->request.operation;
+    call->request.args = arena_alloc(&call->arena, operation->args->size);
     struct argument argument = {
-        .setting = {.record = operation->args, .data = call->args, .arena = &call->arena},
+        .setting = {.record = operation->args, .data = call->request.args, .arena = &call->arena},
         .problem = problem};
     struct conditions conditions = {.as_arguments = true};
     struct tool_argument offered;
@@ -140,8 +140,8 @@ bool tool_read_arguments(struct slice object, struct call *call, struct tool_opt
         return false;
     options->invented_key = conditions.retry_key.size && !handle_is_valid(conditions.retry_key);
     if (options->invented_key && operation->undo) hide_grant(call);
-    call->warning = problem->warning;
-    return record_number(operation->args, call->args, "wait") <= TOOL_WAIT_MAX_MS ||
+    call->response.warning = problem->warning;
+    return record_number(operation->args, call->request.args, "wait") <= TOOL_WAIT_MAX_MS ||
            argument_refuse(&argument, SLICE("wait"),
                            "must be at most 50s; to wait longer, call the tool again");
 }

@@ -236,11 +236,12 @@ void tool_write_success(const struct operation *operation, const struct tool_opt
     call_result_json(call, &text);
     struct slice document = json_trim(buffer_slice(&text));
     if (operation->kind == OPERATION_QUERY)
-        document = tool_without_tokens(call->shape, document, renewal_tool(operation) != NULL, &arena);
-    if (call->replayed && options->invented_key)
+        document =
+            tool_without_tokens(call->response.shape, document, renewal_tool(operation) != NULL, &arena);
+    if (call->response.replayed && options->invented_key)
         write_ambiguous_replay(operation, document, &arena, json);
     else
-        write_document(operation, options, document, call->replayed, &arena, json);
+        write_document(operation, options, document, call->response.replayed, &arena, json);
     buffer_free(&text);
     arena_free(&arena);
 }

@@ -61,6 +61,7 @@ static struct mail collect_input(struct node *node)
     uint64_t busy_ms = boottime_ms() - node->now_ms;
     peers_wait(node->peers, wakeup_next_ms(node));
     struct mail mail = mailbox_take(node->settings.mailbox, large_bytes(node));
+    CHAIN_EACH (call, &mail.calls, link) call_begin_work(call);
     uint64_t last_ms = node->now_ms;
     node_begin_turn(node, boottime_ms());
     applying_begin_turn(node);
@@ -101,7 +102,7 @@ static void supply_entries(struct node *node)
 
 static void step(struct node *node, struct mail mail, const struct peer_frame *frames)
 {
-    struct notice *gone = requests_notices(node, mail.notices);
+    struct notice_chain gone = requests_notices(node, mail.notices);
     /* Frames are dropped while the log cannot be written. Their senders repeat them, except for greetings. */
     if (node->disk.saving.blocked) {
         snapshot_sender_cancel(node); /* Its file may be what has filled the disk. */
@@ -116,7 +117,8 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     dispatch_frames(node, frames);
     raft_tick(node->raft, node->now_ms);
     leadership_refresh(node);
-    if (mail.calls) authorize_refresh(node); /* A snapshot or a restart may have turned access control on. */
+    if (mail.calls.first)
+        authorize_refresh(node); /* A snapshot or a restart may have turned access control on. */
     requests_calls(node, mail.calls);
     requests_gone(node, gone);
     requests_keep_session(node);

@@ -4,45 +4,39 @@
 #include "base/memory.h"
 #include "coord/offer.h"
 
-struct call_hold {
-    struct watch_request request;
-    const struct operation *stream; /* the call's own */
-};
-
 bool held_prepare(struct call *call)
 {
-    if (call->operation->kind != OPERATION_STREAM || !(call->operation->flags & OPERATION_WAITS))
+    if (call->work.operation->kind != OPERATION_STREAM || !(call->work.operation->flags & OPERATION_WAITS))
         return false;
-    struct call_hold *hold = arena_alloc(&call->arena, sizeof *hold);
-    hold->stream = call->operation;
-    call->operation->watch(&call->arena, call->args, &hold->request);
-    CHECK(hold->request.first && hold->request.scope_count == 1);
-    call->args = arena_alloc(&call->arena, hold->request.first->args->size);
-    memcpy(call->args, hold->request.first_args, hold->request.first->args->size);
-    call->operation = hold->request.first;
-    call->hold = hold;
+    struct watch_request *hold = arena_alloc(&call->arena, sizeof *hold);
+    call->work.operation->watch(&call->arena, call->work.args, hold);
+    CHECK(hold->first && hold->scope_count == 1);
+    call->work.args = arena_alloc(&call->arena, hold->first->args->size);
+    memcpy(call->work.args, hold->first_args, hold->first->args->size);
+    call->work.operation = hold->first;
+    call->work.hold = hold;
     return true;
 }
 
 bool held_granted(struct call *call)
 {
-    bool granted = outcome_facts(call->outcome)->status < 300;
-    call->operation = call->hold->stream;
+    bool granted = outcome_facts(call->response.outcome)->status < 300;
+    call->work.operation = call->request.operation;
     return granted;
 }
 
 struct held *held_new(struct call *call)
 {
     struct held *held = memory_new(sizeof *held);
-    const struct watch_request *request = &call->hold->request;
+    const struct watch_request *request = call->work.hold;
     struct watch_scope *scope = &held->request.scopes[0];
     held->undo = operation_by_name(slice_text(request->first->undo));
-    const void *args = undo_args(&call->arena, held->undo, call->shape, call->result, 0);
+    const void *args = undo_args(&call->arena, held->undo, call->response.shape, call->response.result, 0);
     held->undo_args = record_copy(held->undo->args, args, &held->arena, NULL, NULL);
-    held->token = record_number(call->shape, call->result, "token");
-    held->arrived_ms = call->arrived_ms;
-    uint64_t left_ms = record_number(call->shape, call->result, "max_hold_left_ms");
-    held->max_hold_until_ms = left_ms ? call->ttls_from_ms + left_ms : UINT64_MAX;
+    held->token = record_number(call->response.shape, call->response.result, "token");
+    held->arrived_ms = call->work.arrived_ms;
+    uint64_t left_ms = record_number(call->response.shape, call->response.result, "max_hold_left_ms");
+    held->max_hold_until_ms = left_ms ? call->work.ttls_from_ms + left_ms : UINT64_MAX;
     held->request.scope_count = 1;
     *scope = (struct watch_scope){.path = arena_copy(&held->arena, request->scopes[0].path)};
     struct slice *ends = arena_alloc(&held->arena, request->ends.count * sizeof *ends);

@@ -17,8 +17,6 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
     link_open(&watches->woken);
     link_open(&watches->holders);
     link_open(&watches->over);
-    watches->batches_end = &watches->batches;
-    watches->due_end = &watches->due;
     return watches;
 }
 
@@ -45,11 +43,7 @@ void watches_free(struct watches *watches)
     for (size_t i = 0; i < WATCHER_STATES; i++)
         while (!link_is_empty(&watches->states[i]))
             free_watcher(watches, CONTAINER_OF(watches->states[i].next, struct watcher, of_state));
-    while (watches->batches) {
-        struct stream_batch *parcel = watches->batches;
-        watches->batches = parcel->next;
-        stream_batch_free(parcel);
-    }
+    CHAIN_EACH (parcel, &watches->batches, link) stream_batch_free(parcel);
     for (struct held *held = watches_ended(watches), *next; held; held = next) {
         next = held->next;
         held_free(held);
@@ -183,7 +177,7 @@ static void end_all(struct watches *watches, const char *why)
 static void refuse(struct watches *watches, struct call *call, enum outcome outcome,
                    const struct watch_refused *facts, struct slice detail)
 {
-    bool shaped = facts && call->operation->refusal == &watch_refused_record;
+    bool shaped = facts && call->work.operation->refusal == &watch_refused_record;
     struct answer answer = {.outcome = outcome, .detail = detail};
     if (shaped) answer.shape = &watch_refused_record, answer.data = facts;
     pending_reply(watches->pending, call, &answer, watches->view.applied);
@@ -195,10 +189,10 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
     watcher->stream = call->stream;
     watcher->home = call->home;
     watcher->number = call->number;
-    watcher->form = call->form;
+    watcher->form = call->request.form;
     watcher->keys = request->keys;
-    watcher->seen = call->since_given ? call->since : watches->view.applied;
-    struct reader *reader = reader_of(watches, call->caller);
+    watcher->seen = call->work.since_given ? call->work.since : watches->view.applied;
+    struct reader *reader = reader_of(watches, call->work.caller);
     reader->watchers++;
     watcher->topic = topics_hold(&watches->topics, &request->scopes[0], request->types, reader);
     link_add(&watcher->topic->watchers, &watcher->of_topic);
@@ -237,8 +231,8 @@ static void add(struct watches *watches, struct call *call, const struct watch_r
     struct watcher *watcher = watcher_new(watches, call, request);
     pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, watcher->seen);
     if (anew) send_reset(watches, watcher);
-    if (request->initial && !call->since_given) {
-        if (call->event_source) send_nothing_yet(watches, watcher);
+    if (request->initial && !call->work.since_given) {
+        if (call->request.event_source) send_nothing_yet(watches, watcher);
         watcher->initial = initial_new(&request->scopes[0], watches->view.applied);
         watcher_enter(watches, watcher, WATCHER_INITIAL);
         return;
@@ -250,8 +244,8 @@ static void add(struct watches *watches, struct call *call, const struct watch_r
 void watches_open_anew(struct watches *watches, struct call *call)
 {
     struct watch_request request = {0};
-    call->operation->watch(&call->arena, call->args, &request);
-    call->since_given = false;
+    call->work.operation->watch(&call->arena, call->work.args, &request);
+    call->work.since_given = false;
     add(watches, call, &request, true);
 }
 
@@ -261,7 +255,7 @@ static void open_keys(struct watches *watches, struct call *call, const struct w
     struct rows *rows = watches->view.rows;
     const struct watch_scope *scope = &request->scopes[0];
     uint64_t floor = events_floor(rows), applied = watches->view.applied;
-    if (call->since_given && !watch_keys_can_start(rows, scope->path, scope->prefix, call->since)) {
+    if (call->work.since_given && !watch_keys_can_start(rows, scope->path, scope->prefix, call->work.since)) {
         refuse(watches, call, OUTCOME_REVISION_GONE,
                &(struct watch_refused){watch_keys_oldest(rows), applied}, (struct slice){0});
         return;
@@ -286,7 +280,7 @@ static bool is_untold_lease(struct watches *watches, struct call *call, const st
     uint64_t lease = lease_from_text(slice_skip(scope->path, parent.size));
     apply_begin(&apply, view->rows, &call->arena, view->applied, view->term, view->time_ms);
     bool there = lease_get(&apply, lease, &row);
-    bool may_come = call->since_given || lease >> LEASE_ENTRY_BITS > view->applied;
+    bool may_come = call->work.since_given || lease >> LEASE_ENTRY_BITS > view->applied;
     if (there ? row.kind == LEASE_NAMED : may_come) return false;
     refuse(watches, call, there ? OUTCOME_SENSELESS : lease_missing(&apply, lease), NULL,
            there ? slice_text(detail) : (struct slice){0});
@@ -297,9 +291,9 @@ void watches_open(struct watches *watches, struct call *call)
 {
     struct watch_request request = {0};
     uint64_t floor = events_floor(watches->view.rows), applied = watches->view.applied;
-    call->operation->watch(&call->arena, call->args, &request);
-    bool gone = call->since_given && call->since < floor,
-         cut = call->since_given && !call->since && request.initial; /* see send_nothing_yet */
+    call->work.operation->watch(&call->arena, call->work.args, &request);
+    bool gone = call->work.since_given && call->work.since < floor,
+         cut = call->work.since_given && !call->work.since && request.initial; /* see send_nothing_yet */
     if (request.refusal.size) {
         refuse(watches, call, OUTCOME_SENSELESS, NULL, request.refusal);
     } else if (is_alone(watches)) {
@@ -308,9 +302,9 @@ void watches_open(struct watches *watches, struct call *call)
         open_keys(watches, call, &request);
     } else if (is_untold_lease(watches, call, &request.scopes[0])) {
         return;
-    } else if (call->since_given && call->since > applied) {
+    } else if (call->work.since_given && call->work.since > applied) {
         polls_ahead(watches, call);
-    } else if (call->event_source && (gone || cut)) {
+    } else if (call->request.event_source && (gone || cut)) {
         watches_open_anew(watches, call);
     } else if (gone) {
         refuse(watches, call, OUTCOME_REVISION_GONE, &(struct watch_refused){floor, applied},
@@ -436,19 +430,18 @@ void watches_post(struct watches *watches)
             chunk_release(watches->bookmarks[i]);
             watches->bookmarks[i] = NULL;
         }
-    struct stream_batch *parcels = watches->batches;
-    watches->batches = NULL;
-    watches->batches_end = &watches->batches;
-    for (struct stream_batch *parcel = parcels; parcel; parcel = parcel->next)
+    struct batch_chain parcels = watches->batches;
+    watches->batches = (struct batch_chain){0};
+    CHAIN_EACH (parcel, &parcels, link)
         if (parcel->chunk) parcel->chunk->batch = NULL;
-    if (parcels) mailbox_post(parcels);
+    if (parcels.first) mailbox_post(parcels);
 }
 
 uint64_t watches_next_ms(const struct watches *watches)
 {
     bool woken = !link_is_empty(&watches->woken);
     bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
-                parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due ||
+                parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due.first ||
                 !link_is_empty(&watches->over) || watches->ended || pending_has_granted(watches->pending);
     if (busy) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;

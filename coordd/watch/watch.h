@@ -82,8 +82,8 @@ void watches_progress(struct watches *watches, uint64_t number);
  * running long polls and sending heartbeats. */
 void watches_turn(struct watches *watches);
 /* Returns a list of the calls that the node must run again like new ones. If a call's wait has ended,
- * `last_look` is set. */
-struct call *watches_due(struct watches *watches);
+ * `wait_expired` is set. */
+struct call_chain watches_due(struct watches *watches);
 /* Passes the new batches to the API threads. Call this after pending_deliver. */
 void watches_post(struct watches *watches);
 /* Returns when watches_turn must run next, or UINT64_MAX. */

@@ -44,14 +44,14 @@ struct held *watches_ended(struct watches *watches)
 /* The first event says what was granted. Everything after that revision is still to come. */
 static void begin(struct watches *watches, struct call *call, struct held *held)
 {
-    struct event event = {.revision = call->revision,
+    struct event event = {.revision = call->response.revision,
                           .time_ms = watches->view.time_ms,
                           .path = held->request.scopes[0].path,
-                          .shape = call->shape,
-                          .data = call->result};
+                          .shape = call->response.shape,
+                          .data = call->response.result};
     struct buffer text = {0};
-    send_text(watches, &call->arena, &event, "held", false, call->form, &text);
-    if (sends_keepalives(watches)) add_keepalive(watches, held, event.revision, call->form, &text);
+    send_text(watches, &call->arena, &event, "held", false, call->request.form, &text);
+    if (sends_keepalives(watches)) add_keepalive(watches, held, event.revision, call->request.form, &text);
     struct chunk *chunk = chunk_new(buffer_slice(&text));
     buffer_free(&text);
     struct watcher *watcher = watcher_new(watches, call, &held->request);
@@ -68,16 +68,16 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
 static bool is_ours(const struct watches *watches, const struct call *call)
 {
     return watches->view.now_ms < watches->session_until_ms &&
-           record_number(call->shape, call->result, "lease") == watches->session;
+           record_number(call->response.shape, call->response.result, "lease") == watches->session;
 }
 
 void holds_begin(struct watches *watches)
 {
-    for (struct call *call = pending_granted(watches->pending), *next; call; call = next) {
-        next = call->next;
+    struct call_chain granted = pending_granted(watches->pending);
+    CHAIN_EACH (call, &granted, link) {
         struct held *held = held_new(call);
         bool ours = is_ours(watches, call);
-        call->hold = NULL;
+        call->work.hold = NULL;
         if (ours && !watches->stopped) {
             begin(watches, call, held);
             continue;

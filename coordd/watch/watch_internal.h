@@ -238,7 +238,7 @@ struct watches {
     struct link slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
-    struct stream_batch *batches, **batches_end;
+    struct batch_chain batches;
     uint64_t sequence, surveys;
     size_t live_revisions;  /* the revisions with events in this iteration */
     uint64_t live_spent_ms; /* the time that live deliveries have taken in this iteration */
@@ -252,7 +252,7 @@ struct watches {
     struct map waiters; /* by call number */
     struct heap deadlines, revisions;
     struct link woken;
-    struct call *due, **due_end;
+    struct call_chain due;
     uint64_t resets;
     struct link holders, over; /* hold streams whose grant is valid, and those whose grant has ended */
     uint64_t session, session_until_ms;

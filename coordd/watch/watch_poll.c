@@ -19,9 +19,10 @@ static bool is_touched(struct watches *watches, const struct call *call)
 {
     struct watch_request request = {0};
     struct arena arena = {0};
-    uint64_t at = call->since > call->unchanged_through ? call->since : call->unchanged_through;
+    uint64_t at =
+        call->work.since > call->work.unchanged_through ? call->work.since : call->work.unchanged_through;
     bool touched = at < events_floor(watches->view.rows);
-    watch_object(&request, &arena, call->operation, call->args);
+    watch_object(&request, &arena, call->work.operation, call->work.args);
     for (size_t rows = 0, events = 0; !touched && at < watches->view.applied; rows++) {
         struct event_cursor cursor;
         if (!event_cursor_after(&cursor, watches->view.rows, at)) break;
@@ -38,30 +39,30 @@ static bool is_touched(struct watches *watches, const struct call *call)
  * future that a restore took back: such a revision is the object's own, or tells nothing. */
 static bool is_seen(struct watches *watches, struct call *call, uint64_t revision)
 {
-    bool told = call->since >= events_floor(watches->view.rows);
-    if (revision != call->since && (!told || revision > call->since)) return false;
+    bool told = call->work.since >= events_floor(watches->view.rows);
+    if (revision != call->work.since && (!told || revision > call->work.since)) return false;
     /* The history may be trimmed while the call waits. With a stale read this node may not have come so far.
      */
-    if (call->since <= watches->view.applied) call->since = revision;
+    if (call->work.since <= watches->view.applied) call->work.since = revision;
     return true;
 }
 
 static bool is_unchanged(struct watches *watches, struct call *call, const struct answer *answer)
 {
-    const struct operation *operation = call->operation;
-    if (operation->watch && !call->since_given) return answer->outcome == OUTCOME_UNCHANGED;
+    const struct operation *operation = call->work.operation;
+    if (operation->watch && !call->work.since_given) return answer->outcome == OUTCOME_UNCHANGED;
     if (call_waits_settled(call)) return answer->outcome == OUTCOME_OK && !operation->settled(answer->data);
-    if (!call->since_given || !operation->object || answer->outcome == OUTCOME_SENSELESS) return false;
+    if (!call->work.since_given || !operation->object || answer->outcome == OUTCOME_SENSELESS) return false;
     if (answer->outcome == OUTCOME_LEASE_OVER) return false; /* for good: there is nothing to wait for */
     if (answer->outcome == OUTCOME_UNAUTHENTICATED || answer->outcome == OUTCOME_FORBIDDEN) return false;
-    if (call->since > watches->view.applied && !call->stale)
+    if (call->work.since > watches->view.applied && !call->request.stale)
         return false; /* it was seen in another cluster */
     bool one = !strchr(operation->object, '*');
     bool dated = one && !operation->watch && answer->shape && answer->shape == operation->result &&
                  record_field(answer->shape, SLICE("revision"));
     uint64_t revision = dated ? record_number(answer->shape, answer->data, "revision") : 0;
     /* 0: there is none; whether there was one only the history tells */
-    if (revision || (dated && !call->since)) return is_seen(watches, call, revision);
+    if (revision || (dated && !call->work.since)) return is_seen(watches, call, revision);
     return !is_touched(watches, call);
 }
 
@@ -83,8 +84,8 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
 {
     struct waiter *waiter =
         arena_alloc(&call->arena, sizeof *waiter + request->scope_count * sizeof waiter->interests[0]);
-    if (is_admitted_token(watches, call->caller))
-        call->caller = access_stored_caller(&call->arena, call->caller);
+    if (is_admitted_token(watches, call->work.caller))
+        call->work.caller = access_stored_caller(&call->arena, call->work.caller);
     waiter->call = call;
     waiter->interest_count = request->scope_count;
     for (size_t i = 0; i < request->scope_count; i++) {
@@ -101,7 +102,7 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
 
 static bool is_over(const struct watches *watches, const struct call *call)
 {
-    return call->wait_expired || watches->view.now_ms >= call_wait_end_ms(call);
+    return call->work.wait_expired || watches->view.now_ms >= call_wait_end_ms(call);
 }
 
 /* --- lists --- */
@@ -109,9 +110,7 @@ static bool is_over(const struct watches *watches, const struct call *call)
 /* It is taken in as if it had just come. */
 static void again(struct watches *watches, struct call *call)
 {
-    call->next = NULL;
-    *watches->due_end = call;
-    watches->due_end = &call->next;
+    CHAIN_APPEND(&watches->due, call, link);
 }
 
 /* Where the next page begins; 0: this is the last one. */
@@ -131,8 +130,8 @@ static size_t cursor_size(const struct record *record, const void *data, char **
  * first, so that who watches from there on misses nothing. */
 static bool looks_on(struct watches *watches, struct call *call, const struct answer *answer)
 {
-    const struct record *shape = answer->shape, *args = call->operation->args;
-    if (answer->outcome != OUTCOME_OK || !shape || shape != call->operation->result) return false;
+    const struct record *shape = answer->shape, *args = call->work.operation->args;
+    if (answer->outcome != OUTCOME_OK || !shape || shape != call->work.operation->result) return false;
     const struct field *items = shape->fields, *revision = record_field(shape, SLICE("revision"));
     const struct field *from = record_field(args, SLICE("cursor"));
     struct list list;
@@ -140,17 +139,19 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     if (items->type != FIELD_LIST || !from) return false;
     memcpy(&list, (const char *)answer->data + items->offset, sizeof list);
     size_t more = list.count ? 0 : cursor_size(shape, answer->data, &cursor);
-    if (!more || call->wait_expired || watches->stopped || call->skipped_pages == LOOKS_MAX) {
-        if (call->skipped_pages && revision)
-            memcpy((char *)answer->data + revision->offset, &call->first_page_revision,
-                   sizeof call->first_page_revision);
+    if (!more || call->work.wait_expired || watches->stopped || call->work.skipped_pages == LOOKS_MAX) {
+        if (call->work.skipped_pages && revision)
+            memcpy((char *)answer->data + revision->offset, &call->work.first_page_revision,
+                   sizeof call->work.first_page_revision);
         return false;
     }
     struct waiter *waiter = map_get(&watches->waiters, call->number);
     if (waiter) let_go(watches, waiter);
-    if (!call->skipped_pages++) call->first_page_revision = watches->view.applied;
-    memcpy((char *)call->args + from->offset, cursor, more);
-    call->args = record_copy(args, call->args, &call->arena, NULL, NULL);
+    if (!call->work.skipped_pages++) call->work.first_page_revision = watches->view.applied;
+    if (call->work.args == call->request.args)
+        call->work.args = record_copy(args, call->request.args, &call->arena, NULL, NULL);
+    memcpy((char *)call->work.args + from->offset, cursor, more);
+    call->work.args = record_copy(args, call->work.args, &call->arena, NULL, NULL);
     again(watches, call);
     return true;
 }
@@ -158,18 +159,18 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
 bool watches_keep(struct watches *watches, struct call *call, struct apply *apply, struct answer *answer)
 {
     *answer = *apply->answers;
-    if (call->since_given && answer->outcome == OUTCOME_UNCHANGED)
+    if (call->work.since_given && answer->outcome == OUTCOME_UNCHANGED)
         answer->outcome = OUTCOME_OK; /* any change */
-    bool waits = call->operation->watch || call->since_given || call_waits_settled(call);
+    bool waits = call->work.operation->watch || call->work.since_given || call_waits_settled(call);
     if (!waits || !is_unchanged(watches, call, answer)) return looks_on(watches, call, answer);
     answer->outcome = OUTCOME_UNCHANGED;
     if (is_over(watches, call)) return false;
     if (map_get(&watches->waiters, call->number)) return true;
     struct watch_request request = {0};
-    if (call->operation->watch && !call->since_given)
-        call->operation->watch(&call->arena, call->args, &request);
+    if (call->work.operation->watch && !call->work.since_given)
+        call->work.operation->watch(&call->arena, call->work.args, &request);
     else
-        watch_object(&request, &call->arena, call->operation, call->args);
+        watch_object(&request, &call->arena, call->work.operation, call->work.args);
     struct waiter *waiter = park(watches, call, &request);
     heap_set(&watches->deadlines, &waiter->deadline, call_wait_end_ms(call));
     return true;
@@ -177,7 +178,7 @@ bool watches_keep(struct watches *watches, struct call *call, struct apply *appl
 
 void polls_ahead(struct watches *watches, struct call *call)
 {
-    struct watch_request request = {.revision = call->since};
+    struct watch_request request = {.revision = call->work.since};
     struct waiter *waiter = park(watches, call, &request);
     heap_set(&watches->deadlines, &waiter->deadline, watches->view.now_ms + WATCH_AHEAD_MS);
 }
@@ -224,7 +225,7 @@ void polls_reached(struct watches *watches)
 
 static void reply(struct watches *watches, struct call *call, const struct answer *answer)
 {
-    if (call->stale)
+    if (call->request.stale)
         pending_reply_stale(watches->pending, call, answer, watches->view.applied);
     else
         pending_reply(watches->pending, call, answer, watches->view.applied);
@@ -236,8 +237,8 @@ static void run(struct watches *watches, struct waiter *waiter)
     struct call *call = waiter->call;
     const struct watches_view *view = &watches->view;
     link_remove(&waiter->of_woken);
-    call->caller = watch_caller(watches, call->caller);
-    if (call->operation->kind == OPERATION_STREAM) {
+    call->work.caller = watch_caller(watches, call->work.caller);
+    if (call->work.operation->kind == OPERATION_STREAM) {
         let_go(watches, waiter);
         watches_open(watches, call);
         return;
@@ -246,11 +247,11 @@ static void run(struct watches *watches, struct waiter *waiter)
     struct answer answer;
     apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
                 view->time_ms + view->idle_ms);
-    apply.caller = call->caller;
-    coord_query(&apply, call->operation, call->args);
+    apply.caller = call->work.caller;
+    coord_query(&apply, call->work.operation, call->work.args);
     if (!watches_keep(watches, call, &apply, &answer)) {
         let_go(watches, waiter);
-        if ((call->operation->flags & OPERATION_AT_LEADER) && !call->stale)
+        if ((call->work.operation->flags & OPERATION_AT_LEADER) && !call->request.stale)
             again(watches, call);
         else
             reply(watches, call, &answer);
@@ -264,18 +265,18 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
     struct call *call = waiter->call;
     bool woken = waiter->of_woken.next;
     let_go(watches, waiter);
-    call->caller = watch_caller(watches, call->caller);
-    if (call->event_source && !watches->view.no_leader_since_ms) {
+    call->work.caller = watch_caller(watches, call->work.caller);
+    if (call->request.event_source && !watches->view.no_leader_since_ms) {
         watches_open_anew(watches, call); /* the cluster was made anew, and counts from the beginning */
         return;
     }
-    if (call->operation->kind == OPERATION_STREAM) {
+    if (call->work.operation->kind == OPERATION_STREAM) {
         struct answer ahead = {.outcome = OUTCOME_MIN_REVISION_AHEAD};
         pending_reply(watches->pending, call, &ahead, watches->view.applied);
         return;
     }
-    if (!woken) call->unchanged_through = watches->view.applied;
-    call->wait_expired = true;
+    if (!woken) call->work.unchanged_through = watches->view.applied;
+    call->work.wait_expired = true;
     again(watches, call);
 }
 
@@ -292,11 +293,10 @@ void polls_step(struct watches *watches)
         end_wait(watches, CONTAINER_OF(first, struct waiter, deadline));
 }
 
-struct call *watches_due(struct watches *watches)
+struct call_chain watches_due(struct watches *watches)
 {
-    struct call *due = watches->due;
-    watches->due = NULL;
-    watches->due_end = &watches->due;
+    struct call_chain due = watches->due;
+    watches->due = (struct call_chain){0};
     return due;
 }
 

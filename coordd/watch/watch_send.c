@@ -10,8 +10,7 @@ void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *
     if (!parcel || parcel->home != watcher->home || parcel->sequence < watcher->sequence) {
         parcel = stream_batch_new(watcher->home, chunk, last);
         parcel->sequence = ++watches->sequence;
-        *watches->batches_end = parcel;
-        watches->batches_end = &parcel->next;
+        CHAIN_APPEND(&watches->batches, parcel, link);
         if (chunk && !last) chunk->batch = parcel;
     }
     stream_batch_add(parcel, watcher->stream);

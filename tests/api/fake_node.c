@@ -15,6 +15,7 @@
 #include "api/call/boottime.h"
 #include "base/memory.h"
 #include "coord/lease/lease.h"
+#include "tests/support/calls.h"
 #include "tests/unit/api/api_tables.h"
 
 #include <openssl/ssl.h>
@@ -29,12 +30,12 @@ const struct primitive *const primitives[] = {&thing_primitive, NULL};
 static struct mailbox *mailbox;
 static struct node_view view = {
     .phase = NODE_RUNNING, .role = "leader", .leader = "f1", .term = 7, .ready = true};
-static struct call *kept, **kept_end = &kept;
+static struct call_chain kept;
 static unsigned long long calls, stop_ms = 1000;
 
 static struct slice name_of(const struct call *call)
 {
-    return ((const struct thing_args *)call->args)->name;
+    return ((const struct thing_args *)call->request.args)->name;
 }
 
 static void say(const char *what, struct slice name)
@@ -45,15 +46,15 @@ static void say(const char *what, struct slice name)
 /* Of several: the thing, held by as many as were given. */
 static void grant_many(struct call *call)
 {
-    const struct give_many_args *args = call->args;
+    const struct give_many_args *args = call->request.args;
     struct thing_view *thing = arena_alloc(&call->arena, sizeof *thing);
     struct holder *holders = arena_alloc(&call->arena, args->parts.count * sizeof *holders);
     const struct part_args *parts = args->parts.items;
     for (size_t i = 0; i < args->parts.count; i++)
         holders[i] = (struct holder){.owner = parts[i].text, .token = parts[i].number};
     *thing = (struct thing_view){args->name, call->number, {holders, args->parts.count}};
-    call->shape = &view_record;
-    call->result = thing;
+    call->response.shape = &view_record;
+    call->response.result = thing;
 }
 
 static struct slice much_text(struct arena *arena)
@@ -66,7 +67,7 @@ static struct slice much_text(struct arena *arena)
 
 static uint64_t lease_of(const struct call *call)
 {
-    return ((const struct lease_id_args *)call->args)->id;
+    return ((const struct lease_id_args *)call->request.args)->id;
 }
 
 static void renew(struct call *call)
@@ -74,10 +75,11 @@ static void renew(struct call *call)
     uint64_t id = lease_of(call);
     struct lease_result *result = arena_alloc(&call->arena, sizeof *result);
     *result = (struct lease_result){.lease = id, .expires_in_ms = id * 1000};
-    call->outcome = id == 1 ? OUTCOME_NO_LEADER : id >= 4 && id <= 99 ? OUTCOME_OK : OUTCOME_LEASE_NOT_FOUND;
-    call->result = result;
-    call->next = NULL;
-    mailbox_deliver(call);
+    call->response.outcome = id == 1               ? OUTCOME_NO_LEADER
+                             : id >= 4 && id <= 99 ? OUTCOME_OK
+                                                   : OUTCOME_LEASE_NOT_FOUND;
+    call->response.result = result;
+    mailbox_deliver(one_call(call));
 }
 
 static void grant(struct call *call)
@@ -85,40 +87,35 @@ static void grant(struct call *call)
     struct taken *taken = arena_alloc(&call->arena, sizeof *taken);
     *taken = (struct taken){name_of(call), call->number, 0x100, 30000};
     if (slice_is(taken->name, "now-large")) taken->name = much_text(&call->arena);
-    call->outcome = OUTCOME_CREATED;
-    call->shape = &taken_record;
-    call->result = taken;
-    call->revision = call->number;
-    if (call->operation->args == &give_many_record) grant_many(call);
-    call->next = NULL;
-    mailbox_deliver(call);
+    call->response.outcome = OUTCOME_CREATED;
+    call->response.shape = &taken_record;
+    call->response.result = taken;
+    call->response.revision = call->number;
+    if (call->request.operation->args == &give_many_record) grant_many(call);
+    mailbox_deliver(one_call(call));
 }
 
-static void take_calls(struct call *list)
+static void take_calls(struct call_chain list)
 {
-    for (struct call *call = list, *next; call; call = next) {
-        next = call->next;
+    CHAIN_EACH (call, &list, link) {
         calls++;
-        bool renewal = call->operation == operation_lease_renew;
+        bool renewal = call->request.operation == operation_lease_renew;
         if (renewal ? lease_of(call) != 3 : slice_starts_with(name_of(call), SLICE("now"))) {
             (renewal ? renew : grant)(call);
             continue;
         }
         say("call", renewal ? SLICE("renewal") : name_of(call));
-        call->next = NULL;
-        *kept_end = call;
-        kept_end = &call->next;
+        CHAIN_APPEND(&kept, call, link);
     }
 }
 
-static void take_notices(struct notice *list)
+static void take_notices(struct notice_chain list)
 {
-    for (struct notice *notice = list, *next; notice; notice = next) {
-        next = notice->next;
+    CHAIN_EACH (notice, &list, link) {
         if (notice->kind == NOTICE_BARRIER)
             printf("barrier %llu after %llu calls\n", (unsigned long long)notice->number, calls);
-        for (const struct call *call = kept; call && notice->kind == NOTICE_GONE; call = call->next)
-            if (call->number == notice->number) say("gone", name_of(call));
+        CHAIN_EACH (call, &kept, link)
+            if (notice->kind == NOTICE_GONE && call->number == notice->number) say("gone", name_of(call));
         if (notice->kind == NOTICE_UNDELIVERED) {
             say("undelivered", name_of(notice->call));
             call_free(notice->call);
@@ -129,12 +126,10 @@ static void take_notices(struct notice *list)
 
 static void answer_kept(void)
 {
-    for (struct call *call = kept, *next; call; call = next) {
-        next = call->next;
-        (call->operation == operation_lease_renew ? renew : grant)(call);
+    CHAIN_EACH (call, &kept, link) {
+        (call->request.operation == operation_lease_renew ? renew : grant)(call);
     }
-    kept = NULL;
-    kept_end = &kept;
+    kept = (struct call_chain){0};
 }
 
 static bool obey(const char *line)

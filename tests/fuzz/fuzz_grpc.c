@@ -39,23 +39,22 @@ static void respond(struct call *call)
     static const enum outcome errors[] = {OUTCOME_NO_LEADER, OUTCOME_OUTCOME_UNKNOWN, OUTCOME_SENSELESS,
                                           OUTCOME_FORBIDDEN};
     static const struct lease_result renewed = {.expires_in_ms = 5000};
-    call->outcome = errors[responses++ % (sizeof errors / sizeof *errors)];
-    call->detail = SLICE(" a detail with 100% \r\n unusual \xff bytes ");
-    if (call->operation != operation_lease_renew) return;
-    call->outcome = OUTCOME_OK;
-    call->result = &renewed;
+    call->response.outcome = errors[responses++ % (sizeof errors / sizeof *errors)];
+    call->response.detail = SLICE(" a detail with 100% \r\n unusual \xff bytes ");
+    if (call->request.operation != operation_lease_renew) return;
+    call->response.outcome = OUTCOME_OK;
+    call->response.result = &renewed;
 }
 
 static void run_node(void)
 {
     struct mail mail = mailbox_take(shared.mailbox, SIZE_MAX);
-    for (struct notice *notice = mail.notices, *next; notice; notice = next) {
-        next = notice->next;
+    CHAIN_EACH (notice, &mail.notices, link) {
         if (notice->call) call_free(notice->call);
         free(notice);
     }
-    for (struct call *call = mail.calls; call; call = call->next) respond(call);
-    if (mail.calls) mailbox_deliver(mail.calls);
+    CHAIN_EACH (call, &mail.calls, link) respond(call);
+    mailbox_deliver(mail.calls);
 }
 
 static void pass(bool node_runs)

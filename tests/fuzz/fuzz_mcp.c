@@ -22,8 +22,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum mcp_step step = mcp_read(&request, &headers, LEVEL_NEWEST, body, call, &problem, &status, &out);
     if (step == MCP_REJECT) mcp_write_problem(&request, &problem, &out);
     if (step == MCP_SUBMIT)
-        CHECK(call->args && (request.tool ? request.tool->tool != NULL
-                                          : call->stale || call->operation == operation_wait_abort));
+        CHECK(call->request.args &&
+              (request.tool ? request.tool->tool != NULL
+                            : call->request.stale || call->request.operation == operation_wait_abort));
     else if (status != 202)
         CHECK(json_check(buffer_slice(&out), &call->arena, &fault));
     call_free(call);

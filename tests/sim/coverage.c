@@ -184,11 +184,11 @@ static void note(const struct operation *operation, const void *args, const stru
 
 void coverage_note(const struct call *call)
 {
-    const struct guarded_args *guard = call->guard;
+    const struct guarded_args *guard = call->request.guard;
     struct manner manner = {.key = guard && guard->retry_key.size,
                             .fence = guard && guard->fence_lock.size,
-                            .poll = call->since_given && call->wait_ms};
-    note(call->operation, call->args, call->shape, call->result, &manner);
+                            .poll = call->request.since_given && call->request.wait_ms};
+    note(call->request.operation, call->request.args, call->response.shape, call->response.result, &manner);
 }
 
 bool coverage_complete(const uint64_t *counts)

@@ -289,8 +289,8 @@ struct sim_node {
     char founders[400], join[ADDRESS_SIZE]; /* of its command line */
     unsigned moves;                         /* how often it has had another address */
     /* mailbox */
-    struct call *calls, **calls_end;
-    struct notice *notices, **notices_end;
+    struct call_chain calls;
+    struct notice_chain notices;
     /* peers */
     struct peers_identity identity;
     uint64_t process;

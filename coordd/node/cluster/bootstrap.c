@@ -342,22 +342,20 @@ static void describe_wait(const struct node *node, struct buffer *text)
     buffer_add_byte(text, 0);
 }
 
-static void reject_calls(struct node *node, struct call *calls)
+static void reject_calls(struct node *node, struct call_chain calls)
 {
     struct buffer text = {0};
     describe_wait(node, &text);
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
+    CHAIN_EACH (call, &calls, link) {
         pending_refuse(node->pending, call, OUTCOME_STARTING, (const char *)text.data);
     }
     pending_deliver(node->pending);
     buffer_free(&text);
 }
 
-static void handle_notices(struct node *node, struct notice *notices)
+static void handle_notices(struct node *node, struct notice_chain notices)
 {
-    for (struct notice *notice = notices, *next; notice; notice = next) {
-        next = notice->next;
+    CHAIN_EACH (notice, &notices, link) {
         if (notice->call) call_free(notice->call);
         if (notice->kind == NOTICE_ADMIN) authorize_set_admins(node, &notice->admins);
         if (notice->kind == NOTICE_STOP) node_mark_stopped(node);
@@ -599,6 +597,7 @@ bool bootstrap_turn(struct node *node)
     if (node->cluster.bootstrap && node->cluster.bootstrap->founded && found_no_live_cluster(node))
         enter_cluster(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
+    CHAIN_EACH (call, &mail.calls, link) call_begin_work(call);
     handle_notices(node, mail.notices);
     if (!node->cluster.bootstrap) { /* The node has become a member in this turn. */
         node_publish_state(node);

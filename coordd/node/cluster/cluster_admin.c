@@ -334,7 +334,8 @@ static void route(struct node *node, struct cluster_request call)
     bool leader = node_open_term(node) != 0;
     if (node->leader.term) {
         perform(node, call);
-    } else if (call.operation == operation_cluster_get && (!leader || (call.call && call.call->stale))) {
+    } else if (call.operation == operation_cluster_get &&
+               (!leader || (call.call && call.call->request.stale))) {
         get_view(node, &call); /* Report this node's own view. */
     } else if (call.call) {
         call.number = ++node->cluster.admin.last_number;
@@ -354,7 +355,8 @@ void cluster_admin_open(struct node *node, uint64_t last_number)
 
 void cluster_admin_take(struct node *node, struct call *call)
 {
-    route(node, (struct cluster_request){.operation = call->operation, .call = call, .args = call->args});
+    route(node,
+          (struct cluster_request){.operation = call->work.operation, .call = call, .args = call->work.args});
 }
 
 void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)

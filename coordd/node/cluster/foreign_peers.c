@@ -65,7 +65,7 @@ bool foreign_peers_allow_serving(const struct node *node)
 /* The operator needs these calls to compare the clusters and to back up the one that will be abandoned. */
 static bool is_for_diagnosis(const struct call *call)
 {
-    const struct operation *operation = call->operation;
+    const struct operation *operation = call->work.operation;
     return operation == operation_backup ||
            (operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") == 0);
 }

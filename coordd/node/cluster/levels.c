@@ -196,8 +196,8 @@ static void adopt_level(struct node *node, uint64_t cluster)
 
 static uint64_t needed_by(const struct call *call)
 {
-    uint64_t level = operation_level(call->operation, call->args);
-    uint64_t guard = call->guard ? operation_level(operation_guarded, call->guard) : 0;
+    uint64_t level = operation_level(call->work.operation, call->work.args);
+    uint64_t guard = call->work.guard ? operation_level(operation_guarded, call->work.guard) : 0;
     return guard > level ? guard : level;
 }
 
@@ -273,7 +273,7 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
 {
     uint64_t needed = needed_by(call), level = level_of(node->rows);
     if (needed <= level) return false;
-    if (node->now_ms < call->arrived_ms + node_hold_ms(node) && levels_coming(node, needed)) {
+    if (node->now_ms < call->work.arrived_ms + node_hold_ms(node) && levels_coming(node, needed)) {
         postponed_add(node, call);
     } else {
         reject(node, call, needed, level);

@@ -26,17 +26,15 @@ enum {
 
 bool backups_take(struct node *node, struct call *call)
 {
-    struct call **tail = &node->disk.backups.first;
-    if (call->operation != operation_backup || call->min_revision > node->apply.index) return false;
-    if (call->wait_expired) { /* The client has disconnected. */
+    if (call->work.operation != operation_backup || call->request.min_revision > node->apply.index)
+        return false;
+    if (call->work.wait_expired) { /* The client has disconnected. */
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
     }
     journal_writer_action(node, call);
-    while (*tail) tail = &(*tail)->next;
-    call->next = NULL;
-    call->revision = node->apply.index;
-    *tail = call;
+    call->response.revision = node->apply.index;
+    CHAIN_APPEND(&node->disk.backups.calls, call, link);
     node_run_again(node);
     return true;
 }
@@ -58,8 +56,8 @@ static void cancel_snapshot(struct node *node)
 
 static struct call *take_first(struct node *node)
 {
-    struct call *call = node->disk.backups.first;
-    node->disk.backups.first = call->next;
+    struct call *call = node->disk.backups.calls.first;
+    CHAIN_REMOVE(&node->disk.backups.calls, call, link);
     cancel_snapshot(node);
     return call;
 }
@@ -100,7 +98,8 @@ static void begin_backup(struct node *node)
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
         !has_space(node, space.file_bytes - space.free_bytes))
         reject_unwritable(node, "not enough disk space for a copy of the state");
-    else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
+    else if (state_committed(node->contents.state).applied <
+             node->disk.backups.calls.first->response.revision)
         return; /* Wait for the next commit of the state, which comes soon. */
     else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
         start_writing(node);
@@ -125,7 +124,7 @@ static void abort_downloads_if_full(struct node *node)
 
 static bool track_download(struct node *node, const struct call *call)
 {
-    int file = disk_again(call->file);
+    int file = disk_again(call->response.file);
     if (file < 0) return false;
     struct backup_download *download = memory_new(sizeof *download);
     *download = (struct backup_download){node->disk.backups.downloads, call->number, file};
@@ -138,19 +137,20 @@ static void deliver(struct node *node)
     struct snapshot *snapshot = node->disk.backups.snapshot;
     uint64_t index = snapshot_place(snapshot)->index;
     node->disk.backups.snapshot = NULL;
-    struct call *call = node->disk.backups.first;
-    call->file = snapshot_give(snapshot, &call->file_size);
+    struct call *call = node->disk.backups.calls.first;
+    call->response.file = snapshot_give(snapshot, &call->response.file_size);
     if (!track_download(node, call)) {
-        disk_drop(call->file);
-        call->file_size = 0;
+        disk_drop(call->response.file);
+        call->response.file_size = 0;
         reject(node, "too many files are open", OUTCOME_OVERLOADED, "the node has too many files open");
         return;
     }
     take_first(node);
-    LOG(INFO, "wrote a backup", {"index", log_number(index)}, {"bytes", log_number(call->file_size)});
+    LOG(INFO, "wrote a backup", {"index", log_number(index)},
+        {"bytes", log_number(call->response.file_size)});
     journal_writer_add(node, JOURNAL_BACKUP, "taken",
                        arena_printf(&node->turn, "%llu bytes, up to revision %llu",
-                                    (unsigned long long)call->file_size, (unsigned long long)index));
+                                    (unsigned long long)call->response.file_size, (unsigned long long)index));
     pending_reply(node->pending, call, &(struct answer){.outcome = OUTCOME_OK}, index);
 }
 
@@ -176,7 +176,7 @@ void backups_write(struct node *node)
     abort_downloads_if_full(node);
     if (node->disk.backups.snapshot)
         poll_snapshot(node);
-    else if (node->disk.backups.first)
+    else if (node->disk.backups.calls.first)
         begin_backup(node);
 }
 
@@ -190,23 +190,23 @@ void backups_client_gone(struct node *node, uint64_t number)
     struct backup_download **download = &node->disk.backups.downloads;
     while (*download && (*download)->number != number) download = &(*download)->next;
     if (*download) drop_download(download);
-    struct call **link = &node->disk.backups.first;
-    while (*link && (*link)->number != number) link = &(*link)->next;
-    if (!*link) return;
-    struct call *call = *link;
-    if (link == &node->disk.backups.first) cancel_snapshot(node);
-    *link = call->next;
-    pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
+    CHAIN_EACH (call, &node->disk.backups.calls, link) {
+        if (call->number != number) continue;
+        if (!call->link.previous) cancel_snapshot(node);
+        CHAIN_REMOVE(&node->disk.backups.calls, call, link);
+        pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
+    }
 }
 
 void backups_refuse(struct node *node, enum outcome outcome)
 {
-    while (node->disk.backups.first) pending_refuse(node->pending, take_first(node), outcome, "");
+    while (node->disk.backups.calls.first) pending_refuse(node->pending, take_first(node), outcome, "");
 }
 
 uint64_t backups_next_ms(const struct node *node)
 {
-    return node->disk.backups.snapshot || node->disk.backups.first ? node->now_ms + POLL_MS : UINT64_MAX;
+    return node->disk.backups.snapshot || node->disk.backups.calls.first ? node->now_ms + POLL_MS
+                                                                         : UINT64_MAX;
 }
 
 void backups_close(struct node *node)

@@ -15,7 +15,7 @@ struct backup_download {
 };
 
 struct backups {
-    struct call *first;        /* The calls that wait for a backup. */
+    struct call_chain calls;   /* The calls that wait for a backup. */
     struct snapshot *snapshot; /* The snapshot that is being written for the first of them. */
     bool unwanted;             /* That snapshot is to be discarded when its thread has stopped. */
     struct backup_download *downloads;

@@ -33,15 +33,16 @@ static void admit(struct node *node, struct ticket *ticket)
 /* Adding a release to an expensive transaction must not exempt that transaction. */
 static bool is_vital(const struct call *call, const struct cost_class *class)
 {
-    return !(class->heavy && call->operation == operation_txn) &&
-           command_releases(call->operation, call->args);
+    return !(class->heavy && call->work.operation == operation_txn) &&
+           command_releases(call->work.operation, call->work.args);
 }
 
 bool admission_request(struct node *node, struct ticket *ticket, const struct call *call)
 {
     struct admission *admission = &node->request.admission;
-    *ticket = (struct ticket){.class = costs_of_command(node, call->operation, call->args, call->size),
-                              .since_ms = node->now_ms};
+    *ticket = (struct ticket){
+        .class = costs_of_command(node, call->work.operation, call->work.args, call->request.size),
+        .since_ms = node->now_ms};
     struct admission_lane *lane = lane_of(node, ticket);
     ticket->item.cost_us = costs_estimate_us(node, &ticket->class);
     if (!lane->waiting.count && is_open(lane)) {
@@ -49,9 +50,11 @@ bool admission_request(struct node *node, struct ticket *ticket, const struct ca
         return true;
     }
     ticket->item.vital = is_vital(call, &ticket->class);
-    fair_add(&lane->waiting, ticket->item.vital ? ~call->client : call->client, &ticket->item);
+    fair_add(&lane->waiting, ticket->item.vital ? ~call->request.client : call->request.client,
+             &ticket->item);
     if (ticket->item.vital) return false;
-    ticket->bytes = call->large ? 0 : call->size; /* The API threads limit the bytes of large requests. */
+    ticket->bytes =
+        call->request.large ? 0 : call->request.size; /* The API threads limit the bytes of large requests. */
     lane->bytes += ticket->bytes;
     if (TAILQ_EMPTY(&admission->rejectable)) TAILQ_INIT(&admission->rejectable);
     TAILQ_INSERT_TAIL(&admission->rejectable, ticket, by_age);

@@ -109,10 +109,10 @@ static void log_action(struct audit *audit, struct call *call, const struct oper
     bool privileged = operation_is_privileged(item->operation, item->args, result->detail);
     if (!privileged && !rate_limit_allows(audit)) return;
     add(&line, "operation", item->operation->name);
-    add_text(&line, "by", call->by);
-    add_text(&line, "client", call->caller->address);
-    add_text(&line, "request", call->caller->request);
-    add_text(&line, "reason", call->caller->reason);
+    add_text(&line, "by", call->work.by);
+    add_text(&line, "client", call->work.caller->address);
+    add_text(&line, "request", call->work.caller->request);
+    add_text(&line, "reason", call->work.caller->reason);
     if (audit->suppressed_lines) add(&line, "unsaid_before", log_number(audit->suppressed_lines));
     audit->suppressed_lines = 0;
     if (privileged)
@@ -167,9 +167,9 @@ void audit_on_expire(const struct command *command, const struct event *events, 
 static struct slice identity_of(const struct audit *audit, struct call *call)
 {
     struct apply apply;
-    if (!call->caller || !audit->rows || !*audit->rows) return (struct slice){0};
+    if (!call->work.caller || !audit->rows || !*audit->rows) return (struct slice){0};
     apply_begin(&apply, *audit->rows, &call->arena, 0, 0, 0);
-    apply.caller = call->caller;
+    apply.caller = call->work.caller;
     const struct identity *identity = access_identity(&apply);
     return identity->unknown ? (struct slice){0} : identity->name;
 }
@@ -195,14 +195,14 @@ static bool log_refusal(struct audit *audit, struct call *call, const struct ope
 {
     if (audit->refusal_count == AUDIT_REFUSALS_MAX) return false;
     struct slice identity = identity_of(audit, call);
-    if (!take_client_quota(audit, identity, call->address)) return false;
+    if (!take_client_quota(audit, identity, call->request.address)) return false;
     struct line line = {.count = 1, .arena = &call->arena};
     add(&line, "status", log_number((uint64_t)outcome_facts(denial->outcome)->status));
     add(&line, "operation", denial->operation->name);
     add_text(&line, "by", identity);
-    add_text(&line, "client", call->address);
-    if (call->caller) add_text(&line, "request", call->caller->request);
-    add_text(&line, "path", shortened(call->path));
+    add_text(&line, "client", call->request.address);
+    if (call->work.caller) add_text(&line, "request", call->work.caller->request);
+    add_text(&line, "path", shortened(call->request.path));
     add_text(&line, "detail", shortened(denial->detail));
     log_pairs(LOG_INFO, "access denied", line.pairs, line.count);
     return true;
@@ -224,19 +224,20 @@ static void end_minute(struct audit *audit)
     audit->refusal_count = audit->suppressed_refusals = 0;
 }
 
-void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
+void audit_calls(struct audit *audit, struct call_chain calls, uint64_t now_ms)
 {
     if (now_ms >= audit->second_ms + 1000) {
         audit->second_ms = now_ms;
         audit->lines = 0;
     }
     if (now_ms >= audit->minute_ms + MINUTE_MS) end_minute(audit);
-    for (struct call *call = calls; call; call = call->next) {
-        struct operation_result result = {call->operation, call->outcome, call->shape, call->result,
-                                          call->detail};
+    CHAIN_EACH (call, &calls, link) {
+        struct operation_result result = {call->work.operation, call->response.outcome, call->response.shape,
+                                          call->response.result, call->response.detail};
         const struct operation_result *denial = txn_find_denial(&result);
         if (denial) note_refusal(audit, call, denial, now_ms);
-        if (call->by.size && !call->replayed && outcome_facts(call->outcome)->status < 300)
-            log_action(audit, call, &(struct operation_item){call->operation, call->args}, &result);
+        if (call->work.by.size && !call->response.replayed &&
+            outcome_facts(call->response.outcome)->status < 300)
+            log_action(audit, call, &(struct operation_item){call->work.operation, call->work.args}, &result);
     }
 }

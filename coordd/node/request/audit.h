@@ -21,7 +21,7 @@ struct audit {
 
 /* Logs a list of completed calls that are about to be delivered. Call it regularly even without calls, so
  * that it can report suppressed lines. */
-void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms);
+void audit_calls(struct audit *audit, struct call_chain calls, uint64_t now_ms);
 /* Logs the actions that an applied entry ran for the on_expire of a lease. No call exists for them, so every
  * node logs them. */
 void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena);

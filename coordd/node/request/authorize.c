@@ -6,6 +6,7 @@
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
 #include "coord/issuer/issuer.h"
+#include "coord/txn/txn.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/levels.h"
@@ -20,22 +21,37 @@
 void authorize_identify(struct node *node, struct call *call)
 {
     struct apply apply;
-    if (!call->caller || !call->caller->request.size) return;
+    if (!call->work.caller || !call->work.caller->request.size) return;
     apply_begin(&apply, node->rows, &call->arena, node->apply.index, 0, 0);
-    apply.caller = call->caller;
-    call->by = access_identity(&apply)->name;
+    apply.caller = call->work.caller;
+    call->work.by = access_identity(&apply)->name;
+}
+
+/* Gives the node its own copy of the arguments, which it may change. */
+static void copy_arguments(struct call *call)
+{
+    struct call_work *work = &call->work;
+    if (work->args != call->request.args) return;
+    if (work->guard) {
+        work->guard = record_copy(&guarded_record, work->guard, &call->arena, NULL, NULL);
+        work->args = operation_part(operation_guarded, work->guard, 0)->args;
+    } else {
+        work->args = record_copy(work->operation->args, work->args, &call->arena, NULL, NULL);
+    }
 }
 
 void authorize_prepare(struct node *node, struct call *call)
 {
-    if (call->operation->kind != OPERATION_COMMAND) return;
+    if (call->work.operation->kind != OPERATION_COMMAND) return;
     bool can_check = node->cluster.levels.cluster >= ISSUER_REVISION_LEVEL;
-    const char *warning = issuer_prepare(call->operation, call->args, can_check);
+    if (!can_check && operation_has_audited(call->work.operation, call->work.args)) copy_arguments(call);
+    const char *warning = issuer_prepare(call->work.operation, call->work.args, can_check);
     /* A postponed call comes here again. */
     if (warning &&
-        !(call->warning.size && memmem(call->warning.data, call->warning.size, warning, strlen(warning))))
-        call->warning = arena_printf(&call->arena, "%.*s%s%s", SLICE_ARGS(call->warning),
-                                     call->warning.size ? "; " : "", warning);
+        !(call->response.warning.size &&
+          memmem(call->response.warning.data, call->response.warning.size, warning, strlen(warning))))
+        call->response.warning = arena_printf(&call->arena, "%.*s%s%s", SLICE_ARGS(call->response.warning),
+                                              call->response.warning.size ? "; " : "", warning);
 }
 
 void authorize_explain(struct node *node, const struct apply *apply)
@@ -57,12 +73,12 @@ bool authorize_is_ready(const struct node *node)
 
 bool authorize_holds(struct node *node, struct call *call)
 {
-    if (call->page) return false; /* Metrics must not wait for a quorum. */
+    if (call->request.page) return false; /* Metrics must not wait for a quorum. */
     if (foreign_peers_hold(node, call)) return true;
     if (!is_activation_pending(node)) return false;
     if (members_removed(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, MEMBERS_REMOVED);
-    else if (node->now_ms < call->arrived_ms + node_hold_ms(node))
+    else if (node->now_ms < call->work.arrived_ms + node_hold_ms(node))
         postponed_add(node, call);
     else
         pending_refuse(node->pending, call, OUTCOME_STARTING, "access control is not active yet");
@@ -72,8 +88,8 @@ bool authorize_holds(struct node *node, struct call *call)
 /* Local reads and renewals are checked when they are executed. */
 static bool is_checked_later(const struct call *call)
 {
-    const struct operation *operation = call->operation;
-    bool runs_on_leader = (operation->flags & OPERATION_AT_LEADER) && !call->stale;
+    const struct operation *operation = call->work.operation;
+    bool runs_on_leader = (operation->flags & OPERATION_AT_LEADER) && !call->request.stale;
     return operation->kind == OPERATION_RENEWAL ||
            (operation->kind == OPERATION_QUERY && !runs_on_leader && operation != operation_backup);
 }
@@ -82,19 +98,19 @@ static bool is_checked_later(const struct call *call)
  * such a call. */
 static bool is_sensitive(const struct call *call)
 {
-    const struct operation *operation = call->operation;
+    const struct operation *operation = call->work.operation;
     return operation == operation_backup
-               ? !call->stale
+               ? !call->request.stale
                : operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") != 0;
 }
 
 bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
-    if (!node->request.authorization.on || call->admitted || is_checked_later(call)) return false;
+    if (!node->request.authorization.on || call->work.admitted || is_checked_later(call)) return false;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
-    apply.caller = call->caller;
-    bool admits = access_admits(&apply, call->operation, call->args);
+    apply.caller = call->work.caller;
+    bool admits = access_admits(&apply, call->work.operation, call->work.args);
     arena_reset(&node->arena);
     return !admits || (apply.restricted && is_sensitive(call));
 }

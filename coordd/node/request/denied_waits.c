@@ -18,8 +18,8 @@ static bool is_denial(enum outcome outcome)
 /* Returns the error that the call would get as a new request, in the arena of `check`, or NULL. */
 static const struct answer *denial_of(struct apply *check, const struct call *call)
 {
-    check->caller = access_stored_caller(check->arena, call->caller);
-    return access_admits(check, call->operation, call->args) ? NULL : check->answers;
+    check->caller = access_stored_caller(check->arena, call->work.caller);
+    return access_admits(check, call->work.operation, call->work.args) ? NULL : check->answers;
 }
 
 static void note_expiry(struct denied_waits *waits, const struct identity *identity)
@@ -38,11 +38,11 @@ static void explain(struct node *node, const struct apply *apply, struct answer 
     struct call *call = pending_call_at(node->pending, answer->to_index);
     struct apply check;
     if (!call) return;
-    if (is_denial(call->outcome)) {
+    if (is_denial(call->response.outcome)) {
         *answer = (struct answer){.next = answer->next,
                                   .to_index = answer->to_index,
-                                  .outcome = call->outcome,
-                                  .detail = call->detail};
+                                  .outcome = call->response.outcome,
+                                  .detail = call->response.detail};
     } else if (is_denial(answer->outcome) && !answer->detail.size) {
         apply_begin(&check, node->rows, &call->arena, apply->index, apply->term, apply->time_ms);
         const struct answer *denial = denial_of(&check, call);
@@ -55,10 +55,10 @@ void denied_waits_applied(struct node *node, const struct apply *apply)
     for (struct answer *answer = apply->answers; answer; answer = answer->next)
         if (outcome_facts(answer->outcome)->status >= 400) explain(node, apply, answer);
     const struct call *call = pending_call_at(node->pending, apply->index);
-    if (!call || !call->wait_ms || !call->bearer) return;
+    if (!call || !call->request.wait_ms || !call_has_jwt(call)) return;
     struct apply check;
     apply_begin(&check, node->rows, apply->arena, apply->index, apply->term, apply->time_ms);
-    check.caller = call->caller;
+    check.caller = call->work.caller;
     note_expiry(&node->request.denied_waits, access_identity(&check));
 }
 
@@ -68,15 +68,16 @@ static void check_wait(struct node *node, struct call *call, uint64_t time_ms)
 {
     struct apply check;
     apply_begin(&check, node->rows, &node->arena, node->apply.index, 0, time_ms);
-    enum outcome refusal = access_wait_refusal(&check, call->index);
+    enum outcome refusal = access_wait_refusal(&check, call->work.index);
     if (refusal) {
         const struct answer *denial = denial_of(&check, call);
-        call->outcome = refusal;
-        if (denial && denial->outcome == refusal) call->detail = arena_copy(&call->arena, denial->detail);
+        call->response.outcome = refusal;
+        if (denial && denial->outcome == refusal)
+            call->response.detail = arena_copy(&call->arena, denial->detail);
         proposals_add_own(node, operation_wait_cancel,
-                          &(struct wait_cancel_args){.index = call->index, .reason = END_TIMEOUT});
-    } else if (call->bearer) {
-        check.caller = call->caller;
+                          &(struct wait_cancel_args){.index = call->work.index, .reason = END_TIMEOUT});
+    } else if (call_has_jwt(call)) {
+        check.caller = call->work.caller;
         note_expiry(&node->request.denied_waits, access_identity(&check));
     }
     arena_reset(&node->arena);
@@ -100,7 +101,7 @@ static void search(struct node *node, struct denied_waits *waits)
     for (size_t i = 0; i < WAITS_PER_TURN && waits->next && steady_us() < until_us; i++) {
         uint64_t index = wait_from(node->rows, waits->next);
         struct call *call = index ? pending_call_at(node->pending, index) : NULL;
-        if (call && !is_denial(call->outcome)) check_wait(node, call, time_ms);
+        if (call && !is_denial(call->response.outcome)) check_wait(node, call, time_ms);
         waits->next = index ? index + 1 : 0;
     }
     node_run_again(node);

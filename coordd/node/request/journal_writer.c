@@ -88,19 +88,19 @@ void journal_writer_members(struct node *node, const struct raft_entry *entry)
 
 void journal_writer_action(struct node *node, const struct call *call)
 {
-    const struct operation *operation = call->operation;
+    const struct operation *operation = call->work.operation;
     const struct field *named = record_field(operation->args, SLICE("name"));
-    if (operation->may != MAY_OPERATE || !call->caller || !call->caller->request.size) return;
+    if (operation->may != MAY_OPERATE || !call->work.caller || !call->work.caller->request.size) return;
     if (level_of(node->rows) < operation_journal_note->level) return;
     struct journal_entry entry = {.kind = JOURNAL_ACTION,
                                   .path = slice_text(operation->on),
                                   .operation = slice_text(operation->name),
-                                  .by = call->by,
-                                  .address = call->caller->address,
-                                  .reason = call->caller->reason,
-                                  .request = call->caller->request,
+                                  .by = call->work.by,
+                                  .address = call->work.caller->address,
+                                  .reason = call->work.caller->reason,
+                                  .request = call->work.caller->request,
                                   .time_ms = node_read_time_ms(node)};
-    if (named) memcpy(&entry.detail, (const char *)call->args + named->offset, sizeof entry.detail);
-    entry.arguments = journal_arguments(&node->turn, level_of(node->rows), operation, call->args);
+    if (named) memcpy(&entry.detail, (const char *)call->work.args + named->offset, sizeof entry.detail);
+    entry.arguments = journal_arguments(&node->turn, level_of(node->rows), operation, call->work.args);
     propose_event(node, &entry);
 }

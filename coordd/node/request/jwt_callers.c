@@ -63,22 +63,22 @@ static const struct cached *cache_get(struct jwt_callers *callers, struct slice 
 static void set_caller(struct node *node, struct call *call, struct slice proof, const char *refusal)
 {
     struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
-    *caller = *call->bearer;
+    *caller = *call->request.caller;
     caller->jwt = (struct slice){0};
     caller->refusal = refusal;
     if (!refusal) {
         caller->kind = CALLER_JWT;
         caller->key = arena_copy(&call->arena, proof);
     }
-    call->caller = caller;
-    call->admitted = false;
-    call->issuers_revision = issuers_revision(node->rows);
+    call->work.caller = caller;
+    call->work.admitted = false;
+    call->work.issuers_revision = issuers_revision(node->rows);
 }
 
 /* The proof carries the expiry time, so a cached JWT expires like any other. */
 static bool verify_from_cache(struct node *node, struct call *call)
 {
-    const struct cached *entry = cache_get(&node->request.jwt_callers, call->bearer->key);
+    const struct cached *entry = cache_get(&node->request.jwt_callers, call->request.caller->key);
     if (!entry || entry->revision != issuers_revision(node->rows)) return false;
     set_caller(node, call, slice_of(entry->proof, entry->proof_size), NULL);
     return true;
@@ -86,16 +86,16 @@ static bool verify_from_cache(struct node *node, struct call *call)
 
 static void verify(struct node *node, struct call *call)
 {
-    const struct cached *outdated = cache_get(&node->request.jwt_callers, call->bearer->key);
+    const struct cached *outdated = cache_get(&node->request.jwt_callers, call->request.caller->key);
     struct apply apply;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
-    struct issuer_verdict verdict =
-        issuer_verify(&apply, call->bearer->jwt, outdated ? &outdated->signer : NULL, jwt_signature_is_valid);
+    struct issuer_verdict verdict = issuer_verify(
+        &apply, call->request.caller->jwt, outdated ? &outdated->signer : NULL, jwt_signature_is_valid);
     set_caller(node, call, verdict.proof, verdict.refusal);
     if (!verdict.refusal) {
         struct cached *entry = memory_new(sizeof *entry + verdict.proof.size);
-        memcpy(entry->digest, call->bearer->key.data, sizeof entry->digest);
-        entry->revision = call->issuers_revision;
+        memcpy(entry->digest, call->request.caller->key.data, sizeof entry->digest);
+        entry->revision = call->work.issuers_revision;
         entry->signer = verdict.signer;
         entry->proof_size = verdict.proof.size;
         memcpy(entry->proof, verdict.proof.data, verdict.proof.size);
@@ -113,36 +113,32 @@ static void enqueue(struct node *node, struct call *call)
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many JWTs are waiting to be verified");
         return;
     }
-    call->next = NULL;
-    *(callers->queued++ ? &callers->last->next : &callers->first) = call;
-    callers->last = call;
+    CHAIN_APPEND(&callers->queue, call, link);
+    callers->queued++;
 }
 
-static struct call *dequeue(struct jwt_callers *callers)
+static struct call *dequeue(struct jwt_callers *callers, struct call *call)
 {
-    struct call *call = callers->first;
-    callers->first = call->next;
+    CHAIN_REMOVE(&callers->queue, call, link);
     callers->queued--;
     return call;
 }
 
 static bool is_verified(struct node *node, struct call *call)
 {
-    if (!call->bearer && call->caller && call->caller->jwt.size) call->bearer = call->caller;
-    if (!call->bearer) return true;
-    bool current = call->caller != call->bearer && call->issuers_revision == issuers_revision(node->rows);
+    if (!call_has_jwt(call)) return true;
+    bool current = call->work.caller != call->request.caller &&
+                   call->work.issuers_revision == issuers_revision(node->rows);
     return current || verify_from_cache(node, call);
 }
 
-struct call *jwt_callers_admit(struct node *node, struct call *calls)
+struct call_chain jwt_callers_admit(struct node *node, struct call_chain calls)
 {
     struct jwt_callers *callers = &node->request.jwt_callers;
-    struct call *ready = NULL, **end = &ready;
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
+    struct call_chain ready = {0};
+    CHAIN_EACH (call, &calls, link) {
         if (is_verified(node, call)) {
-            *end = call;
-            end = &call->next;
+            CHAIN_APPEND(&ready, call, link);
         } else {
             enqueue(node, call);
         }
@@ -151,21 +147,19 @@ struct call *jwt_callers_admit(struct node *node, struct call *calls)
     callers->turn_ms = node->now_ms;
     while (callers->queued && callers->spent_us < TURN_BUDGET_US) {
         uint64_t began_us = steady_us();
-        struct call *call = dequeue(callers);
+        struct call *call = dequeue(callers, callers->queue.first);
         if (!verify_from_cache(node, call)) verify(node, call);
         callers->spent_us += steady_us() - began_us;
-        *end = call;
-        end = &call->next;
+        CHAIN_APPEND(&ready, call, link);
     }
-    *end = NULL;
     if (callers->queued) node_run_again(node);
     return ready;
 }
 
 bool jwt_callers_retry(struct node *node, struct call *call)
 {
-    if (!call->bearer || call->issuers_revision == issuers_revision(node->rows)) return false;
-    call->needs_fresh_check = false;
+    if (!call_has_jwt(call) || call->work.issuers_revision == issuers_revision(node->rows)) return false;
+    call->work.needs_fresh_check = false;
     node_run_again(node);
     postponed_add(node, call);
     return true;
@@ -176,27 +170,23 @@ void jwt_callers_applied(struct node *node, const struct apply *apply)
     const struct answer *answer = apply->answers;
     if (!answer || answer->outcome != OUTCOME_FORBIDDEN || answer->to_index != apply->index) return;
     const struct call *call = pending_call_at(node->pending, apply->index);
-    if (call && call->bearer && call->issuers_revision != issuers_revision(node->rows))
+    if (call && call_has_jwt(call) && call->work.issuers_revision != issuers_revision(node->rows))
         pending_end(node->pending, call->number, OUTCOME_ISSUER_CHANGED,
                     "an issuer was changed while the request was in flight; send the request again");
 }
 
 void jwt_callers_gone(struct node *node, uint64_t number)
 {
-    struct jwt_callers *callers = &node->request.jwt_callers;
-    struct call *previous = NULL, *call = callers->first;
-    for (; call && call->number != number; call = call->next) previous = call;
-    if (!call) return;
-    *(previous ? &previous->next : &callers->first) = call->next;
-    if (call == callers->last) callers->last = previous;
-    callers->queued--;
-    pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
+    CHAIN_EACH (call, &node->request.jwt_callers.queue, link)
+        if (call->number == number)
+            pending_refuse(node->pending, dequeue(&node->request.jwt_callers, call), OUTCOME_WAIT_BROKEN_OFF,
+                           "");
 }
 
 void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail)
 {
-    while (node->request.jwt_callers.queued)
-        pending_refuse(node->pending, dequeue(&node->request.jwt_callers), outcome, detail);
+    CHAIN_EACH (call, &node->request.jwt_callers.queue, link)
+        pending_refuse(node->pending, dequeue(&node->request.jwt_callers, call), outcome, detail);
 }
 
 void jwt_callers_free(struct node *node)

@@ -17,13 +17,13 @@ struct node;
 /* A struct of zeroes is ready for use. */
 struct jwt_callers {
     struct map recent, older; /* Two generations of the cache, keyed by the start of the JWT's digest. */
-    struct call *first, *last;
+    struct call_chain queue;
     size_t queued;
     uint64_t turn_ms, spent_us; /* The time spent on verifying in the iteration that began at turn_ms. */
 };
 
 /* Takes a chain of new calls, and returns a chain of the calls that can proceed, including earlier ones. */
-struct call *jwt_callers_admit(struct node *node, struct call *calls);
+struct call_chain jwt_callers_admit(struct node *node, struct call_chain calls);
 /* Called when the node has caught up for a call. If an issuer has changed since the call's JWT was verified,
  * this takes the call, submits it again and returns true. */
 bool jwt_callers_retry(struct node *node, struct call *call);

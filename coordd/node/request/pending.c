@@ -21,7 +21,7 @@ struct pending {
     size_t gone_count;              /* The calls in by_number that are `gone`. */
     struct heap deadlines;
     struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
-    struct call *answered, **answered_end, *granted;
+    struct call_chain answered, granted;
     struct unresolved *unresolved, **unresolved_end;
     const struct lease_clock *clock;
     uint64_t now_ms, ahead_ms;
@@ -32,7 +32,6 @@ struct pending {
 struct pending *pending_new(void)
 {
     struct pending *pending = memory_new(sizeof *pending);
-    pending->answered_end = &pending->answered;
     pending->unresolved_end = &pending->unresolved;
     return pending;
 }
@@ -124,34 +123,32 @@ static uint64_t put_local_ttl(void *context, uint64_t lease)
 
 static void queue_response(struct pending *pending, struct call *call)
 {
-    call->ahead_ms = pending->ahead_ms;
-    if (call->hold && held_granted(call)) {
-        call->next = pending->granted;
-        pending->granted = call;
+    call->response.ahead_ms = pending->ahead_ms;
+    if (call->work.hold && held_granted(call)) {
+        CHAIN_PREPEND(&pending->granted, call, link);
         return;
     }
-    call->next = NULL;
     response_backlog_add(call);
-    *pending->answered_end = call;
-    pending->answered_end = &call->next;
+    CHAIN_APPEND(&pending->answered, call, link);
 }
 
-struct call *pending_granted(struct pending *pending)
+struct call_chain pending_granted(struct pending *pending)
 {
-    struct call *granted = pending->granted;
-    pending->granted = NULL;
+    struct call_chain granted = pending->granted;
+    pending->granted = (struct call_chain){0};
     return granted;
 }
 
 bool pending_has_granted(const struct pending *pending)
 {
-    return pending->granted;
+    return pending->granted.first;
 }
 
 static void put_remaining_ttls(struct call *call, const uint64_t *remaining_ttls_ms)
 {
     struct lease_walk walk = {.remaining_ttls_ms = remaining_ttls_ms};
-    call->result = record_copy(call->shape, call->result, &call->arena, put_remaining_ttl, &walk);
+    call->response.result =
+        record_copy(call->response.shape, call->response.result, &call->arena, put_remaining_ttl, &walk);
 }
 
 static void set_aside(struct pending *pending, struct call *call, const struct lease_walk *walk)
@@ -168,13 +165,13 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
 static bool resolve_here(struct pending *pending, struct call *call, const struct lease_change *changes)
 {
     struct lease_walk walk = {.pending = pending, .changes = changes};
-    const void *result = call->result;
-    call->ttls_from_ms = changes ? call->arrived_ms : pending->now_ms;
-    call->result = record_copy(call->shape, result, &call->arena, put_local_ttl, &walk);
+    const void *result = call->response.result;
+    call->work.ttls_from_ms = changes ? call->work.arrived_ms : pending->now_ms;
+    call->response.result = record_copy(call->response.shape, result, &call->arena, put_local_ttl, &walk);
     if (!walk.unknown) return true;
     walk.leases = arena_alloc(&call->arena, walk.count * sizeof *walk.leases);
     walk.count = 0;
-    call->result = record_copy(call->shape, result, &call->arena, collect_lease, &walk);
+    call->response.result = record_copy(call->response.shape, result, &call->arena, collect_lease, &walk);
     set_aside(pending, call, &walk);
     return false;
 }
@@ -202,21 +199,22 @@ static uint64_t unknown_remaining(void *context, uint64_t lease)
 
 static void set_response(struct call *call, const struct answer *answer, uint64_t revision)
 {
-    call->outcome = answer->outcome;
-    call->shape = answer->shape;
-    call->result = answer->shape ? answer->data : NULL;
-    call->detail = arena_copy(&call->arena, answer->detail);
-    call->replayed = answer->replayed;
-    call->revision = call->skipped_pages ? call->first_page_revision : revision;
+    call->response.outcome = answer->outcome;
+    call->response.shape = answer->shape;
+    call->response.result = answer->shape ? answer->data : NULL;
+    call->response.detail = arena_copy(&call->arena, answer->detail);
+    call->response.replayed = answer->replayed;
+    call->response.revision = call->work.skipped_pages ? call->work.first_page_revision : revision;
 }
 
 void pending_reply_stale(struct pending *pending, struct call *call, const struct answer *answer,
                          uint64_t revision)
 {
     set_response(call, answer, revision);
-    if (call->shape && !lease_clock_is_leading(pending->clock))
-        call->result = record_copy(call->shape, call->result, &call->arena, unknown_remaining, NULL);
-    else if (call->shape)
+    if (call->response.shape && !lease_clock_is_leading(pending->clock))
+        call->response.result =
+            record_copy(call->response.shape, call->response.result, &call->arena, unknown_remaining, NULL);
+    else if (call->response.shape)
         CHECK(resolve_here(pending, call, NULL));
     queue_response(pending, call);
 }
@@ -225,7 +223,7 @@ static void reply(struct pending *pending, struct call *call, const struct answe
                   const struct lease_change *changes)
 {
     set_response(call, answer, revision);
-    if (call->shape && !resolve_here(pending, call, changes)) return;
+    if (call->response.shape && !resolve_here(pending, call, changes)) return;
     queue_response(pending, call);
 }
 
@@ -251,18 +249,17 @@ static void finish(struct pending *pending, struct wait *wait, const struct answ
     pending->waiter_count -= wait->may_wait;
     pending->gone_count -= wait->gone;
     map_remove(&pending->by_number, wait->call->number);
-    if (wait->call->index) map_remove(&pending->by_index, wait->call->index);
+    if (wait->call->work.index) map_remove(&pending->by_index, wait->call->work.index);
     heap_remove(&pending->deadlines, &wait->deadline);
     reply(pending, wait->call, answer, revision, changes);
 }
 
 void pending_deliver(struct pending *pending)
 {
-    struct call *calls = pending->answered;
-    pending->answered = NULL;
-    pending->answered_end = &pending->answered;
+    struct call_chain calls = pending->answered;
+    pending->answered = (struct call_chain){0};
     audit_calls(&pending->audit, calls, pending->now_ms);
-    if (calls) mailbox_deliver(calls);
+    if (calls.first) mailbox_deliver(calls);
 }
 
 /* --- tracking calls in flight --- */
@@ -271,8 +268,8 @@ void pending_add(struct pending *pending, struct call *call)
 {
     struct wait *wait = arena_alloc(&call->arena, sizeof *wait);
     wait->call = call;
-    call->index = 0;
-    wait->may_wait = call->wait_ms != 0;
+    call->work.index = 0;
+    wait->may_wait = call->request.wait_ms != 0;
     pending->waiter_count += wait->may_wait;
     map_put(&pending->by_number, call->number, wait);
 }
@@ -280,7 +277,7 @@ void pending_add(struct pending *pending, struct call *call)
 void pending_sent(struct pending *pending, uint64_t number, uint64_t origin)
 {
     struct wait *wait = map_get(&pending->by_number, number);
-    CHECK(wait && !wait->call->index);
+    CHECK(wait && !wait->call->work.index);
     wait->origin = origin;
 }
 
@@ -295,8 +292,8 @@ bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome,
 void pending_reached(struct pending *pending, uint64_t origin, uint64_t request, uint64_t index)
 {
     struct wait *wait = request ? map_get(&pending->by_number, request) : NULL;
-    if (!wait || wait->origin != origin || wait->call->index) return;
-    wait->call->index = index;
+    if (!wait || wait->origin != origin || wait->call->work.index) return;
+    wait->call->work.index = index;
     map_put(&pending->by_index, index, wait);
 }
 
@@ -332,7 +329,7 @@ static void end_wait(struct pending *pending, struct wait *wait)
 {
     pending->gone_count += !wait->gone;
     wait->gone = true;
-    if (wait->call->index && !wait->cancelling) heap_set(&pending->deadlines, &wait->deadline, 0);
+    if (wait->call->work.index && !wait->cancelling) heap_set(&pending->deadlines, &wait->deadline, 0);
 }
 
 void pending_gone(struct pending *pending, uint64_t number)
@@ -353,7 +350,7 @@ bool pending_next_cancel(struct pending *pending, uint64_t now_ms, struct wait_c
     struct wait *wait = CONTAINER_OF(first, struct wait, deadline);
     heap_remove(&pending->deadlines, first);
     wait->cancelling = true;
-    *cancel = (struct wait_cancel_args){wait->call->index, wait->gone ? END_CLIENT_GONE : END_TIMEOUT,
+    *cancel = (struct wait_cancel_args){wait->call->work.index, wait->gone ? END_CLIENT_GONE : END_TIMEOUT,
                                         wait->node_stops};
     return true;
 }
@@ -380,7 +377,7 @@ static void decide_offer(struct pending *pending, struct wait *wait)
     if (wait->gone)
         heap_set(&pending->deadlines, &wait->deadline, 0);
     else
-        buffer_add(&pending->offered, &wait->call->index, sizeof wait->call->index);
+        buffer_add(&pending->offered, &wait->call->work.index, sizeof wait->call->work.index);
 }
 
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel)
@@ -433,6 +430,6 @@ void pending_stop(struct pending *pending, enum outcome waiting, enum outcome pr
     struct wait *wait;
     for (size_t i = 0; i < pending->by_number.capacity; i++)
         while ((wait = pending->by_number.slots[i].value))
-            finish(pending, wait, &(struct answer){.outcome = wait->call->index ? waiting : proposed}, 0,
+            finish(pending, wait, &(struct answer){.outcome = wait->call->work.index ? waiting : proposed}, 0,
                    NULL);
 }

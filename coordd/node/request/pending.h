@@ -87,7 +87,7 @@ void pending_resolve(struct pending *pending, struct unresolved *unresolved,
 
 /* Returns the list of the streaming calls (coordd/watch/held.h) that received their grant since this was
  * last called. Their streams can now begin. */
-struct call *pending_granted(struct pending *pending);
+struct call_chain pending_granted(struct pending *pending);
 bool pending_has_granted(const struct pending *pending);
 
 /* Begins the shutdown. Every wait will be cancelled by a command (pending_next_cancel), and a client that

@@ -5,28 +5,22 @@
 
 void postponed_add(struct node *node, struct call *call)
 {
-    struct postponed *postponed = &node->request.postponed;
-    if (!postponed->first) postponed->end = &postponed->first;
-    call->next = NULL;
-    *postponed->end = call;
-    postponed->end = &call->next;
+    CHAIN_APPEND(&node->request.postponed.calls, call, link);
 }
 
 struct call *postponed_remove(struct node *node, uint64_t number)
 {
-    struct postponed *postponed = &node->request.postponed;
-    struct call **at = &postponed->first;
-    while (*at && (*at)->number != number) at = &(*at)->next;
-    struct call *call = *at;
-    if (!call) return NULL;
-    *at = call->next;
-    if (!call->next) postponed->end = at;
-    return call;
+    CHAIN_EACH (call, &node->request.postponed.calls, link) {
+        if (call->number != number) continue;
+        CHAIN_REMOVE(&node->request.postponed.calls, call, link);
+        return call;
+    }
+    return NULL;
 }
 
-struct call *postponed_take_all(struct node *node)
+struct call_chain postponed_take_all(struct node *node)
 {
-    struct call *calls = node->request.postponed.first;
-    node->request.postponed.first = NULL;
+    struct call_chain calls = {0};
+    CHAIN_SPLICE(&calls, &node->request.postponed.calls, link);
     return calls;
 }

@@ -9,12 +9,12 @@ struct node;
 
 /* A struct of zeroes is an empty queue. */
 struct postponed {
-    struct call *first, **end;
+    struct call_chain calls;
 };
 
 void postponed_add(struct node *node, struct call *call);
 /* Returns NULL if no call with this number is postponed. */
 struct call *postponed_remove(struct node *node, uint64_t number);
-struct call *postponed_take_all(struct node *node);
+struct call_chain postponed_take_all(struct node *node);
 
 #endif

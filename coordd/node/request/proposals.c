@@ -84,16 +84,16 @@ static void add(struct node *node, struct proposal *proposal, bool admitted)
  * if the command needs no guard. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
-    bool wanted = call->caller && (node->request.authorization.on || call->caller->request.size);
-    if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->guard;
+    bool wanted = call->work.caller && (node->request.authorization.on || call->work.caller->request.size);
+    if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->work.guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
-    *item = (struct operation_item){call->operation, call->args};
-    if (call->guard)
-        *guard = *(const struct guarded_args *)call->guard;
+    *item = (struct operation_item){call->work.operation, call->work.args};
+    if (call->work.guard)
+        *guard = *(const struct guarded_args *)call->work.guard;
     else
         guard->operation = (struct list){item, 1};
-    guard->by = call->caller;
+    guard->by = call->work.caller;
     return guard;
 }
 
@@ -101,8 +101,8 @@ void proposals_add_call(struct node *node, struct call *call)
 {
     struct proposal *proposal = arena_alloc(&call->arena, sizeof *proposal);
     const void *guard = guard_of(node, call);
-    *proposal = (struct proposal){.operation = guard ? operation_guarded : call->operation,
-                                  .args = guard ? guard : call->args,
+    *proposal = (struct proposal){.operation = guard ? operation_guarded : call->work.operation,
+                                  .args = guard ? guard : call->work.args,
                                   .call = call,
                                   .number = call->number};
     if (!command_fits(proposal->operation, proposal->args, &call->arena)) {
@@ -313,7 +313,7 @@ static void probe_leader(struct node *node)
         .term = proposals->term, .session = proposals->session, .first = proposals->next};
     node_send(node, node->status.leader, WIRE_PROPOSE, &probe);
     proposals->activity_ms = node->now_ms;
-    if (last && node->now_ms >= last->arrived_ms + node_hold_ms(node)) add_marker(node);
+    if (last && node->now_ms >= last->work.arrived_ms + node_hold_ms(node)) add_marker(node);
 }
 
 static void send_to_leader(struct node *node)
@@ -417,7 +417,7 @@ void proposals_refuse(struct node *node, enum outcome outcome, const char *detai
     struct proposal *head = &node->request.proposals.queued;
     for (struct proposal *at = head->next, *next; at != head; at = next) {
         next = at->next;
-        if (at->call && (all || node->now_ms >= at->call->arrived_ms + node_hold_ms(node)))
+        if (at->call && (all || node->now_ms >= at->call->work.arrived_ms + node_hold_ms(node)))
             fail_proposal(node, at, outcome, detail);
     }
 }

@@ -79,7 +79,7 @@ void read_index_add_call(struct node *node, struct call *call)
 {
     struct read_request *request = add(node, READ_CALL);
     request->call = call;
-    request->arrived_ms = call->arrived_ms;
+    request->arrived_ms = call->work.arrived_ms;
 }
 
 void read_index_renew_session(struct node *node)
@@ -97,8 +97,8 @@ static void begin_apply(struct node *node, struct apply *apply)
 static bool is_for_leader(const struct read_request *request)
 {
     return request->kind == READ_REMOTE_CALL ||
-           (request->kind == READ_CALL && !request->call->needs_fresh_check &&
-            (request->call->operation->flags & OPERATION_AT_LEADER));
+           (request->kind == READ_CALL && !request->call->work.needs_fresh_check &&
+            (request->call->work.operation->flags & OPERATION_AT_LEADER));
 }
 
 /* --- sending requests to the leader --- */
@@ -148,7 +148,7 @@ static void prepare(struct node *node, struct read_request *request)
         break;
     case READ_CALL:
         set_leases(request, NULL, 0, false);
-        if (request->call->operation->kind != OPERATION_RENEWAL) break;
+        if (request->call->work.operation->kind != OPERATION_RENEWAL) break;
         begin_apply(node, &apply);
         renewals_collect(node, request->call, &apply);
         if (!apply.answers) set_renewals(request, &apply);
@@ -164,9 +164,9 @@ static void forward(struct node *node, const struct read_request *request)
 {
     const struct call *call = request->call;
     node->payload.size = 0;
-    record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
+    record_encode_at(call->work.operation->args, call->work.args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {request->number | FORWARDED_BIT, call->operation->code, args};
+    struct wire_call wire = {request->number | FORWARDED_BIT, call->work.operation->code, args};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
@@ -193,7 +193,7 @@ static uint64_t resend_ms(const struct node *node)
 /* A single node has no followers to announce renewals to, so it does not look up their leases in advance. */
 static void open_round(struct node *node, struct read_request *request)
 {
-    bool renewal = request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL;
+    bool renewal = request->kind == READ_CALL && request->call->work.operation->kind == OPERATION_RENEWAL;
     request->round = raft_read(node->raft);
     request->index = raft_committed(node->raft);
     if ((renewal || request->kind == READ_SESSION) && !node_is_alone(node)) prepare(node, request);
@@ -267,8 +267,8 @@ bool read_index_receive_response(struct node *node, const struct wire_answer *wi
     if (!request || !is_for_leader(request) || node->leader.term || !outcome_exists(wire->outcome))
         return true;
     struct call *call = request->call;
-    const struct record *shape = wire->shape == WIRE_RESULT    ? call->operation->result
-                                 : wire->shape == WIRE_REFUSAL ? call->operation->refusal
+    const struct record *shape = wire->shape == WIRE_RESULT    ? call->work.operation->result
+                                 : wire->shape == WIRE_REFUSAL ? call->work.operation->refusal
                                                                : NULL;
     void *data = shape ? arena_alloc(&call->arena, shape->size) : NULL;
     struct slice bytes = arena_copy(&call->arena, wire->data);
@@ -339,7 +339,7 @@ static bool refuse_revision(struct node *node, const struct read_request *reques
 {
     uint64_t reached = node->leader.term ? node->status.last_index : request->index;
     struct answer answer = {.outcome = OUTCOME_MIN_REVISION_AHEAD};
-    if (request->call->min_revision <= reached) return false;
+    if (request->call->request.min_revision <= reached) return false;
     pending_reply(node->pending, request->call, &answer, node->apply.index);
     return true;
 }
@@ -348,13 +348,13 @@ static void recheck_permission(struct node *node, struct call *call)
 {
     struct apply apply;
     begin_apply(node, &apply);
-    apply.caller = call->caller;
-    bool admits = access_admits(&apply, call->operation, call->args);
+    apply.caller = call->work.caller;
+    bool admits = access_admits(&apply, call->work.operation, call->work.args);
     if (!admits) pending_reply(node->pending, call, apply.answers, node->apply.index);
     arena_reset(&node->arena);
     if (!admits) return;
-    call->needs_fresh_check = false;
-    call->admitted = true;
+    call->work.needs_fresh_check = false;
+    call->work.admitted = true;
     node_run_again(node);
     postponed_add(node, call); /* The call is submitted again in the next turn. */
 }
@@ -382,12 +382,12 @@ static bool serve_call(struct node *node, struct read_request *request)
 {
     struct call *call = request->call;
     if (jwt_callers_retry(node, call)) return true;
-    if (call->needs_fresh_check) {
+    if (call->work.needs_fresh_check) {
         recheck_permission(node, call);
         return true;
     }
-    if (call->operation->kind == OPERATION_RENEWAL) return serve_renewal(node, request);
-    if (call->min_revision > node->apply.index) return refuse_revision(node, request);
+    if (call->work.operation->kind == OPERATION_RENEWAL) return serve_renewal(node, request);
+    if (call->request.min_revision > node->apply.index) return refuse_revision(node, request);
     reads_add(node, call, true);
     return true;
 }
@@ -398,14 +398,14 @@ static void deliver_forwarded_response(struct node *node, struct read_request *r
     struct apply apply;
     struct answer answer;
     begin_apply(node, &apply);
-    apply.caller = call->caller;
+    apply.caller = call->work.caller;
     bool admitted =
         /* The leader does not know the caller, so this node checks the permission. */
-        access_admits(&apply, call->operation, call->args);
+        access_admits(&apply, call->work.operation, call->work.args);
     if (admitted) apply.answers = request->answer;
     if (!admitted)
         pending_reply(node->pending, call, apply.answers, node->apply.index);
-    else if (call->min_revision > request->index)
+    else if (call->request.min_revision > request->index)
         pending_refuse(node->pending, call, OUTCOME_MIN_REVISION_AHEAD, "");
     else if (!watches_keep(node->watches, call, &apply, &answer))
         pending_reply(node->pending, call, &answer, request->index);
@@ -457,7 +457,7 @@ static bool is_ready(const struct node *node, const struct read_request *request
 {
     /* The leader's response need not wait for the local state, unless access control or `since` depends on
      * it. This node's own events will show whether anything changes later. */
-    if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
+    if (request->answer && !node->request.authorization.on && !request->call->work.since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
     bool confirmed = node->leader.term ? request->round && request->round <= raft_round_confirmed(node->raft)
                                        : request->confirmed;
@@ -499,7 +499,8 @@ void read_index_respond(struct node *node)
 void read_index_client_gone(struct node *node, uint64_t number)
 {
     for (struct read_request *request = node->request.read_index.first; request; request = request->next)
-        if (request->kind == READ_CALL && request->call->number == number) request->call->wait_expired = true;
+        if (request->kind == READ_CALL && request->call->number == number)
+            request->call->work.wait_expired = true;
 }
 
 /* A renewal fails after a third of its shortest TTL at the latest, so that the holder has time to react. */
@@ -528,7 +529,7 @@ static bool has_timed_out(struct node *node, struct read_request *request)
 {
     if (request->kind != READ_CALL) return false;
     if (node->now_ms < request->arrived_ms + node->settings.heartbeat_ms) return false;
-    if (request->call->operation->kind == OPERATION_RENEWAL) {
+    if (request->call->work.operation->kind == OPERATION_RENEWAL) {
         if (is_queued_batch(node, request))
             return request->call->abandoned || node->now_ms >= request->arrived_ms + node_hold_ms(node);
         if (renewals_postpone(node, request, BATCH_COMPLETE)) return request->call->abandoned;

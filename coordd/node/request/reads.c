@@ -48,13 +48,13 @@ static void enqueue(struct node *node, struct queued_read *read, uint64_t client
 void reads_add(struct node *node, struct call *call, bool confirmed)
 {
     struct queued_read *read = memory_new(sizeof *read);
-    read->operation = call->operation;
-    read->args = call->args;
+    read->operation = call->work.operation;
+    read->args = call->work.args;
     read->call = call;
     read->confirmed = confirmed;
-    read->item.vital = call->page != NULL;
-    read->item.continues = call->continues || call->skipped_pages;
-    enqueue(node, read, call->page ? node->identity.node : call->client);
+    read->item.vital = call->request.page != NULL;
+    read->item.continues = call->request.continues || call->work.skipped_pages;
+    enqueue(node, read, call->request.page ? node->identity.node : call->request.client);
 }
 
 static uint64_t remote_key(uint64_t from, uint64_t number)
@@ -104,9 +104,9 @@ static void query(struct node *node, const struct queued_read *read, struct appl
     struct state_mark mark = state_mark(node->contents.state);
     apply_begin(apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
     if (read->term) apply->heartbeats = apply->writable_heartbeats = node->heartbeats;
-    if (read->call) apply->caller = read->call->caller;
-    if (read->call && read->call->read_only)
-        txn_read(apply, read->call->args, read->call->guard);
+    if (read->call) apply->caller = read->call->work.caller;
+    if (read->call && read->call->request.read_only)
+        txn_read(apply, read->call->work.args, read->call->work.guard);
     else
         coord_query(apply, read->operation, read->args);
 }
@@ -143,7 +143,7 @@ static void serve_call(struct node *node, const struct queued_read *read)
     struct call *call = read->call;
     struct apply apply;
     struct answer answer;
-    if (!read->confirmed) call->age_ms = age_ms(node);
+    if (!read->confirmed) call->response.age_ms = age_ms(node);
     query(node, read, &apply);
     if (watches_keep(node->watches, call, &apply, &answer)) return;
     if (read->confirmed)

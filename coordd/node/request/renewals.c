@@ -18,15 +18,15 @@ enum { RENEWAL_REPLY_LEVEL = 5 };
 
 bool renewals_is_batch(const struct read_request *request)
 {
-    return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
-           request->call->size >= BATCH_BYTES_MIN;
+    return request->kind == READ_CALL && request->call->work.operation->kind == OPERATION_RENEWAL &&
+           request->call->request.size >= BATCH_BYTES_MIN;
 }
 
 static bool is_single(const struct read_request *request)
 {
     if (request->kind == READ_SESSION) return true;
     if (request->kind == READ_REMOTE) return request->renews;
-    return request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL &&
+    return request->kind == READ_CALL && request->call->work.operation->kind == OPERATION_RENEWAL &&
            !renewals_is_batch(request);
 }
 
@@ -71,7 +71,7 @@ bool renewals_may_begin(struct node *node, const struct read_request *request, s
     bool begun = node->leader.term ? request->round : request->sent_ms;
     if (!renewals_is_batch(request)) return !begun;
     bool fits = *window_bytes < BATCH_WINDOW_BYTES;
-    *window_bytes += request->call->size;
+    *window_bytes += request->call->request.size;
     return !begun && fits && !renewals_postpone(node, request, BATCH_BEGIN);
 }
 
@@ -84,9 +84,9 @@ bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
-    apply->caller = call->caller;
-    if (!node->request.authorization.on || access_admits(apply, call->operation, call->args))
-        call->operation->renews(apply, call->args);
+    apply->caller = call->work.caller;
+    if (!node->request.authorization.on || access_admits(apply, call->work.operation, call->work.args))
+        call->work.operation->renews(apply, call->work.args);
 }
 
 void renewals_announce(struct node *node, struct read_request *request)
@@ -122,7 +122,7 @@ static void respond(const struct node *node, const struct call *call, struct app
 {
     uint64_t applied_ms = state_mark(node->contents.state).time_ms;
     if (time_ms) apply->time_ms = time_ms > applied_ms ? time_ms : applied_ms;
-    call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
+    call->work.operation->renewed(apply, call->work.args, apply->renewals, apply->renewal_count);
 }
 
 /* Returns false if the renewal must wait for a log entry or for another round. */
@@ -133,15 +133,15 @@ static bool renew_on_leader(struct node *node, struct read_request *request, str
     if (apply->answers) return true;
     for (size_t i = 0; i < apply->renewal_count; i++)
         if (!renewals_may_renew(node, request, i, apply->renewals[i].lease)) return false;
-    if (any_is_delayed(node, apply, call->arrived_ms)) return false;
+    if (any_is_delayed(node, apply, call->work.arrived_ms)) return false;
     for (size_t i = 0; i < apply->renewal_count; i++) {
         struct renewal *renewal = &apply->renewals[i];
-        renewal->renewed = lease_clock_renew(node->leases, renewal->lease, call->arrived_ms);
+        renewal->renewed = lease_clock_renew(node->leases, renewal->lease, call->work.arrived_ms);
         node->view.renewals += renewal->renewed;
         /* Only group heartbeats carry a note. */
         node->view.heartbeats += renewal->renewed && renewal->note.size;
         if (renewal->renewed)
-            heartbeats_hear(node->heartbeats, renewal->lease, call->arrived_ms, renewal->note);
+            heartbeats_hear(node->heartbeats, renewal->lease, call->work.arrived_ms, renewal->note);
     }
     respond(node, call, apply, entry_time_known_ms(node));
     return true;

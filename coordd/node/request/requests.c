@@ -43,12 +43,13 @@ static bool is_held_too_long(const struct node *node)
 
 static void submit_command(struct node *node, struct call *call)
 {
-    const char *keys_error = issuer_keys_error(call->operation, call->args);
+    const char *keys_error = issuer_keys_error(call->work.operation, call->work.args);
     if (keys_error)
         pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
-    else if (node->request.proposals.count >= PROPOSALS_MAX && !command_releases(call->operation, call->args))
+    else if (node->request.proposals.count >= PROPOSALS_MAX &&
+             !command_releases(call->work.operation, call->work.args))
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
                        "too many requests are waiting to be committed; retry later");
     else
@@ -58,7 +59,7 @@ static void submit_command(struct node *node, struct call *call)
 /* A stale read needs the leader too if this node has not reached its min_revision. */
 static void submit_read(struct node *node, struct call *call)
 {
-    if (call->stale && call->min_revision <= node->apply.index)
+    if (call->request.stale && call->request.min_revision <= node->apply.index)
         reads_add(node, call, false);
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
@@ -68,19 +69,18 @@ static void submit_read(struct node *node, struct call *call)
 
 static bool is_blocked(const struct node *node, const struct call *call)
 {
-    bool command = call->operation->kind == OPERATION_COMMAND && !call->read_only;
+    bool command = call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only;
     /* Streams are served from the applied state. */
-    if (call->operation->kind == OPERATION_STREAM) return false;
+    if (call->work.operation->kind == OPERATION_STREAM) return false;
     return node->disk.saving.blocked &&
-           (command ? space_is_needed(call->operation, call->args) : !call->stale);
+           (command ? space_is_needed(call->work.operation, call->work.args) : !call->request.stale);
 }
 
-void requests_calls(struct node *node, struct call *calls)
+void requests_calls(struct node *node, struct call_chain calls)
 {
     calls = jwt_callers_admit(node, calls);
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
-        node->view.batches += call == calls;
+    node->view.batches += calls.first != NULL;
+    CHAIN_EACH (call, &calls, link) {
         held_prepare(call);
         authorize_identify(node, call);
         authorize_prepare(node, call);
@@ -90,13 +90,13 @@ void requests_calls(struct node *node, struct call *calls)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
         else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        else if ((call->needs_fresh_check = authorize_needs_read_index(node, call)))
+        else if ((call->work.needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
-        else if (call->operation->kind == OPERATION_COMMAND && !call->read_only)
+        else if (call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only)
             submit_command(node, call);
-        else if (call->operation->kind == OPERATION_CLUSTER)
+        else if (call->work.operation->kind == OPERATION_CLUSTER)
             cluster_admin_take(node, call);
-        else if (call->operation->kind == OPERATION_STREAM)
+        else if (call->work.operation->kind == OPERATION_STREAM)
             watches_open(node->watches, call);
         else
             submit_read(node, call);
@@ -105,12 +105,11 @@ void requests_calls(struct node *node, struct call *calls)
 
 /* A client whose wait has ended gets the newest state, and the time that it has waited does not count
  * toward its timeout. The read round is requested in the next turn, so that turn must start immediately. */
-void requests_rerun_reads(struct node *node, struct call *calls)
+void requests_rerun_reads(struct node *node, struct call_chain calls)
 {
-    if (calls) node_run_again(node);
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
-        call->arrived_ms = node->now_ms;
+    if (calls.first) node_run_again(node);
+    CHAIN_EACH (call, &calls, link) {
+        call->work.arrived_ms = node->now_ms;
         submit_read(node, call);
     }
 }
@@ -140,8 +139,8 @@ void requests_reject_overdue(struct node *node)
 
 void requests_retry_postponed(struct node *node)
 {
-    struct call *calls = postponed_take_all(node);
-    if (calls) requests_calls(node, calls);
+    struct call_chain calls = postponed_take_all(node);
+    if (calls.first) requests_calls(node, calls);
 }
 
 /* --- the node's own requests --- */
@@ -220,11 +219,12 @@ static void undo(struct node *node, const struct operation_result *done, bool ow
  * receive it. */
 static void undo_undelivered(struct node *node, const struct call *call)
 {
-    const struct guarded_args *guard = call->guard;
-    struct operation_result done = {call->operation, call->outcome, call->shape, call->result, call->detail};
-    bool own = record_number(call->operation->args, call->args, "lease") == 0;
-    if (!guard || !guard->retry_key.size || (call->hides_replayed_grant && !call->replayed))
-        undo(node, &done, own, call->index);
+    const struct guarded_args *guard = call->work.guard;
+    struct operation_result done = {call->work.operation, call->response.outcome, call->response.shape,
+                                    call->response.result, call->response.detail};
+    bool own = record_number(call->work.operation->args, call->work.args, "lease") == 0;
+    if (!guard || !guard->retry_key.size || (call->request.hides_replayed_grant && !call->response.replayed))
+        undo(node, &done, own, call->work.index);
 }
 
 static void begin_shutdown(struct node *node)
@@ -256,10 +256,9 @@ static void accept_offers(struct node *node)
     while (pending_next_take(node->pending, &take)) proposals_add_own(node, operation_wait_take, &take);
 }
 
-void requests_gone(struct node *node, struct notice *gone)
+void requests_gone(struct node *node, struct notice_chain gone)
 {
-    for (struct notice *notice = gone, *next; notice; notice = next) {
-        next = notice->next;
+    CHAIN_EACH (notice, &gone, link) {
         pending_gone(node->pending, notice->number);
         watches_gone(node->watches, notice->number);
         read_index_client_gone(node, notice->number);
@@ -272,16 +271,13 @@ void requests_gone(struct node *node, struct notice *gone)
     accept_offers(node);
 }
 
-struct notice *requests_notices(struct node *node, struct notice *notices)
+struct notice_chain requests_notices(struct node *node, struct notice_chain notices)
 {
-    struct notice *gone = NULL, **end = &gone;
-    for (struct notice *notice = notices, *next; notice; notice = next) {
-        next = notice->next;
+    struct notice_chain gone = {0};
+    CHAIN_EACH (notice, &notices, link) {
         switch (notice->kind) {
         case NOTICE_GONE:
-            notice->next = NULL;
-            *end = notice;
-            end = &notice->next;
+            CHAIN_APPEND(&gone, notice, link);
             continue;
         case NOTICE_CREDIT:
             watches_credit(node->watches, notice->number, notice->bytes);
@@ -294,8 +290,9 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             call_free(notice->call);
             break;
         case NOTICE_CLEANUP:
-            if (operation_level(notice->call->operation, notice->call->args) <= level_of(node->rows))
-                proposals_add_own(node, notice->call->operation, notice->call->args);
+            if (operation_level(notice->call->request.operation, notice->call->request.args) <=
+                level_of(node->rows))
+                proposals_add_own(node, notice->call->request.operation, notice->call->request.args);
             call_free(notice->call);
             break;
         case NOTICE_BARRIER:
@@ -311,6 +308,6 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
         free(notice);
     }
     release_stream_grants(node);
-    presence_begin_turn(node, gone != NULL);
+    presence_begin_turn(node, gone.first != NULL);
     return gone;
 }

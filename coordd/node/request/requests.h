@@ -9,11 +9,11 @@ struct node;
 
 /* Handles the notices, except those about disconnected clients. It returns those, and the caller passes them
  * to requests_gone after the calls, because a client may disconnect in the turn in which its call arrives. */
-struct notice *requests_notices(struct node *node, struct notice *notices);
-void requests_calls(struct node *node, struct call *calls);
-void requests_gone(struct node *node, struct notice *gone);
+struct notice_chain requests_notices(struct node *node, struct notice_chain notices);
+void requests_calls(struct node *node, struct call_chain calls);
+void requests_gone(struct node *node, struct notice_chain gone);
 /* Runs reads again whose wait for a change has ended. */
-void requests_rerun_reads(struct node *node, struct call *calls);
+void requests_rerun_reads(struct node *node, struct call_chain calls);
 /* Submits the calls of postponed.h again. */
 void requests_retry_postponed(struct node *node);
 /* Rejects the calls that have waited too long for a leader, a session or a quorum. */

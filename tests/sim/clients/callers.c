@@ -54,7 +54,7 @@ bool callers_admin(void)
 void callers_name(struct call *call)
 {
     static const struct caller anonymous = {.request = {(const uint8_t *)"1", 1}}; /* for the journal */
-    if (!call->caller && callers.lives) call->caller = &anonymous;
+    if (!call->request.caller && callers.lives) call->request.caller = &anonymous;
 }
 
 /* --- the operator --- */
@@ -71,8 +71,8 @@ static struct call *put_policy(const char *name, const char *path)
     struct access_rule *rule = arena_alloc(&call->arena, sizeof *rule);
     *rule = (struct access_rule){slice_text(path), {all, 4}};
     struct list rules = {rule, 1};
-    memcpy((char *)call->args + record_field(call->operation->args, SLICE("rules"))->offset, &rules,
-           sizeof rules);
+    memcpy((char *)call->request.args + record_field(call->request.operation->args, SLICE("rules"))->offset,
+           &rules, sizeof rules);
     return call;
 }
 
@@ -90,7 +90,7 @@ static struct call *with_new_secret(struct holder *holder, struct call *call)
     memset(holder->digest, 0, sizeof holder->digest);
     memcpy(holder->digest, &number, sizeof number);
     struct slice digest = arena_copy(&call->arena, slice_of(holder->digest, sizeof holder->digest));
-    memcpy(callers_secret_place(call->operation, call->args), &digest, sizeof digest);
+    memcpy(callers_secret_place(call->request.operation, call->request.args), &digest, sizeof digest);
     return call;
 }
 
@@ -134,22 +134,23 @@ static struct call *next_call(void)
 /* One that was asked for may come yet, even after its name was found free: nobody uses it. */
 static void forget(struct holder *holder, const struct call *call)
 {
-    if (strcmp(call->operation->name, "token.create") == 0)
+    if (strcmp(call->request.operation->name, "token.create") == 0)
         memset(holder->digest, 0xff, sizeof holder->digest);
 }
 
 static void told(struct connection *connection, const struct call *call)
 {
     struct holder *holder = &callers.holders[callers.turn];
-    const char *name = call->operation->name;
+    const char *name = call->request.operation->name;
     (void)connection;
     callers.next_ms = world.now_ms + draw(callers.policies < INITIAL_POLICIES ? 300 : 1000);
     if (strcmp(name, "token.delete") == 0) {
-        if (!outcome_is_good(call->outcome) && call->outcome != OUTCOME_TOKEN_NOT_FOUND) return;
+        if (!outcome_is_good(call->response.outcome) && call->response.outcome != OUTCOME_TOKEN_NOT_FOUND)
+            return;
         holder->ended_ms = world.now_ms;
         return;
     }
-    if (!outcome_is_good(call->outcome)) {
+    if (!outcome_is_good(call->response.outcome)) {
         forget(holder, call);
         return;
     }
@@ -189,8 +190,8 @@ static void use(struct holder *holder)
     struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
     *caller = (struct caller){.kind = CALLER_TOKEN,
                               .key = arena_copy(&call->arena, slice_of(digest, ACCESS_DIGEST_SIZE))};
-    call->caller = caller;
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->request.caller = caller;
+    call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     holder->next_ms = world.now_ms + 100;
     if (!connection_ask(&holder->uses, call)) return;
     const struct node *node = holder->uses.at->node;
@@ -200,19 +201,20 @@ static void use(struct holder *holder)
 static void used(struct connection *connection, const struct call *call)
 {
     struct holder *holder = connection->owner;
-    bool same = call->caller && memcmp(call->caller->key.data, holder->digest, sizeof holder->digest) == 0;
+    bool same = call->request.caller &&
+                memcmp(call->request.caller->key.data, holder->digest, sizeof holder->digest) == 0;
     bool over = holder->ended_ms && holder->ended_ms <= connection->sent_ms;
     bool there =
         holder->made_ms && holder->made_ms <= connection->sent_ms && !holder->ending_ms && !holder->rotations;
-    bool always_allowed = strcmp(call->operation->name, "kv.put") == 0;
+    bool always_allowed = strcmp(call->request.operation->name, "kv.put") == 0;
     holder->next_ms = world.now_ms + draw(400);
     if (!same || !holder->checks) return;
-    if (over && outcome_is_good(call->outcome)) sim_fail("a token that was revoked was used");
-    if (there &&
-        (call->outcome == OUTCOME_UNAUTHENTICATED || (always_allowed && call->outcome == OUTCOME_FORBIDDEN)))
+    if (over && outcome_is_good(call->response.outcome)) sim_fail("a token that was revoked was used");
+    if (there && (call->response.outcome == OUTCOME_UNAUTHENTICATED ||
+                  (always_allowed && call->response.outcome == OUTCOME_FORBIDDEN)))
         sim_fail("a good token was refused");
-    if (over && call->outcome == OUTCOME_UNAUTHENTICATED) mark(MARK_TOKEN_REFUSED);
-    if (there && outcome_is_good(call->outcome)) mark(MARK_TOKEN_USED);
+    if (over && call->response.outcome == OUTCOME_UNAUTHENTICATED) mark(MARK_TOKEN_REFUSED);
+    if (there && outcome_is_good(call->response.outcome)) mark(MARK_TOKEN_USED);
 }
 
 static void use_lost(struct connection *connection)
@@ -262,6 +264,6 @@ void callers_step(void)
     if (callers.asks.call || world.now_ms < callers.next_ms) return;
     callers.next_ms = world.now_ms + 100;
     struct call *call = next_call();
-    call->caller = &admin;
+    call->request.caller = &admin;
     connection_ask(&callers.asks, call);
 }

@@ -30,7 +30,7 @@ static void lost(struct connection *connection)
 {
     struct client *client = connection->owner;
     client->next_ms = world.now_ms + draw(300);
-    if (connection->call->guard) client->again = call_again(connection->call);
+    if (connection->call->request.guard) client->again = call_again(connection->call);
 }
 
 static void told_of_storm(struct connection *connection, const struct call *call)
@@ -81,7 +81,7 @@ static void ask_once(struct client *client, struct call *call)
 {
     char key[40];
     snprintf(key, sizeof key, "t-%u-%u", client->number, client->keys++);
-    if (call->operation->kind == OPERATION_COMMAND && draw(5) == 0)
+    if (call->request.operation->kind == OPERATION_COMMAND && draw(5) == 0)
         call_guard(call, slice_text(key), (struct slice){0}, 0);
     question(client, call);
 }
@@ -143,9 +143,9 @@ static void operate(struct client *client)
 static void operated(const struct client *client, const struct call *call)
 {
     struct sim_node *subject = &nodes[client->subject];
-    if (call->outcome != OUTCOME_OK) return;
-    if (strcmp(call->operation->name, "cluster.transfer") == 0) mark(MARK_TRANSFER_DONE);
-    if (strcmp(call->operation->name, "cluster.remove") != 0) return;
+    if (call->response.outcome != OUTCOME_OK) return;
+    if (strcmp(call->request.operation->name, "cluster.transfer") == 0) mark(MARK_TRANSFER_DONE);
+    if (strcmp(call->request.operation->name, "cluster.remove") != 0) return;
     mark(MARK_MEMBER_REMOVED);
     if (client->subject_led) mark(MARK_LEADER_REMOVED);
     subject->present = false; /* its machine is switched off and emptied */
@@ -185,16 +185,16 @@ static void told(struct connection *connection, const struct call *call)
 {
     struct client *client = connection->owner;
     client->next_ms = world.now_ms + draw(world.sweeping ? 100 : 300);
-    if (call->operation->kind == OPERATION_CLUSTER) {
+    if (call->request.operation->kind == OPERATION_CLUSTER) {
         operated(client, call);
         return;
     }
     if (!connection->known) return;
     members_told(client->number, call, connection->sent_ms, connection->follower);
     workers_answered(client->number);
-    if (!outcome_is_good(call->outcome)) return;
-    bool later = call->index != call->revision; /* it was handed out after it had waited */
-    bool whole = !later && !call->replayed;     /* its lease began with this request */
+    if (!outcome_is_good(call->response.outcome)) return;
+    bool later = call->work.index != call->response.revision; /* it was handed out after it had waited */
+    bool whole = !later && !call->response.replayed;          /* its lease began with this request */
     workers_told(client->number, call, later ? world.now_ms : connection->sent_ms,
                  whole ? client->ttl_ms : 0);
 }

@@ -42,9 +42,9 @@ struct call *crowd_call(void)
     if (draw(3) == 0) return tidy_up();
     struct call *call = call_new();
     char line[LINE];
-    call->operation = operation_by_name(SLICE("txn"));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {call->operation->args, call->args, &call->arena, 0, {0}};
+    call->request.operation = operation_by_name(SLICE("txn"));
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    struct setting setting = {call->request.operation->args, call->request.args, &call->arena, 0, {0}};
     for (unsigned i = 0; i < CROWD; i++) {
         snprintf(line, sizeof line, "group=c%u guard_max=2s", i);
         add(&setting, "group.put", line);

@@ -253,20 +253,20 @@ static bool gives(struct drawing *drawing, const struct record *record, const st
 
 static void draw_manner(struct call *call)
 {
-    bool query = call->operation->kind == OPERATION_QUERY;
-    if (call->operation->flags & OPERATION_WAITS)
-        call->wait_ms = operation_wait_ms(call->operation, call->args);
+    bool query = call->request.operation->kind == OPERATION_QUERY;
+    if (call->request.operation->flags & OPERATION_WAITS)
+        call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     if (!query) return;
-    call->stale = draw(4) == 0;
-    if (!call->stale && draw(3) == 0) call->min_revision = world.acked;
-    if (call->operation->settled && draw(3) == 0) {
-        call->wait_ms = 300 + draw(WAIT_MS);
+    call->request.stale = draw(4) == 0;
+    if (!call->request.stale && draw(3) == 0) call->request.min_revision = world.acked;
+    if (call->request.operation->settled && draw(3) == 0) {
+        call->request.wait_ms = 300 + draw(WAIT_MS);
         return;
     }
-    if (!call->operation->object || draw(3)) return;
-    call->since_given = true;
-    call->since = draw(3) ? world.acked : draw(world.acked + 1);
-    call->wait_ms = draw(4) ? 300 + draw(WAIT_MS) : 0;
+    if (!call->request.operation->object || draw(3)) return;
+    call->request.since_given = true;
+    call->request.since = draw(3) ? world.acked : draw(world.acked + 1);
+    call->request.wait_ms = draw(4) ? 300 + draw(WAIT_MS) : 0;
 }
 
 /* Most parts of a transaction would succeed alone. */
@@ -278,15 +278,15 @@ static bool fits(struct drawing *drawing, const struct operation *operation, con
 
 struct call *generator_next_page(const struct call *answered)
 {
-    const struct record *args = answered->operation->args, *result = answered->shape;
+    const struct record *args = answered->request.operation->args, *result = answered->response.shape;
     const struct field *to = record_field(args, SLICE("cursor")),
                        *from = result ? record_field(result, SLICE("cursor")) : NULL;
     if (!to || !from || to->type == FIELD_LEASE) return NULL;
-    struct slice cursor = view_text(result, answered->result, "cursor");
+    struct slice cursor = view_text(result, answered->response.result, "cursor");
     if (!cursor.size) return NULL;
     struct call *next = call_again(answered);
     cursor = arena_copy(&next->arena, cursor);
-    memcpy((char *)next->args + to->offset, &cursor, sizeof cursor);
+    memcpy((char *)next->request.args + to->offset, &cursor, sizeof cursor);
     return next;
 }
 
@@ -295,11 +295,11 @@ static void make_secret(struct call *call)
 {
     uint64_t *digest = arena_alloc(&call->arena, ACCESS_DIGEST_SIZE);
     struct slice secret = slice_of(digest, ACCESS_DIGEST_SIZE);
-    for (size_t i = 0; i < call->operation->args->field_count; i++) {
-        const struct field *field = &call->operation->args->fields[i];
+    for (size_t i = 0; i < call->request.operation->args->field_count; i++) {
+        const struct field *field = &call->request.operation->args->fields[i];
         if (!(field->flags & FIELD_SECRET)) continue;
         for (size_t k = 0; k < ACCESS_DIGEST_SIZE / sizeof *digest; k++) digest[k] = draw(UINT64_MAX);
-        memcpy((char *)call->args + field->offset, &secret, sizeof secret);
+        memcpy((char *)call->request.args + field->offset, &secret, sizeof secret);
     }
 }
 
@@ -316,9 +316,9 @@ struct call *generator_call_to(const struct memory *memory, const struct operati
                                       .arena = &call->arena},
                           .memory = memory,
                           .operation = operation};
-    call->operation = operation;
-    call->args = arena_alloc(&call->arena, operation->args->size);
-    if (arguments_draw(&asker.drawing, operation->args, call->args)) {
+    call->request.operation = operation;
+    call->request.args = arena_alloc(&call->arena, operation->args->size);
+    if (arguments_draw(&asker.drawing, operation->args, call->request.args)) {
         make_secret(call);
         draw_manner(call);
         return call;
@@ -336,7 +336,7 @@ struct call *generator_call(const struct memory *memory)
         if (!operation) operation = draw_operation(draw_primitive(), false, false);
         struct call *call = generator_call_to(memory, operation);
         if (!call) continue;
-        if (blindly || trial_succeeds(operation, call->args)) return largest_sometimes(call);
+        if (blindly || trial_succeeds(operation, call->request.args)) return largest_sometimes(call);
         call_free(call);
     }
     return NULL;

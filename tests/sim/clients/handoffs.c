@@ -189,7 +189,7 @@ static void confirm_to_frozen_leader(struct sim_node *follower)
         read_at(follower);
         leader()->paused_until_ms = world.now_ms + QUIET_MS;
         connection_ask_at(&other.connection, follower, call_of("lease.create", "ttl=1h"));
-        while (follower->calls) sim_step();
+        while (follower->calls.first) sim_step();
         if (follower->node->request.presence.announced) return;
         await_success(&other);
     }

@@ -96,9 +96,9 @@ void holders_judge(const struct listener *listener, struct slice line)
 {
     char path[LEDGER_NAME];
     if (!memmem(line.data, line.size, "\"held\"", 6)) return;
-    int size =
-        snprintf(path, sizeof path, "%s%.*s", believers_root(listener->asked->operation),
-                 SLICE_ARGS(view_text(listener->asked->operation->args, listener->asked->args, "name")));
+    int size = snprintf(path, sizeof path, "%s%.*s", believers_root(listener->asked->request.operation),
+                        SLICE_ARGS(view_text(listener->asked->request.operation->args,
+                                             listener->asked->request.args, "name")));
     const struct grant *grant = ledger_grant(ledger_thing(slice_of(path, (size_t)size)), token_in(line));
     bool known = grant && (grant->over_index <= sim_current->node->apply.index || !world.faults.wild_clocks);
     if (known && grant->over && !grant->ordered && ledger_lease_over(grant->lease))
@@ -112,7 +112,7 @@ static struct call *wait_long(void)
     char line[] = "name=h wait=15s";
     line[5] = (char)('h' + draw(schemes_hold()));
     struct call *call = make_call("lock.hold", line);
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     return call;
 }
 
@@ -121,7 +121,7 @@ static void question(struct holder *holder)
     static const struct memory nothing;
     const struct operation *hold = operation_by_name(draw(3) ? SLICE("lock.hold") : SLICE("election.hold"));
     struct call *call = schemes_hold() ? wait_long() : generator_call_to(&nothing, hold);
-    uint64_t wait_ms = call ? call->wait_ms : 0;
+    uint64_t wait_ms = call ? call->request.wait_ms : 0;
     holder->next_ms = world.now_ms + 100;
     if (!call || !listener_open(&holder->listener, call)) return;
     holder->written_ms = world.now_ms;

@@ -17,10 +17,10 @@ typedef unsigned long long number;
 /* Fills each value or payload of the call with a JSON string of its largest size. Returns false if there is none. */
 static bool enlarge(struct call *call)
 {
-    const struct record *args = call->operation->args;
+    const struct record *args = call->request.operation->args;
     bool any = false;
     for (const struct field *field = args->fields; field < args->fields + args->field_count; field++) {
-        struct slice *value = (struct slice *)(void *)((char *)call->args + field->offset);
+        struct slice *value = (struct slice *)(void *)((char *)call->request.args + field->offset);
         bool is_value = field->type == FIELD_JSON || field->type == FIELD_BYTES;
         if (!is_value || field->max < LARGE || !value->size) continue;
         char *text = memset(arena_alloc(&call->arena, field->max), 'a' + (int)draw(26), field->max);

@@ -78,10 +78,10 @@ static struct call *heartbeat(struct attendant *attendant, unsigned number)
 static struct call *begin(const char *name, struct setting *setting)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(slice_text(name));
-    CHECK(call->operation);
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    *setting = (struct setting){call->operation->args, call->args, &call->arena, 0, {0}};
+    call->request.operation = operation_by_name(slice_text(name));
+    CHECK(call->request.operation);
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    *setting = (struct setting){call->request.operation->args, call->request.args, &call->arena, 0, {0}};
     return call;
 }
 
@@ -154,8 +154,8 @@ static struct call *look(char group, unsigned number)
     else
         snprintf(line, sizeof line, "group=%c id=m%u", group, number);
     struct call *call = make_call(strchr(line, ' ') ? "group.get_member" : "group.members", line);
-    call->stale = draw(4) == 0;
-    if (!call->stale && draw(2)) call->min_revision = world.acked;
+    call->request.stale = draw(4) == 0;
+    if (!call->request.stale && draw(2)) call->request.min_revision = world.acked;
     return call;
 }
 
@@ -206,8 +206,8 @@ static void take_request(struct attendant *attendant, struct let_go request, str
 
 static void take_shards(struct attendant *attendant, unsigned number, const struct call *call)
 {
-    const struct record *shape = view_item(call->shape, "shards");
-    struct list listed = view_list(call->shape, call->result, "shards");
+    const struct record *shape = view_item(call->response.shape, "shards");
+    struct list listed = view_list(call->response.shape, call->response.result, "shards");
     char id[16];
     bool has[SHARDS] = {0};
     if (!attendant->own.token) return;
@@ -251,8 +251,8 @@ static struct call *tend_broadcasts(struct attendant *attendant, unsigned number
 
 static void take_broadcasts(struct attendant *attendant, const struct call *call)
 {
-    const struct record *shape = view_item(call->shape, "broadcasts");
-    struct list listed = view_list(call->shape, call->result, "broadcasts");
+    const struct record *shape = view_item(call->response.shape, "broadcasts");
+    struct list listed = view_list(call->response.shape, call->response.result, "broadcasts");
     if (!listed.count) return;
     size_t which = draw(4) ? listed.count - 1 : draw(listed.count);
     const void *one = (const char *)listed.items + which * shape->size;
@@ -329,8 +329,8 @@ static void promised(const struct attendant *attendant, unsigned member, uint64_
 /* Who was told that it is gone joins again. */
 static void take_batch(struct attendant *attendant, const struct call *call, uint64_t from_ms)
 {
-    const struct record *shape = view_item(call->shape, "ok");
-    struct list ok = view_list(call->shape, call->result, "ok");
+    const struct record *shape = view_item(call->response.shape, "ok");
+    struct list ok = view_list(call->response.shape, call->response.result, "ok");
     for (size_t i = 0; i < ok.count; i++) {
         const void *each = (const char *)ok.items + i * shape->size;
         struct slice id = view_text(shape, each, "id");
@@ -344,8 +344,8 @@ static void take_batch(struct attendant *attendant, const struct call *call, uin
 static void take_membership(struct attendant *attendant, unsigned number, const struct call *call,
                             uint64_t from_ms)
 {
-    attendant->own.token = view_number(call->shape, call->result, "token");
-    attendant->own.lease = view_number(call->shape, call->result, "lease");
+    attendant->own.token = view_number(call->response.shape, call->response.result, "token");
+    attendant->own.lease = view_number(call->response.shape, call->response.result, "lease");
     attendant->former = attendant->last;
     attendant->last = attendant->own;
     if (attendant->rejects) beliefs_replaced(number);
@@ -356,8 +356,9 @@ static void take_membership(struct attendant *attendant, unsigned number, const 
  * heartbeat that said so. */
 static void take_lead(struct attendant *attendant, unsigned number, const struct call *call, uint64_t from_ms)
 {
-    bool leads = view_bool(call->shape, call->result, "leads");
-    attendant->leader_token = leads ? 0 : view_number(call->shape, call->result, "leader_token");
+    bool leads = view_bool(call->response.shape, call->response.result, "leads");
+    attendant->leader_token =
+        leads ? 0 : view_number(call->response.shape, call->response.result, "leader_token");
     if (leads)
         beliefs_begin(number, attendant->group, THING_LEAD, from_ms + attendant->own.ttl_ms);
     else
@@ -367,9 +368,9 @@ static void take_lead(struct attendant *attendant, unsigned number, const struct
 void members_told(unsigned number, const struct call *call, uint64_t from_ms, bool follower)
 {
     struct attendant *attendant = &attendants[number];
-    const char *name = call->operation->name;
-    bool good = call->outcome == OUTCOME_OK || call->outcome == OUTCOME_CREATED;
-    if (strcmp(name, "group.join") == 0 && good && call->shape) {
+    const char *name = call->request.operation->name;
+    bool good = call->response.outcome == OUTCOME_OK || call->response.outcome == OUTCOME_CREATED;
+    if (strcmp(name, "group.join") == 0 && good && call->response.shape) {
         if (!attendant->own.token) take_membership(attendant, number, call, from_ms);
         /* else drawn by the generator */
     } else if (strcmp(name, "group.heartbeat") == 0) {
@@ -379,13 +380,15 @@ void members_told(unsigned number, const struct call *call, uint64_t from_ms, bo
         if (good) promised(attendant, number, from_ms);
         if (good) take_lead(attendant, number, call, from_ms);
         if (good) mark(follower ? MARK_MEMBER_BEAT_ON_FOLLOWER : MARK_MEMBER_BEAT);
-        bool over = call->outcome == OUTCOME_MEMBER_GONE || call->outcome == OUTCOME_MEMBER_FENCED ||
-                    call->outcome == OUTCOME_MEMBER_UNKNOWN || call->outcome == OUTCOME_GROUP_NOT_FOUND;
+        bool over = call->response.outcome == OUTCOME_MEMBER_GONE ||
+                    call->response.outcome == OUTCOME_MEMBER_FENCED ||
+                    call->response.outcome == OUTCOME_MEMBER_UNKNOWN ||
+                    call->response.outcome == OUTCOME_GROUP_NOT_FOUND;
         if (over && attendant->asked_count) {
             attendant->own.token = 0;
             beliefs_end_all(number);
         }
-        if (call->outcome == OUTCOME_MEMBER_GONE) mark(MARK_MEMBER_GONE_TOLD);
+        if (call->response.outcome == OUTCOME_MEMBER_GONE) mark(MARK_MEMBER_GONE_TOLD);
     } else if (strcmp(name, "group.heartbeats") == 0 && good) {
         take_batch(attendant, call, from_ms);
     } else if (strcmp(name, "group.shards") == 0 && good) {
@@ -394,11 +397,12 @@ void members_told(unsigned number, const struct call *call, uint64_t from_ms, bo
         take_broadcasts(attendant, call);
     } else if (strcmp(name, "group.shard_ack") == 0 && good) {
         if (attendant->next < CLIENTS_MAX) attendants[attendant->next].to_look = true;
-    } else if (strcmp(name, "group.shard_ack") == 0 && call->outcome == OUTCOME_SHARD_NOT_OWNED) {
+    } else if (strcmp(name, "group.shard_ack") == 0 && call->response.outcome == OUTCOME_SHARD_NOT_OWNED) {
         mark(MARK_SHARD_LATE_ACK);
-    } else if (strcmp(name, "group.members") == 0 && good && follower && !call->stale) {
+    } else if (strcmp(name, "group.members") == 0 && good && follower && !call->request.stale) {
         mark(MARK_LEADER_ASKED_FOR_FOLLOWER);
-    } else if (strcmp(name, "group.pick") == 0 && good && view_bool(call->shape, call->result, "probe")) {
+    } else if (strcmp(name, "group.pick") == 0 && good &&
+               view_bool(call->response.shape, call->response.result, "probe")) {
         mark(MARK_MEMBER_PROBED);
     }
 }

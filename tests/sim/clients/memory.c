@@ -91,10 +91,12 @@ static void learn_parts(struct memory *memory, const struct operation *operation
 
 void memory_learn(struct memory *memory, const struct call *call)
 {
-    if (strcmp(call->operation->name, "txn") == 0 && call->shape)
-        learn_parts(memory, call->operation, call->args, call->shape, call->result);
+    if (strcmp(call->request.operation->name, "txn") == 0 && call->response.shape)
+        learn_parts(memory, call->request.operation, call->request.args, call->response.shape,
+                    call->response.result);
     else
-        learn(memory, call->operation, call->args, call->shape, call->result);
+        learn(memory, call->request.operation, call->request.args, call->response.shape,
+              call->response.result);
 }
 
 /* --- remembering --- */

@@ -29,7 +29,7 @@ static struct call *wait_for_lock(void)
 {
     struct call *call =
         make_call("lock.acquire", draw(2) ? "name=h ttl=4s wait=5s" : "name=i ttl=4s wait=5s");
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     return call;
 }
 
@@ -43,7 +43,7 @@ static struct call *take(const struct nester *nester)
     size_t size = strlen(line);
     if (wait_ms) snprintf(line + size, sizeof line - size, " wait=%llums", (unsigned long long)wait_ms);
     struct call *call = make_call("lock.acquire", line);
-    call->wait_ms = wait_ms;
+    call->request.wait_ms = wait_ms;
     return call;
 }
 
@@ -55,7 +55,7 @@ static struct call *claim(const struct nester *nester)
     snprintf(line, sizeof line, "queue=%c lease=L%llx wait=%llums", queue, (unsigned long long)nester->lease,
              (unsigned long long)wait_ms);
     struct call *call = make_call("queue.claim", line);
-    call->wait_ms = wait_ms;
+    call->request.wait_ms = wait_ms;
     return call;
 }
 
@@ -93,14 +93,15 @@ static void lose_lease(struct nester *nester)
 /* Its tasks come to an end with its lease. */
 static void take_answer(struct nester *nester, const struct call *call)
 {
-    const char *name = call->operation->name;
+    const char *name = call->request.operation->name;
     if (strcmp(name, "lease.create") == 0)
-        nester->lease = view_number(call->shape, call->result, "lease");
+        nester->lease = view_number(call->response.shape, call->response.result, "lease");
     else if (strcmp(name, "lock.acquire") == 0)
-        nester->token = view_number(call->shape, call->result, "token");
+        nester->token = view_number(call->response.shape, call->response.result, "token");
     else if (strcmp(name, "lock.release") == 0)
         nester->token = draw(2) ? nester->token : 0;
-    else if (strcmp(name, "lease.renew_many") == 0 && view_list(call->shape, call->result, "gone").count)
+    else if (strcmp(name, "lease.renew_many") == 0 &&
+             view_list(call->response.shape, call->response.result, "gone").count)
         lose_lease(nester);
 }
 
@@ -108,9 +109,9 @@ static void told(struct connection *connection, const struct call *call)
 {
     struct nester *nester = connection->owner;
     if (connection != &nester->renews) nester->next_ms = world.now_ms + draw(300);
-    if (outcome_is_good(call->outcome) && call->shape)
+    if (outcome_is_good(call->response.outcome) && call->response.shape)
         take_answer(nester, call);
-    else if (strncmp(call->operation->name, "lock.", 5) == 0)
+    else if (strncmp(call->request.operation->name, "lock.", 5) == 0)
         nester->token = 0;
 }
 

@@ -103,7 +103,7 @@ static struct call *renew(struct process *process)
 
 static void renewed(struct process *process, const struct call *call)
 {
-    struct list gone = view_list(call->shape, call->result, "gone");
+    struct list gone = view_list(call->response.shape, call->response.result, "gone");
     for (size_t i = 0; i < gone.count; i++) drop_lease(process, ((const uint64_t *)gone.items)[i]);
 }
 
@@ -119,15 +119,19 @@ static struct call *put_once(const struct process *process)
 
 static bool is_once(const struct call *call)
 {
-    if (strcmp(call->operation->name, "kv.put") != 0) return false;
-    return slice_starts_with(view_text(call->operation->args, call->args, "key"), SLICE("once-"));
+    if (strcmp(call->request.operation->name, "kv.put") != 0) return false;
+    return slice_starts_with(view_text(call->request.operation->args, call->request.args, "key"),
+                             SLICE("once-"));
 }
 
 static void check_once(const struct call *call)
 {
     if (world.faults.wall_jumps) return; /* a leader that has just started goes by its wall clock */
-    if (call->outcome == OUTCOME_CREATED && view_number(call->shape, call->result, "version") == 1) return;
-    sim_fail("%.*s was to be put once", SLICE_ARGS(view_text(call->operation->args, call->args, "key")));
+    if (call->response.outcome == OUTCOME_CREATED &&
+        view_number(call->response.shape, call->response.result, "version") == 1)
+        return;
+    sim_fail("%.*s was to be put once",
+             SLICE_ARGS(view_text(call->request.operation->args, call->request.args, "key")));
 }
 
 /* Mostly one that is current. */
@@ -137,7 +141,7 @@ static void choose_fence(const struct memory *memory, struct slice *lock, uint64
         char line[60];
         snprintf(line, sizeof line, "name=%.*s token=%llu", SLICE_ARGS(*lock), (unsigned long long)*token);
         struct call *check = make_call("lock.check", line);
-        bool current = trial_succeeds(check->operation, check->args);
+        bool current = trial_succeeds(check->request.operation, check->request.args);
         call_free(check);
         if (current) return;
     }
@@ -149,7 +153,7 @@ static void guard(struct process *process, struct call *call, bool under_key)
     char key[40] = "";
     struct slice lock = {0};
     uint64_t token = 0;
-    if (call->operation->kind != OPERATION_COMMAND) return;
+    if (call->request.operation->kind != OPERATION_COMMAND) return;
     if (draw(4) == 0) choose_fence(&process->memory, &lock, &token);
     if (under_key) snprintf(key, sizeof key, "k-%u-%u", process->who, process->keys++);
     if (under_key || token) call_guard(call, slice_text(key), lock, token);
@@ -157,7 +161,7 @@ static void guard(struct process *process, struct call *call, bool under_key)
 
 static bool is_keyed(const struct call *call)
 {
-    const struct guarded_args *guard = call->guard;
+    const struct guarded_args *guard = call->request.guard;
     return guard && guard->retry_key.size;
 }
 
@@ -198,8 +202,8 @@ static void act(struct thread *thread)
     struct call *call = next_call(thread);
     if (!call || !connection_ask(connection, call)) return;
     if (is_keyed(call) && draw(16) == 0) send_twice(thread, call);
-    uint64_t hasty = call->wait_ms ? 6 : 40;
-    if (draw(hasty) == 0) connection->give_up_ms = world.now_ms + draw(call->wait_ms + 100);
+    uint64_t hasty = call->request.wait_ms ? 6 : 40;
+    if (draw(hasty) == 0) connection->give_up_ms = world.now_ms + draw(call->request.wait_ms + 100);
 }
 
 /* --- answers --- */
@@ -213,14 +217,15 @@ static void lost(struct connection *connection)
 
 static void learn(struct process *process, const struct call *call)
 {
-    const char *name = call->operation->name;
+    const char *name = call->request.operation->name;
     memory_learn(&process->memory, call);
-    if (call->shape && record_number(call->shape, call->result, "token")) mark(MARK_GENERATED_GRANTED);
-    if (strcmp(name, "queue.claim") == 0 && call->replayed) mark(MARK_CLAIM_REPLAYED);
+    if (call->response.shape && record_number(call->response.shape, call->response.result, "token"))
+        mark(MARK_GENERATED_GRANTED);
+    if (strcmp(name, "queue.claim") == 0 && call->response.replayed) mark(MARK_CLAIM_REPLAYED);
     if (strcmp(name, "lease.renew_many") == 0) renewed(process, call);
     if (strcmp(name, "lease.create") == 0)
-        keep_lease(process, view_number(call->shape, call->result, "lease"),
-                   view_number(call->operation->args, call->args, "ttl"));
+        keep_lease(process, view_number(call->response.shape, call->response.result, "lease"),
+                   view_number(call->request.operation->args, call->request.args, "ttl"));
 }
 
 static void told(struct connection *connection, const struct call *call)
@@ -229,11 +234,11 @@ static void told(struct connection *connection, const struct call *call)
     struct process *process = thread->process;
     struct call **old = &process->old[draw(OLD)];
     thread->next_ms = world.now_ms + pause_ms();
-    bool good = outcome_is_good(call->outcome), once = is_once(call);
+    bool good = outcome_is_good(call->response.outcome), once = is_once(call);
     if (good && once) check_once(call);
     if (good && !once) learn(process, call);
     if (good && !is_keyed(call) && draw(2)) thread->again = generator_next_page(call);
-    if (is_keyed(call) && outcome_facts(call->outcome)->retryable) {
+    if (is_keyed(call) && outcome_facts(call->response.outcome)->retryable) {
         thread->again = call_again(call);
     } else if (is_keyed(call) && draw(3) == 0) {
         forget(old);

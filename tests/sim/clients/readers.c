@@ -149,7 +149,7 @@ static void think_again(struct reader *reader)
                         ? make_call("watch", "")
                         : generator_call_to(&nothing, operation_by_name(slice_text(names[draw(3)])));
     if (!reader->wants) return;
-    reader->wants->operation->watch(&reader->arena, reader->wants->args, &reader->request);
+    reader->wants->request.operation->watch(&reader->arena, reader->wants->request.args, &reader->request);
     reader->begun = reader == readers || (!reader->request.initial && draw(2));
     reader->last = reader == readers ? 0 : draw(world.acked + 1);
 }
@@ -161,8 +161,8 @@ static void open_stream(struct reader *reader)
     if (!again) think_again(reader);
     if (!reader->wants || reader->request.refusal.size) return;
     struct call *call = call_again(reader->wants);
-    call->since_given = reader->begun;
-    call->since = reader->last;
+    call->request.since_given = reader->begun;
+    call->request.since = reader->last;
     listener_open(&reader->listener, call);
 }
 

@@ -60,7 +60,7 @@ static struct call *take(const struct relay *relay)
     if (!baton->election && draw(16) == 0) add(line, "delay=1s");
     if (draw(5)) add(line, "wait=5s");
     struct call *call = make_call(baton->election ? "election.campaign" : "lock.acquire", line);
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     return call;
 }
 
@@ -96,7 +96,7 @@ static struct call *work(const struct relay *relay)
     char fence[LINE];
     snprintf(fence, sizeof fence, "%s%s", relay->baton->election ? "election/" : "", relay->baton->name);
     struct call *call = make_call(some[which].name, some[which].line);
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     call_guard(call, (struct slice){0}, slice_text(fence), relay->token);
     return call;
 }
@@ -105,7 +105,7 @@ static void put_under_key(struct relay *relay, struct call *call)
 {
     char key[KEY];
     snprintf(key, sizeof key, "r-%u-%u", relay->asks.who, relay->keys++);
-    if (!call->guard && draw(4)) call_guard(call, slice_text(key), (struct slice){0}, 0);
+    if (!call->request.guard && draw(4)) call_guard(call, slice_text(key), (struct slice){0}, 0);
 }
 
 static struct call *next_call(struct relay *relay)
@@ -141,28 +141,29 @@ static void renew(struct relay *relay)
 /* The lease of a grant may carry others. */
 static void take_granted(struct relay *relay, const struct call *call)
 {
-    relay->token = record_number(call->shape, call->result, "token");
+    relay->token = record_number(call->response.shape, call->response.result, "token");
     if (relay->lease || draw(2)) return;
-    relay->lease = record_number(call->shape, call->result, "lease");
+    relay->lease = record_number(call->response.shape, call->response.result, "lease");
     relay->renew_ms = world.now_ms;
 }
 
 static void told(struct connection *connection, const struct call *call)
 {
     struct relay *relay = connection->owner;
-    const struct guarded_args *guard = call->guard;
-    const char *name = call->operation->name;
-    bool good = outcome_is_good(call->outcome), over = call->outcome == OUTCOME_LEASE_OVER;
-    if (connection == &relay->renews) over = good && view_list(call->shape, call->result, "gone").count;
+    const struct guarded_args *guard = call->request.guard;
+    const char *name = call->request.operation->name;
+    bool good = outcome_is_good(call->response.outcome), over = call->response.outcome == OUTCOME_LEASE_OVER;
+    if (connection == &relay->renews)
+        over = good && view_list(call->response.shape, call->response.result, "gone").count;
     if (over) relay->lease = relay->token = 0;
     if (connection == &relay->renews) return;
     relay->next_ms = world.now_ms + draw(300);
     if (guard && guard->fence_lock.size) {
-        if (call->outcome == OUTCOME_FENCED) relay->token = 0;
-    } else if (guard && outcome_facts(call->outcome)->retryable && draw(8)) {
+        if (call->response.outcome == OUTCOME_FENCED) relay->token = 0;
+    } else if (guard && outcome_facts(call->response.outcome)->retryable && draw(8)) {
         relay->again = call_again(call);
     } else if (strcmp(name, "lease.create") == 0) {
-        relay->lease = good ? view_number(call->shape, call->result, "lease") : 0;
+        relay->lease = good ? view_number(call->response.shape, call->response.result, "lease") : 0;
     } else if (strcmp(name, "lock.acquire") == 0 || strcmp(name, "election.campaign") == 0) {
         if (good) take_granted(relay, call);
     } else if (good || draw(2)) {
@@ -176,7 +177,7 @@ static void lost(struct connection *connection)
     struct relay *relay = connection->owner;
     if (connection == &relay->renews) return;
     relay->next_ms = world.now_ms + draw(500);
-    if (connection->call->guard && draw(8))
+    if (connection->call->request.guard && draw(8))
         relay->again = call_again(connection->call);
     else
         relay->token = 0;
@@ -220,6 +221,6 @@ void relays_step(void)
         relay->next_ms = world.now_ms + 100;
         struct call *call = next_call(relay);
         if (connection_ask(&relay->asks, call) && draw(20) == 0)
-            relay->asks.give_up_ms = world.now_ms + draw(call->wait_ms + 100);
+            relay->asks.give_up_ms = world.now_ms + draw(call->request.wait_ms + 100);
     }
 }

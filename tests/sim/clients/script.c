@@ -12,10 +12,12 @@
 static void told(struct connection *connection, const struct call *call)
 {
     struct actor *actor = connection->owner;
-    actor->outcome = call->outcome;
-    actor->revision = call->revision;
-    actor->token = call->shape ? record_number(call->shape, call->result, "token") : 0;
-    actor->lease = call->shape ? record_number(call->shape, call->result, "lease") : 0;
+    actor->outcome = call->response.outcome;
+    actor->revision = call->response.revision;
+    actor->token =
+        call->response.shape ? record_number(call->response.shape, call->response.result, "token") : 0;
+    actor->lease =
+        call->response.shape ? record_number(call->response.shape, call->response.result, "lease") : 0;
 }
 
 static void lost(struct connection *connection)
@@ -37,8 +39,8 @@ struct call *call_of(const char *operation, const char *format, ...)
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
     struct call *call = make_call(operation, line);
-    if (call->operation->flags & OPERATION_WAITS)
-        call->wait_ms = operation_wait_ms(call->operation, call->args);
+    if (call->request.operation->flags & OPERATION_WAITS)
+        call->request.wait_ms = operation_wait_ms(call->request.operation, call->request.args);
     return call;
 }
 

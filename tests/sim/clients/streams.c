@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "coordd/process/clock.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/support/calls.h"
 
 #include <stdlib.h>
 
@@ -67,13 +68,13 @@ bool listener_open(struct listener *listener, struct call *call)
     listener->asked = call_again(call);
     listener->asked->number = call->number;
     listener->sent_ms = world.now_ms;
-    call->arrived_ms = node_clock_ms(at);
+    call->request.arrived_ms = node_clock_ms(at);
     call->stream = (struct stream *)(void *)reading;
-    call->form = STREAM_NDJSON;
-    sim_trace("c%u -> %s: %s (%llu)", listener->who, at->name, call->operation->name,
+    call->request.form = STREAM_NDJSON;
+    sim_trace("c%u -> %s: %s (%llu)", listener->who, at->name, call->request.operation->name,
               (unsigned long long)call->number);
     believers_ask(listener->who, listener->asked);
-    mailbox_submit((struct mailbox *)at, call);
+    mailbox_submit((struct mailbox *)at, one_call(call));
     return true;
 }
 
@@ -107,13 +108,14 @@ void readers_answer(struct call *call)
 {
     struct reading *reading = (struct reading *)(void *)call->stream;
     struct listener *listener = reading->listener;
-    sim_trace("%s answers %llu: %d", reading->at->name, (unsigned long long)call->number, (int)call->outcome);
-    if (call->outcome != OUTCOME_OK) {
+    sim_trace("%s answers %llu: %d", reading->at->name, (unsigned long long)call->number,
+              (int)call->response.outcome);
+    if (call->response.outcome != OUTCOME_OK) {
         if (listener) believers_told(listener->who, call, listener->sent_ms);
         if (listener) part(listener);
         free(reading);
     } else if (listener) {
-        reading->holds = call->operation->flags & OPERATION_WAITS;
+        reading->holds = call->request.operation->flags & OPERATION_WAITS;
         coverage_note(listener->asked);
     } else { /* the node may have heard of its end before its beginning */
         notify(reading, NOTICE_GONE, 0);
@@ -134,19 +136,18 @@ static void add(struct piece piece)
     ways[n].end = &added->next;
 }
 
-void mailbox_post(struct stream_batch *parcels)
+void mailbox_post(struct batch_chain parcels)
 {
     if (sim_current->node && sim_current->node->raft) judge_applied(sim_current);
-    for (struct stream_batch *next; parcels; parcels = next) {
-        next = parcels->next;
-        for (size_t i = 0; i < parcels->count; i++) {
-            struct reading *reading = (struct reading *)(void *)parcels->streams[i];
-            if (parcels->chunk) chunk_hold(parcels->chunk);
-            if (parcels->chunk && reading->holds && reading->listener)
-                holders_judge(reading->listener, slice_of(parcels->chunk->bytes, parcels->chunk->size));
-            add((struct piece){.reading = reading, .chunk = parcels->chunk, .last = parcels->last});
+    CHAIN_EACH (parcel, &parcels, link) {
+        for (size_t i = 0; i < parcel->count; i++) {
+            struct reading *reading = (struct reading *)(void *)parcel->streams[i];
+            if (parcel->chunk) chunk_hold(parcel->chunk);
+            if (parcel->chunk && reading->holds && reading->listener)
+                holders_judge(reading->listener, slice_of(parcel->chunk->bytes, parcel->chunk->size));
+            add((struct piece){.reading = reading, .chunk = parcel->chunk, .last = parcel->last});
         }
-        stream_batch_free(parcels);
+        stream_batch_free(parcel);
     }
 }
 

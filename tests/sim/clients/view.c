@@ -75,10 +75,10 @@ void make_args(struct setting *setting, const char *line)
 struct call *make_call(const char *operation, const char *line)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(slice_text(operation));
-    if (!call->operation) sim_fail("there is no %s", operation);
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {call->operation->args, call->args, &call->arena, 0, {0}};
+    call->request.operation = operation_by_name(slice_text(operation));
+    if (!call->request.operation) sim_fail("there is no %s", operation);
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    struct setting setting = {call->request.operation->args, call->request.args, &call->arena, 0, {0}};
     make_args(&setting, line);
     return call;
 }

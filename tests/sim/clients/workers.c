@@ -107,11 +107,12 @@ static struct call *enqueue(char queue)
 static struct call *enqueue_many(char queue)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("queue.enqueue_many"));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {call->operation->args, call->args, &call->arena, 0, {0}};
-    const struct field *tasks = record_field(call->operation->args, SLICE("tasks"));
-    CHECK(setting_text(&setting, record_field(call->operation->args, SLICE("queue")), slice_of(&queue, 1)));
+    call->request.operation = operation_by_name(SLICE("queue.enqueue_many"));
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    struct setting setting = {call->request.operation->args, call->request.args, &call->arena, 0, {0}};
+    const struct field *tasks = record_field(call->request.operation->args, SLICE("tasks"));
+    CHECK(setting_text(&setting, record_field(call->request.operation->args, SLICE("queue")),
+                       slice_of(&queue, 1)));
     for (uint64_t count = 1 + draw(6); count; count--) {
         char line[LINE] = "payload=2";
         struct setting inner = {tasks->record, setting_record(&setting, tasks), &call->arena, 0, {0}};
@@ -147,7 +148,7 @@ static struct call *claim(unsigned number, uint64_t lease, uint64_t *ttl_ms)
     snprintf(line, sizeof line, "queue=%c", some_queue());
     claim_line(line, number, lease, &wait_ms, ttl_ms);
     struct call *call = make_call("queue.claim", line);
-    call->wait_ms = wait_ms;
+    call->request.wait_ms = wait_ms;
     return call;
 }
 
@@ -180,10 +181,10 @@ static void drop_swept(struct worker *worker, struct slice queue)
 static struct call *next_of(unsigned number, char queue, const char *claim_text)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("queue.next"));
-    const struct record *args = call->operation->args;
-    call->args = arena_alloc(&call->arena, args->size);
-    struct setting setting = {args, call->args, &call->arena, 0, {0}};
+    call->request.operation = operation_by_name(SLICE("queue.next"));
+    const struct record *args = call->request.operation->args;
+    call->request.args = arena_alloc(&call->arena, args->size);
+    struct setting setting = {args, call->request.args, &call->arena, 0, {0}};
     const struct field *question = record_field(args, SLICE("claim"));
     CHECK(setting_text(&setting, record_field(args, SLICE("queue")), slice_of(&queue, 1)));
     add_finished(&setting, "done", &workers[number], queue);
@@ -201,7 +202,7 @@ static struct call *next(unsigned number, uint64_t lease, uint64_t *ttl_ms)
     char queue = workers[number].held[0].task.queue;
     claim_line(line, number, lease, &wait_ms, ttl_ms);
     struct call *call = next_of(number, queue, line + 1);
-    call->wait_ms = wait_ms;
+    call->request.wait_ms = wait_ms;
     return call;
 }
 
@@ -211,10 +212,10 @@ static struct call *next(unsigned number, uint64_t lease, uint64_t *ttl_ms)
 static struct call *complete_in_txn(const struct told_task *task)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("txn"));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {call->operation->args, call->args, &call->arena, 0, {0}};
-    const struct field *then = record_field(call->operation->args, SLICE("then"));
+    call->request.operation = operation_by_name(SLICE("txn"));
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    struct setting setting = {call->request.operation->args, call->request.args, &call->arena, 0, {0}};
+    const struct field *then = record_field(call->request.operation->args, SLICE("then"));
     char lines[2][LINE];
     static const char *const names[2] = {"queue.complete", "kv.put"};
     snprintf(lines[0], LINE, "queue=%c id=%llu token=%llu", task->queue, (unsigned long long)task->id,
@@ -372,9 +373,9 @@ struct call *workers_sweep(unsigned number)
 
 static void take_claimed(struct worker *worker, const struct call *call, uint64_t from_ms, uint64_t ttl_ms)
 {
-    struct list tasks = view_list(call->shape, call->result, "tasks");
-    const struct record *shape = view_item(call->shape, "tasks");
-    struct slice queue = view_text(call->operation->args, call->args, "queue");
+    struct list tasks = view_list(call->response.shape, call->response.result, "tasks");
+    const struct record *shape = view_item(call->response.shape, "tasks");
+    struct slice queue = view_text(call->request.operation->args, call->request.args, "queue");
     drop_swept(worker, queue);
     for (size_t i = 0; i < tasks.count; i++) {
         const void *task = (const char *)tasks.items + i * shape->size;
@@ -403,20 +404,22 @@ void workers_answered(unsigned number)
 /* from_ms: since when what it was promised counts. */
 void workers_told(unsigned number, const struct call *call, uint64_t from_ms, uint64_t ttl_ms)
 {
-    const char *name = call->operation->name;
+    const char *name = call->request.operation->name;
     if (strcmp(name, "lease.create") == 0)
-        workers[number].lease = view_number(call->shape, call->result, "lease");
-    if (strncmp(name, "queue.", 6) != 0 || !call->shape || call->operation->kind != OPERATION_COMMAND) return;
+        workers[number].lease = view_number(call->response.shape, call->response.result, "lease");
+    if (strncmp(name, "queue.", 6) != 0 || !call->response.shape ||
+        call->request.operation->kind != OPERATION_COMMAND)
+        return;
     if (strcmp(name, "queue.claim") == 0 || strcmp(name, "queue.next") == 0) {
         take_claimed(&workers[number], call, from_ms, ttl_ms);
     } else if (strcmp(name, "queue.enqueue") == 0) {
-        take_made(call->shape, call->result,
-                  (char)view_text(call->operation->args, call->args, "queue").data[0]);
+        take_made(call->response.shape, call->response.result,
+                  (char)view_text(call->request.operation->args, call->request.args, "queue").data[0]);
     } else if (strcmp(name, "queue.enqueue_many") == 0) {
-        struct list tasks = view_list(call->shape, call->result, "tasks");
-        const struct record *shape = view_item(call->shape, "tasks");
+        struct list tasks = view_list(call->response.shape, call->response.result, "tasks");
+        const struct record *shape = view_item(call->response.shape, "tasks");
         for (size_t i = 0; i < tasks.count; i++)
             take_made(shape, (const char *)tasks.items + i * shape->size,
-                      (char)view_text(call->operation->args, call->args, "queue").data[0]);
+                      (char)view_text(call->request.operation->args, call->request.args, "queue").data[0]);
     }
 }

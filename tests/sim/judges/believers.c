@@ -141,10 +141,10 @@ static bool is_given_back(const struct belief *belief, uint64_t who)
  * have been counted, too: that is not his. */
 static void give_back(unsigned who, const struct call *call)
 {
-    const struct record *shape = call->operation->args;
-    if (strcmp(call->operation->name, "lock.release") != 0) return;
-    struct grant *given = grant_of(call->operation, view_text(shape, call->args, "name"),
-                                   view_number(shape, call->args, "token"));
+    const struct record *shape = call->request.operation->args;
+    if (strcmp(call->request.operation->name, "lock.release") != 0) return;
+    struct grant *given = grant_of(call->request.operation, view_text(shape, call->request.args, "name"),
+                                   view_number(shape, call->request.args, "token"));
     for (struct belief *belief = beliefs; belief; belief = belief->next)
         if (belief->grant == given && belief->who == who && belief->times) belief->times--;
     forget(is_given_back, who);
@@ -161,12 +161,14 @@ void believers_told(unsigned who, const struct call *call, uint64_t sent_ms)
 {
     struct asked *asked = ledger_asked(call->number);
     struct believing believing = {who, 0};
-    if (call->shape && outcome_facts(call->outcome)->status < 300) judge_max_hold_response(call, sent_ms);
+    if (call->response.shape && outcome_facts(call->response.outcome)->status < 300)
+        judge_max_hold_response(call, sent_ms);
     if (asked) asked->told = true;
     kept_renewal(call);
-    if (call->operation->kind == OPERATION_COMMAND && call->shape &&
-        outcome_facts(call->outcome)->status < 300)
-        ledger_taken(call->operation, call->shape, call->result, believe, &believing);
+    if (call->request.operation->kind == OPERATION_COMMAND && call->response.shape &&
+        outcome_facts(call->response.outcome)->status < 300)
+        ledger_taken(call->request.operation, call->response.shape, call->response.result, believe,
+                     &believing);
 }
 
 void believers_heard(unsigned who, const struct call *call, const char *type, uint64_t token)
@@ -178,11 +180,11 @@ void believers_heard(unsigned who, const struct call *call, const char *type, ui
         forget(is_of_stream, call->number);
         return;
     }
-    struct slice name = view_text(call->operation->args, call->args, "name");
-    struct grant *grant = grant_of(call->operation, name, token);
+    struct slice name = view_text(call->request.operation->args, call->request.args, "name");
+    struct grant *grant = grant_of(call->request.operation, name, token);
     if (!grant)
         sim_fail("c%u is told that it holds %s%.*s by token %llu, which was never given", who,
-                 believers_root(call->operation), SLICE_ARGS(name), (number)token);
+                 believers_root(call->request.operation), SLICE_ARGS(name), (number)token);
     if (asked) asked->told = true;
     believe(grant, &believing);
 }

@@ -398,44 +398,51 @@ void judge_denied(uint64_t number)
 static void check_read(const struct call *call, uint64_t acked_before)
 {
     struct slice name;
-    if (!call->stale && call->revision < acked_before)
+    if (!call->request.stale && call->response.revision < acked_before)
         sim_fail("request %llu read state %llu although %llu was acknowledged before",
-                 (unsigned long long)call->number, (unsigned long long)call->revision,
+                 (unsigned long long)call->number, (unsigned long long)call->response.revision,
                  (unsigned long long)acked_before);
-    if (strcmp(call->operation->name, "lock.get") != 0 || !call->shape || !call->revision) return;
-    memcpy(&name, (const char *)call->args + record_field(call->operation->args, SLICE("name"))->offset,
+    if (strcmp(call->request.operation->name, "lock.get") != 0 || !call->response.shape ||
+        !call->response.revision)
+        return;
+    memcpy(&name,
+           (const char *)call->request.args +
+               record_field(call->request.operation->args, SLICE("name"))->offset,
            sizeof name);
     if (name.size != 1 || name.data[0] < 'a' || name.data[0] >= 'a' + LOCKS) return;
-    uint32_t hash = hash_of(call->shape, call->result);
-    if (hash != judge.entries[call->revision - 1].locks[name.data[0] - 'a'])
+    uint32_t hash = hash_of(call->response.shape, call->response.result);
+    if (hash != judge.entries[call->response.revision - 1].locks[name.data[0] - 'a'])
         sim_fail("request %llu read something else of lock %c than state %llu had",
-                 (unsigned long long)call->number, name.data[0], (unsigned long long)call->revision);
+                 (unsigned long long)call->number, name.data[0], (unsigned long long)call->response.revision);
 }
 
 void judge_query(const struct call *call, uint64_t time_ms)
 {
     struct apply apply;
-    bool polled = (call->since_given || call_waits_settled(call)) && call->outcome == OUTCOME_UNCHANGED;
-    if (!call_is_read(call) || (call->operation->flags & OPERATION_AT_LEADER) || !call->revision ||
-        call->revision != judge.count || !(call->outcome == OUTCOME_OK || call->shape || polled))
+    bool polled = (call->request.since_given || call_waits_settled(call)) &&
+                  call->response.outcome == OUTCOME_UNCHANGED;
+    if (!call_is_read(call) || (call->request.operation->flags & OPERATION_AT_LEADER) ||
+        !call->response.revision || call->response.revision != judge.count ||
+        !(call->response.outcome == OUTCOME_OK || call->response.shape || polled))
         return;
     apply_begin(&apply, judge.rows, &judge.arena, judge.count, judge.entries[judge.count - 1].term, time_ms);
-    if (call->read_only)
-        txn_read(&apply, call->args, call->guard);
+    if (call->request.read_only)
+        txn_read(&apply, call->request.args, call->request.guard);
     else
-        coord_query(&apply, call->operation, call->args);
+        coord_query(&apply, call->request.operation, call->request.args);
     struct answer *answer = apply.answers;
-    if (call->since_given && answer->outcome == OUTCOME_UNCHANGED) answer->outcome = OUTCOME_OK;
+    if (call->request.since_given && answer->outcome == OUTCOME_UNCHANGED) answer->outcome = OUTCOME_OK;
     if (polled && answer->outcome == OUTCOME_LEASE_OVER)
         sim_fail("request %llu was told that nothing has changed of a lease that is over",
                  (unsigned long long)call->number);
     bool same =
-        polled ||
-        (answer->outcome == call->outcome && answer->shape == call->shape &&
-         (!answer->shape || hash_of(answer->shape, answer->data) == hash_of(call->shape, call->result)));
+        polled || (answer->outcome == call->response.outcome && answer->shape == call->response.shape &&
+                   (!answer->shape || hash_of(answer->shape, answer->data) ==
+                                          hash_of(call->response.shape, call->response.result)));
     if (!same)
         sim_fail("request %llu (%s) was told something else than state %llu says",
-                 (unsigned long long)call->number, call->operation->name, (unsigned long long)call->revision);
+                 (unsigned long long)call->number, call->request.operation->name,
+                 (unsigned long long)call->response.revision);
     mark(MARK_QUERY_COMPARED);
     arena_reset(&judge.arena);
 }
@@ -444,44 +451,48 @@ void judge_unchanged(const struct call *call, uint64_t since)
 {
     struct watch_request request = {0};
     struct event *events;
-    bool polled = call->since_given && call->outcome == OUTCOME_UNCHANGED &&
-                  !record_number(call->operation->args, call->args, "at"); /* what was does not change */
-    if (!polled || call->revision != judge.count || since < events_floor(judge.rows)) return;
-    if (!since && !strchr(call->operation->object, '*'))
+    bool polled = call->request.since_given && call->response.outcome == OUTCOME_UNCHANGED &&
+                  !record_number(call->request.operation->args, call->request.args,
+                                 "at"); /* what was does not change */
+    if (!polled || call->response.revision != judge.count || since < events_floor(judge.rows)) return;
+    if (!since && !strchr(call->request.operation->object, '*'))
         return; /* it was not there, and is not there again */
-    watch_object(&request, &judge.arena, call->operation, call->args);
+    watch_object(&request, &judge.arena, call->request.operation, call->request.args);
     for (; (events = events_next(judge.rows, &judge.arena, since)); since = events->revision)
         for (const struct event *event = events; event; event = event->next)
             if (watch_scope_holds(&request.scopes[0], event->path))
                 sim_fail("request %llu (%s) was told that nothing has changed, but %.*s has at %llu",
-                         (unsigned long long)call->number, call->operation->name, SLICE_ARGS(event->path),
-                         (unsigned long long)event->revision);
+                         (unsigned long long)call->number, call->request.operation->name,
+                         SLICE_ARGS(event->path), (unsigned long long)event->revision);
     arena_reset(&judge.arena);
 }
 
 void judge_told(uint64_t number, const struct call *call, uint64_t acked_before)
 {
-    if (call->operation->kind != OPERATION_COMMAND || call->read_only) {
+    if (call->request.operation->kind != OPERATION_COMMAND || call->request.read_only) {
         check_read(call, acked_before);
         return;
     }
     const struct given *given = map_get(&judge.executed, number);
-    uint64_t token = call->shape ? record_number(call->shape, call->result, "token") : 0;
-    bool refused = call->outcome == OUTCOME_UNAUTHENTICATED || call->outcome == OUTCOME_FORBIDDEN;
+    uint64_t token =
+        call->response.shape ? record_number(call->response.shape, call->response.result, "token") : 0;
+    bool refused =
+        call->response.outcome == OUTCOME_UNAUTHENTICATED || call->response.outcome == OUTCOME_FORBIDDEN;
     if (refused && !given) return; /* by the state, without an entry */
-    if (call->outcome == OUTCOME_SENSELESS && !given && issuer_keys_error(call->operation, call->args))
+    if (call->response.outcome == OUTCOME_SENSELESS && !given &&
+        issuer_keys_error(call->request.operation, call->request.args))
         return;
     if (!given || !given->index)
         sim_fail("request %llu was answered, but the log does not", (unsigned long long)number);
-    if (given->index != call->revision || given->outcome != call->outcome || given->token != token ||
-        given->tasks != tasks_hash(call->shape, call->result))
+    if (given->index != call->response.revision || given->outcome != call->response.outcome ||
+        given->token != token || given->tasks != tasks_hash(call->response.shape, call->response.result))
         sim_fail("request %llu was told %d at %llu (token %llu), the log says %d at %llu (token %llu)",
-                 (unsigned long long)number, (int)call->outcome, (unsigned long long)call->revision,
-                 (unsigned long long)token, (int)given->outcome, (unsigned long long)given->index,
-                 (unsigned long long)given->token);
-    if (call->revision <= acked_before)
+                 (unsigned long long)number, (int)call->response.outcome,
+                 (unsigned long long)call->response.revision, (unsigned long long)token, (int)given->outcome,
+                 (unsigned long long)given->index, (unsigned long long)given->token);
+    if (call->response.revision <= acked_before)
         sim_fail("request %llu took place at %llu, but %llu was acknowledged before it began",
-                 (unsigned long long)number, (unsigned long long)call->revision,
+                 (unsigned long long)number, (unsigned long long)call->response.revision,
                  (unsigned long long)acked_before);
 }
 

@@ -32,26 +32,29 @@ static void promise(struct grant *grant, void *until_ms)
 static struct grant *grant_of(const struct call *call, uint64_t token)
 {
     char path[LEDGER_NAME];
-    int size = snprintf(path, sizeof path, "%s%.*s", believers_root(call->operation),
-                        SLICE_ARGS(view_text(call->operation->args, call->args, "name")));
+    int size = snprintf(path, sizeof path, "%s%.*s", believers_root(call->request.operation),
+                        SLICE_ARGS(view_text(call->request.operation->args, call->request.args, "name")));
     return ledger_grant(ledger_thing(slice_of(path, (size_t)size)), token);
 }
 
 void judge_max_hold_response(const struct call *call, uint64_t sent_ms)
 {
-    const char *name = call->operation->name;
-    if (call->operation->kind == OPERATION_QUERY || !record_field(call->shape, SLICE("max_hold_left_ms")))
+    const char *name = call->request.operation->name;
+    if (call->request.operation->kind == OPERATION_QUERY ||
+        !record_field(call->response.shape, SLICE("max_hold_left_ms")))
         return;
-    uint64_t expires_in_ms = record_number(call->shape, call->result, "expires_in_ms");
-    uint64_t left_ms = record_number(call->shape, call->result, "max_hold_left_ms");
+    uint64_t expires_in_ms = record_number(call->response.shape, call->response.result, "expires_in_ms");
+    uint64_t left_ms = record_number(call->response.shape, call->response.result, "max_hold_left_ms");
     if (left_ms && expires_in_ms > left_ms) sim_fail("the expires_in_ms of %s reaches past max_hold", name);
     if (left_ms < expires_in_ms) left_ms = expires_in_ms;
     if (left_ms <= LEAST_MS) return;
     uint64_t until_ms = sent_ms + left_ms - left_ms / 100 - LEAST_MS;
-    if (record_field(call->shape, SLICE("locks")))
-        ledger_taken(call->operation, call->shape, call->result, promise, &until_ms);
-    else if (record_field(call->shape, SLICE("token")))
-        promise(grant_of(call, record_number(call->shape, call->result, "token")), &until_ms);
+    if (record_field(call->response.shape, SLICE("locks")))
+        ledger_taken(call->request.operation, call->response.shape, call->response.result, promise,
+                     &until_ms);
+    else if (record_field(call->response.shape, SLICE("token")))
+        promise(grant_of(call, record_number(call->response.shape, call->response.result, "token")),
+                &until_ms);
 }
 
 void judge_max_hold_keepalive(const struct call *call, uint64_t token, uint64_t until_ms)

@@ -10,8 +10,8 @@ void judge_unanswered(const struct sim_node *sim)
     const struct proposal *sent = &node->request.proposals.sent;
     if (!world.calm || world.now_ms < world.answers_from_ms + DARK_MS || !sim_is_member(sim)) return;
     for (const struct proposal *at = sent->next; at != sent; at = at->next)
-        if (at->call && node->now_ms > at->call->arrived_ms + DARK_MS)
+        if (at->call && node->now_ms > at->call->request.arrived_ms + DARK_MS)
             sim_fail("%s: request %llu came %llu ms ago, and is neither in the log nor refused", sim->name,
                      (unsigned long long)at->call->number,
-                     (unsigned long long)(node->now_ms - at->call->arrived_ms));
+                     (unsigned long long)(node->now_ms - at->call->request.arrived_ms));
 }

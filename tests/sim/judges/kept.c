@@ -221,9 +221,9 @@ void kept_renewal(const struct call *call)
 {
     struct apply apply;
     struct arena arena = {0};
-    if (call->operation->kind != OPERATION_RENEWAL) return;
+    if (call->request.operation->kind != OPERATION_RENEWAL) return;
     apply_begin(&apply, judge_rows(), &arena, judge_last(), 0, judge_time_ms());
-    call->operation->renews(&apply, call->args);
+    call->request.operation->renews(&apply, call->request.args);
     for (size_t i = 0; i < apply.renewal_count; i++) touch(apply.renewals[i].lease, kept_heard_ms());
     arena_free(&arena);
 }

@@ -46,15 +46,16 @@ static bool flag(const struct operation *operation, const void *args, const char
 
 void ledger_ask(unsigned who, const struct call *call)
 {
-    const struct guarded_args *guard = call->guard;
+    const struct guarded_args *guard = call->request.guard;
     struct asked *asked = memory_new(sizeof *asked);
-    *asked = (struct asked){.number = call->number,
-                            .who = who,
-                            .operation = call->operation,
-                            .sent_ms = world.now_ms,
-                            .wait_ms = call->wait_ms,
-                            .lease = record_number(call->operation->args, call->args, "lease"),
-                            .reentrant = flag(call->operation, call->args, "reentrant")};
+    *asked =
+        (struct asked){.number = call->number,
+                       .who = who,
+                       .operation = call->request.operation,
+                       .sent_ms = world.now_ms,
+                       .wait_ms = call->request.wait_ms,
+                       .lease = record_number(call->request.operation->args, call->request.args, "lease"),
+                       .reentrant = flag(call->request.operation, call->request.args, "reentrant")};
     if (guard && guard->retry_key.size) asked->retry_key = row_hash(guard->retry_key, SLICE("")) | 1;
     if (guard) {
         copy_text(asked->fence, guard->fence_lock);

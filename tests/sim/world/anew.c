@@ -19,6 +19,7 @@
 #include "storage/backup.h"
 #include "storage/disk.h"
 #include "tests/sim/judges/ledger.h"
+#include "tests/support/calls.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,9 +121,9 @@ static const struct call *ask(struct call *call)
     uint64_t number = call->number, limit_ms = world.now_ms + ANSWER_MS;
     while (!sim->node) step();
     const struct node *process = sim->node;
-    call->arrived_ms = node_clock_ms(sim);
+    call->request.arrived_ms = node_clock_ms(sim);
     anew.answer = NULL;
-    mailbox_submit((struct mailbox *)sim, call);
+    mailbox_submit((struct mailbox *)sim, one_call(call));
     while (sim->node == process && !anew.answer) {
         if (world.now_ms > limit_ms) sim_fail("a new cluster does not answer");
         step();
@@ -153,10 +154,11 @@ static void acquire(void)
     char line[80], lock[2] = {(char)('a' + draw(6)), 0};
     snprintf(line, sizeof line, "name=%s owner=c%u ttl=%us", lock, new_name(), 1 + (unsigned)draw(30));
     const struct call *answer = ask(make_call("lock.acquire", line));
-    if (!answer || answer->outcome != OUTCOME_CREATED) return;
-    uint64_t token = view_number(answer->shape, answer->result, "token");
+    if (!answer || answer->response.outcome != OUTCOME_CREATED) return;
+    uint64_t token = view_number(answer->response.shape, answer->response.result, "token");
     judge_new("token", token, anew.before.revision);
-    judge_new("a lease of entry", view_number(answer->shape, answer->result, "lease") >> LEASE_ENTRY_BITS,
+    judge_new("a lease of entry",
+              view_number(answer->response.shape, answer->response.result, "lease") >> LEASE_ENTRY_BITS,
               anew.before.revision);
     anew.now.revision = token;
     remember(lock, token, true);
@@ -165,8 +167,8 @@ static void acquire(void)
 static void enqueue(void)
 {
     const struct call *answer = ask(make_call("queue.enqueue", "queue=anew payload=1"));
-    if (!answer || answer->outcome != OUTCOME_CREATED) return;
-    uint64_t id = view_id(answer->shape, answer->result, "id");
+    if (!answer || answer->response.outcome != OUTCOME_CREATED) return;
+    uint64_t id = view_id(answer->response.shape, answer->response.result, "id");
     judge_new("task", id, anew.before.task);
     anew.now.task = id;
 }
@@ -182,14 +184,14 @@ static void act_as_holder(void)
     call_guard(call, (struct slice){0}, slice_text(holder->lock), holder->token);
     const struct call *answer = ask(call);
     if (!answer) return;
-    if (answer->outcome == OUTCOME_FENCED) {
+    if (answer->response.outcome == OUTCOME_FENCED) {
         mark(MARK_FENCED_ANEW);
-    } else if (outcome_is_good(answer->outcome)) {
+    } else if (outcome_is_good(answer->response.outcome)) {
         if (!holder->holds)
             sim_fail("token %llu of lock %s passes the fence of a cluster that did not give it",
                      (unsigned long long)holder->token, holder->lock);
-        judge_new("revision", answer->revision, anew.before.revision);
-        anew.now.revision = answer->revision;
+        judge_new("revision", answer->response.revision, anew.before.revision);
+        anew.now.revision = answer->response.revision;
     }
     snprintf(line, sizeof line, "name=%s token=%llu", holder->lock, (unsigned long long)holder->token);
     if (draw(2) && holder->holds) ask(make_call("lock.release", line));
@@ -208,40 +210,41 @@ static void observe(void)
     struct observer *observer = &anew.observers[number];
     const char line[] = {'n', 'a', 'm', 'e', '=', (char)('a' + number), 0};
     struct call *poll = make_call("lock.get", line);
-    poll->since_given = true;
-    poll->since = observer->since;
+    poll->request.since_given = true;
+    poll->request.since = observer->since;
     const struct call *answer = ask(poll);
-    if (answer && answer->outcome == OUTCOME_UNCHANGED) {
-        uint64_t until = answer->revision;
+    if (answer && answer->response.outcome == OUTCOME_UNCHANGED) {
+        uint64_t until = answer->response.revision;
         answer = ask(make_call("lock.get", line));
-        if (!answer || answer->outcome != OUTCOME_OK) return;
-        uint64_t revision = view_number(answer->shape, answer->result, "revision");
+        if (!answer || answer->response.outcome != OUTCOME_OK) return;
+        uint64_t revision = view_number(answer->response.shape, answer->response.result, "revision");
         if (revision != observer->revision && revision <= until)
             sim_fail("lock %c is of revision %llu, and who saw it at %llu was told that it is unchanged",
                      line[5], (unsigned long long)revision, (unsigned long long)observer->revision);
     }
-    if (answer && answer->outcome == OUTCOME_OK)
-        see(observer, answer->shape, answer->result, answer->revision);
+    if (answer && answer->response.outcome == OUTCOME_OK)
+        see(observer, answer->response.shape, answer->response.result, answer->response.revision);
 }
 
 static void back_up(void)
 {
     struct call *call = call_new();
-    call->operation = operation_backup;
-    call->args = arena_alloc(&call->arena, 1);
+    call->request.operation = operation_backup;
+    call->request.args = arena_alloc(&call->arena, 1);
     const struct call *answer = ask(call);
-    if (!answer || answer->outcome != OUTCOME_OK || !anew.sim->node) return; /* the file went with the node */
+    if (!answer || answer->response.outcome != OUTCOME_OK || !anew.sim->node)
+        return; /* the file went with the node */
     struct buffer *backup = &anew.backups[anew.backup_count < BACKUPS ? anew.backup_count : draw(BACKUPS)];
-    uint8_t *bytes = malloc(answer->file_size);
+    uint8_t *bytes = malloc(answer->response.file_size);
     sim_current = anew.sim;
-    CHECK(disk_read(answer->file, 0, bytes, answer->file_size) == 0);
-    disk_close(answer->file);
+    CHECK(disk_read(answer->response.file, 0, bytes, answer->response.file_size) == 0);
+    disk_close(answer->response.file);
     sim_current = NULL;
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = NOTICE_GONE, .number = answer->number};
     mailbox_notify((struct mailbox *)anew.sim, notice);
     backup->size = 0;
-    buffer_add(backup, bytes, answer->file_size);
+    buffer_add(backup, bytes, answer->response.file_size);
     free(bytes);
     anew.backup_count++;
 }
@@ -339,7 +342,7 @@ static void observe_last(void)
         struct call *look = make_call("lock.get", line);
         struct apply apply;
         apply_begin(&apply, judge_rows(), &look->arena, judge_last(), 0, 0);
-        coord_query(&apply, look->operation, look->args);
+        coord_query(&apply, look->request.operation, look->request.args);
         see(&anew.observers[i], apply.answers->shape, apply.answers->data, judge_last());
         call_free(look);
     }
@@ -364,7 +367,7 @@ static void look_at_state(struct sim_node *sim)
         struct call *check = make_call("lock.check", line);
         struct apply apply;
         apply_begin(&apply, node->rows, &check->arena, node->apply.index, node->apply.term, 0);
-        coord_query(&apply, check->operation, check->args);
+        coord_query(&apply, check->request.operation, check->request.args);
         holder->holds = apply.answers->outcome == OUTCOME_OK;
         call_free(check);
     }

@@ -10,6 +10,7 @@
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
+#include "tests/support/calls.h"
 
 #include <stdlib.h>
 
@@ -50,26 +51,27 @@ void call_guard(struct call *call, struct slice key, struct slice fence_lock, ui
 {
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
-    *item = (struct operation_item){call->operation, call->args};
+    *item = (struct operation_item){call->request.operation, call->request.args};
     guard->retry_key = arena_copy(&call->arena, key);
     guard->fence_lock = arena_copy(&call->arena, fence_lock);
     guard->fence_token = fence_token;
     guard->operation = (struct list){item, 1};
-    call->guard = guard;
+    call->request.guard = guard;
 }
 
 struct call *call_again(const struct call *call)
 {
     struct call *again = call_new();
-    const struct guarded_args *guard = call->guard;
-    again->operation = call->operation;
-    again->args = record_copy(call->operation->args, call->args, &again->arena, NULL, NULL);
-    again->caller = call->caller; /* static, or none */
-    again->wait_ms = call->wait_ms;
-    again->stale = call->stale;
-    again->min_revision = call->min_revision;
-    again->since_given = call->since_given;
-    again->since = call->since;
+    const struct guarded_args *guard = call->request.guard;
+    again->request.operation = call->request.operation;
+    again->request.args =
+        record_copy(call->request.operation->args, call->request.args, &again->arena, NULL, NULL);
+    again->request.caller = call->request.caller; /* static, or none */
+    again->request.wait_ms = call->request.wait_ms;
+    again->request.stale = call->request.stale;
+    again->request.min_revision = call->request.min_revision;
+    again->request.since_given = call->request.since_given;
+    again->request.since = call->request.since;
     if (guard) call_guard(again, guard->retry_key, guard->fence_lock, guard->fence_token);
     return again;
 }
@@ -99,23 +101,24 @@ bool connection_ask(struct connection *connection, struct call *call)
 void connection_ask_at(struct connection *connection, struct sim_node *at, struct call *call)
 {
     callers_name(call);
-    call->arrived_ms = node_clock_ms(at);
-    call->request = connection;
+    call->request.arrived_ms = node_clock_ms(at);
+    call->exchange = connection;
     connection->call = call;
     connection->at = at;
     connection->answered = false;
     connection->number = call->number;
-    connection->since = call->since;
+    connection->since = call->request.since;
     connection->sent_ms = world.now_ms;
-    connection->give_up_ms = world.now_ms + call->wait_ms + PATIENCE_MS;
+    connection->give_up_ms = world.now_ms + call->request.wait_ms + PATIENCE_MS;
     connection->acked_before = judge_last();
     connection->term_before = at->seen_term;
-    sim_trace("c%u -> %s: %s (%llu)", connection->who, at->name, call->operation->name,
+    sim_trace("c%u -> %s: %s (%llu)", connection->who, at->name, call->request.operation->name,
               (unsigned long long)call->number);
-    call->client = connection->who;
-    call->read_only = txn_is_read_only(call->operation, call->args, call->guard);
+    call->request.client = connection->who;
+    call->request.read_only =
+        txn_is_read_only(call->request.operation, call->request.args, call->request.guard);
     believers_ask(connection->who, call);
-    mailbox_submit((struct mailbox *)at, call);
+    mailbox_submit((struct mailbox *)at, one_call(call));
 }
 
 /* --- parting --- */
@@ -139,9 +142,9 @@ void connection_part(struct connection *connection, enum parting how)
     world.counts[FAULT_LEFT]++;
     mark(MARK_CLIENT_LEFT);
     let_go(connection, how);
-    call->request = how == PARTING_SILENT ? &nobody : NULL;
+    call->exchange = how == PARTING_SILENT ? &nobody : NULL;
     call->abandoned = how != PARTING_SILENT;
-    if (!call->wait_ms || how == PARTING_SILENT) return;
+    if (!call->request.wait_ms || how == PARTING_SILENT) return;
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = NOTICE_GONE, .number = connection->number};
     mailbox_notify((struct mailbox *)connection->at, notice);
@@ -151,7 +154,8 @@ static void give_up(struct connection *connection)
 {
     const struct call *call = connection->call;
     if (world.answers_from_ms && connection->sent_ms >= world.answers_from_ms &&
-        sim_is_member(connection->at) && world.now_ms >= connection->sent_ms + call->wait_ms + PATIENCE_MS)
+        sim_is_member(connection->at) &&
+        world.now_ms >= connection->sent_ms + call->request.wait_ms + PATIENCE_MS)
         sim_fail("request %llu got no answer in the calm", (unsigned long long)call->number);
     connection_part(connection, PARTING_CLOSED);
 }
@@ -183,14 +187,16 @@ static void promised(const struct record *shape, const void *data, uint64_t from
 /* A lease that the request itself began or renewed lives for its whole time. */
 static void believe(const struct connection *connection, const struct call *call)
 {
-    if (!call->shape || call->operation->kind == OPERATION_QUERY) return;
-    bool later = call->index != call->revision && call->operation->kind == OPERATION_COMMAND;
-    uint64_t lease = record_number(call->shape, call->result, "lease"),
-             ttl_ms = record_number(call->operation->args, call->args, "ttl");
-    if (call->operation->kind == OPERATION_RENEWAL)
-        ttl_ms = record_number(call->shape, call->result, "ttl_ms");
-    promised(call->shape, call->result, later ? world.now_ms : connection->sent_ms);
-    if (lease && ttl_ms && !later && !call->replayed) judge_promise(lease, connection->sent_ms + ttl_ms);
+    if (!call->response.shape || call->request.operation->kind == OPERATION_QUERY) return;
+    bool later =
+        call->work.index != call->response.revision && call->request.operation->kind == OPERATION_COMMAND;
+    uint64_t lease = record_number(call->response.shape, call->response.result, "lease"),
+             ttl_ms = record_number(call->request.operation->args, call->request.args, "ttl");
+    if (call->request.operation->kind == OPERATION_RENEWAL)
+        ttl_ms = record_number(call->response.shape, call->response.result, "ttl_ms");
+    promised(call->response.shape, call->response.result, later ? world.now_ms : connection->sent_ms);
+    if (lease && ttl_ms && !later && !call->response.replayed)
+        judge_promise(lease, connection->sent_ms + ttl_ms);
 }
 
 /* --- answers --- */
@@ -205,25 +211,27 @@ static bool is_denial(enum outcome outcome)
 
 static void note_outcome(const struct call *call)
 {
-    if (call->outcome == OUTCOME_NO_LEADER) mark(MARK_NO_LEADER_ANSWERED);
-    if (call->outcome == OUTCOME_OUTCOME_UNKNOWN) mark(MARK_OUTCOME_UNKNOWN);
-    if (call->outcome == OUTCOME_STORAGE_FULL) mark(MARK_DISK_FULL_SURVIVED);
-    if (call->outcome == OUTCOME_LOCK_HELD && call->wait_ms) mark(MARK_WAIT_TIMED_OUT);
-    if (call->outcome == OUTCOME_NO_QUORUM) mark(MARK_RENEWAL_REFUSED);
-    if (call->replayed) mark(MARK_ANSWER_REPLAYED);
+    if (call->response.outcome == OUTCOME_NO_LEADER) mark(MARK_NO_LEADER_ANSWERED);
+    if (call->response.outcome == OUTCOME_OUTCOME_UNKNOWN) mark(MARK_OUTCOME_UNKNOWN);
+    if (call->response.outcome == OUTCOME_STORAGE_FULL) mark(MARK_DISK_FULL_SURVIVED);
+    if (call->response.outcome == OUTCOME_LOCK_HELD && call->request.wait_ms) mark(MARK_WAIT_TIMED_OUT);
+    if (call->response.outcome == OUTCOME_NO_QUORUM) mark(MARK_RENEWAL_REFUSED);
+    if (call->response.replayed) mark(MARK_ANSWER_REPLAYED);
 }
 
 static void note_success(const struct connection *connection, const struct call *call)
 {
-    enum operation_kind kind = call->operation->kind;
+    enum operation_kind kind = call->request.operation->kind;
     succeeded++;
     coverage_note(call);
     if (kind == OPERATION_RENEWAL && connection->follower) mark(MARK_RENEWED_ON_FOLLOWER);
-    if (kind == OPERATION_QUERY && call->stale) mark(MARK_READ_STALE);
-    if (kind == OPERATION_QUERY && !call->stale && connection->follower) mark(MARK_READ_ON_FOLLOWER);
-    bool named = record_number(call->operation->args, call->args, "lease") != 0;
-    if (call->operation->undo && named && call->index != call->revision) schemes_granted(connection->at);
-    if (!call->operation->undo || !call->wait_ms || world.now_ms < connection->sent_ms + 100) return;
+    if (kind == OPERATION_QUERY && call->request.stale) mark(MARK_READ_STALE);
+    if (kind == OPERATION_QUERY && !call->request.stale && connection->follower) mark(MARK_READ_ON_FOLLOWER);
+    bool named = record_number(call->request.operation->args, call->request.args, "lease") != 0;
+    if (call->request.operation->undo && named && call->work.index != call->response.revision)
+        schemes_granted(connection->at);
+    if (!call->request.operation->undo || !call->request.wait_ms || world.now_ms < connection->sent_ms + 100)
+        return;
     mark(MARK_GRANT_AFTER_WAIT);
     if (connection->at->seen_term > connection->term_before) mark(MARK_WAIT_SURVIVED_FAILOVER);
 }
@@ -232,17 +240,18 @@ static void judge_answer(struct connection *connection, const struct call *call)
 {
     connection->known = false;
     note_outcome(call);
-    if (is_denial(call->outcome)) {
-        if (call->operation->kind == OPERATION_COMMAND) judge_denied(call->number);
+    if (is_denial(call->response.outcome)) {
+        if (call->request.operation->kind == OPERATION_COMMAND) judge_denied(call->number);
         return;
     }
-    if (call->outcome == OUTCOME_OUTCOME_UNKNOWN) return;
+    if (call->response.outcome == OUTCOME_OUTCOME_UNKNOWN) return;
     connection->known = true;
-    if (call->operation->kind != OPERATION_CLUSTER) {
+    if (call->request.operation->kind != OPERATION_CLUSTER) {
         judge_told(call->number, call, connection->acked_before);
-        if (!call->stale && call->revision > world.acked) world.acked = call->revision;
+        if (!call->request.stale && call->response.revision > world.acked)
+            world.acked = call->response.revision;
     }
-    if (!outcome_is_good(call->outcome)) return;
+    if (!outcome_is_good(call->response.outcome)) return;
     note_success(connection, call);
     believe(connection, call);
 }
@@ -251,10 +260,10 @@ static void judge_answer(struct connection *connection, const struct call *call)
 void clients_answer(struct call *call)
 {
     struct due *due = memory_new(sizeof *due);
-    struct connection *connection = call->request;
+    struct connection *connection = call->exchange;
     *due = (struct due){.call = call, .from = sim_current, .process = sim_current->node};
     if (connection) connection->answered = true;
-    if (call->revision) judge_query(call, node_read_time_ms(sim_current->node));
+    if (call->response.revision) judge_query(call, node_read_time_ms(sim_current->node));
     if (connection && connection != &nobody) judge_unchanged(call, connection->since);
     heap_set(&answers, &due->at, sim_local_ms(sim_current));
     sim_trace("%s answers %llu", sim_current->name, (unsigned long long)call->number);
@@ -265,11 +274,12 @@ static void hand_back(const struct due *due)
 {
     struct asked *asked = ledger_asked(due->call->number);
     if (due->from->node != due->process) return;
-    if (asked && due->call->shape) asked->returned_to = due->process; /* else it does not know the grant */
+    if (asked && due->call->response.shape)
+        asked->returned_to = due->process; /* else it does not know the grant */
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = NOTICE_UNDELIVERED, .call = due->call};
-    if (due->call->shape && due->call->operation->undo &&
-        record_number(due->call->shape, due->call->result, "token"))
+    if (due->call->response.shape && due->call->request.operation->undo &&
+        record_number(due->call->response.shape, due->call->response.result, "token"))
         mark(MARK_GRANT_TAKEN_BACK);
     mailbox_notify((struct mailbox *)due->from, notice);
 }
@@ -277,15 +287,15 @@ static void hand_back(const struct due *due)
 static void arrive(struct due *due)
 {
     struct call *call = due->call;
-    struct connection *connection = call->request;
+    struct connection *connection = call->exchange;
     if (!connection) {
         hand_back(due);
         return;
     }
     if (connection != &nobody) {
         sim_trace("c%u <- %s: %s %d at %llu (%llu)", connection->who, connection->at->name,
-                  call->operation->name, (int)call->outcome, (unsigned long long)call->revision,
-                  (unsigned long long)call->number);
+                  call->request.operation->name, (int)call->response.outcome,
+                  (unsigned long long)call->response.revision, (unsigned long long)call->number);
         connection->follower = !connection->at->seen_leader;
         connection->call = NULL;
         believers_told(connection->who, call, connection->sent_ms);

@@ -226,7 +226,7 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
 {
     struct sim_node *sim = of_peers(peers);
     greet(sim);
-    sim->took_input = sim->frames || sim->calls || sim->notices;
+    sim->took_input = sim->frames || sim->calls.first || sim->notices.first;
     uint64_t local_ms = boottime_ms();
     uint64_t wait_ms = until_ms > local_ms ? until_ms - local_ms : 0;
     if (sim->took_input) wait_ms = 0;

@@ -265,7 +265,7 @@ static bool is_taking(const struct node *node)
 {
     const struct proposal *sent = &node->request.proposals.sent;
     for (const struct proposal *at = sent->next; at != sent; at = at->next)
-        if (at->call ? at->call->hold != NULL : at->operation == operation_wait_take) return true;
+        if (at->call ? at->call->work.hold != NULL : at->operation == operation_wait_take) return true;
     return false;
 }
 

@@ -176,25 +176,17 @@ void mailbox_wake(struct mailbox *mailbox)
     wake(of_mailbox(mailbox));
 }
 
-void mailbox_submit(struct mailbox *mailbox, struct call *calls)
+void mailbox_submit(struct mailbox *mailbox, struct call_chain calls)
 {
     struct sim_node *sim = of_mailbox(mailbox);
-    while (calls) {
-        struct call *next = calls->next;
-        calls->next = NULL;
-        *sim->calls_end = calls;
-        sim->calls_end = &calls->next;
-        calls = next;
-    }
+    CHAIN_SPLICE(&sim->calls, &calls, link);
     wake(sim);
 }
 
 void mailbox_notify(struct mailbox *mailbox, struct notice *notice)
 {
     struct sim_node *sim = of_mailbox(mailbox);
-    notice->next = NULL;
-    *sim->notices_end = notice;
-    sim->notices_end = &notice->next;
+    CHAIN_APPEND(&sim->notices, notice, link);
     wake(sim);
 }
 
@@ -210,10 +202,8 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
 /* Whatever lies there is lost with the process. */
 void mailbox_crash(struct sim_node *sim)
 {
-    sim->calls = NULL;
-    sim->calls_end = &sim->calls;
-    sim->notices = NULL;
-    sim->notices_end = &sim->notices;
+    sim->calls = (struct call_chain){0};
+    sim->notices = (struct notice_chain){0};
 }
 
 int mailbox_descriptor(const struct mailbox *mailbox)
@@ -222,21 +212,20 @@ int mailbox_descriptor(const struct mailbox *mailbox)
     return -1;
 }
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    if (anew_takes(calls)) return;
+    if (anew_takes(calls.first)) return;
     const struct node *node = sim_current->node;
     uint64_t work_ms = judge_size_turn_ms() + judge_size_turn_ms() / 16; /* A clock may run fast. */
-    if (node && node->raft && calls && node_clock_ms(sim_current) > node->saved_ms + 1 + work_ms)
+    if (node && node->raft && calls.first && node_clock_ms(sim_current) > node->saved_ms + 1 + work_ms)
         sim_fail("%s tells what leases had left %llu ms ago", sim_current->name,
                  (unsigned long long)(node_clock_ms(sim_current) - node->saved_ms));
     if (sim_current->node && sim_current->node->raft) judge_applied(sim_current);
-    for (struct call *next; calls; calls = next) {
-        next = calls->next;
-        if (calls->stream)
-            readers_answer(calls);
+    CHAIN_EACH (call, &calls, link) {
+        if (call->stream)
+            readers_answer(call);
         else
-            clients_answer(calls);
+            clients_answer(call);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/kv/kv.h"
+#include "tests/support/calls.h"
 #include "tests/unit/api/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -30,7 +31,7 @@ static struct {
         bool ended;
     } rpcs[4];
     struct call *calls[4]; /* as the node has received them, by the index of their RPC */
-    struct notice *notices;
+    struct notice_chain notices;
 } world;
 
 /* --- the protocol --- */
@@ -60,7 +61,7 @@ static void finish(struct exchange *exchange, enum outcome outcome)
 
 static void send_response(struct exchange *exchange, struct call *call)
 {
-    finish(exchange, call->outcome);
+    finish(exchange, call->response.outcome);
 }
 
 static void send_error(struct exchange *exchange, const struct problem *problem)
@@ -94,10 +95,11 @@ static void submit(size_t index, const struct operation *operation, const void *
     rpc->outcome = 0;
     exchange_open(&rpc->exchange, &world.connection);
     call_identify(&rpc->exchange, call, &info);
-    call->operation = operation;
-    call->args = memcpy(arena_alloc(&call->arena, size), args, size);
-    call->form = STREAM_NDJSON;
-    if ((call_is_vital(operation) || exchange_admit(&rpc->exchange, call->caller, 0, &problem) == QUOTA_OK) &&
+    call->request.operation = operation;
+    call->request.args = memcpy(arena_alloc(&call->arena, size), args, size);
+    call->request.form = STREAM_NDJSON;
+    if ((call_is_vital(operation) ||
+         exchange_admit(&rpc->exchange, call->request.caller, 0, &problem) == QUOTA_OK) &&
         call_prepare(&rpc->exchange, call, &info, &problem)) {
         call_submit(&rpc->exchange, call, 0);
         return;
@@ -118,12 +120,10 @@ static void start(size_t index, const struct operation *operation, uint64_t wait
 static size_t node_receive(void)
 {
     struct mail mail = mailbox_take(world.shared.mailbox, SIZE_MAX);
-    struct notice **end = &world.notices;
     size_t count = 0;
-    while (*end) end = &(*end)->next;
-    *end = mail.notices;
-    for (struct call *call = mail.calls; call; call = call->next, count++)
-        world.calls[((const struct thing_args *)call->args)->count] = call;
+    CHAIN_SPLICE(&world.notices, &mail.notices, link);
+    for (struct call *call = mail.calls.first; call; call = call->link.next, count++)
+        world.calls[((const struct thing_args *)call->request.args)->count] = call;
     return count;
 }
 
@@ -140,9 +140,8 @@ static size_t pass(void)
 
 static void node_respond(size_t index, enum outcome outcome)
 {
-    world.calls[index]->outcome = outcome;
-    world.calls[index]->next = NULL;
-    mailbox_deliver(world.calls[index]);
+    world.calls[index]->response.outcome = outcome;
+    mailbox_deliver(one_call(world.calls[index]));
     pass();
 }
 
@@ -152,7 +151,7 @@ static void node_send(struct stream *stream, struct slice bytes, bool last)
     struct stream_batch *batch = stream_batch_new(&world.dispatcher.inbox, chunk, last);
     if (chunk) chunk_release(chunk);
     stream_batch_add(batch, stream);
-    mailbox_post(batch);
+    mailbox_post(one_batch(batch));
     pass();
 }
 
@@ -160,9 +159,9 @@ static void node_send(struct stream *stream, struct slice bytes, bool last)
 static bool take_notice(enum notice_kind kind, uint64_t number)
 {
     node_receive();
-    for (struct notice **place = &world.notices, *notice; (notice = *place); place = &notice->next) {
+    CHAIN_EACH (notice, &world.notices, link) {
         if (notice->kind != kind || notice->number != number) continue;
-        *place = notice->next;
+        CHAIN_REMOVE(&world.notices, notice, link);
         if (notice->call) call_free(notice->call);
         free(notice);
         return true;
@@ -202,7 +201,7 @@ static int tear_down(void **state)
     (void)state;
     client_connection_close(&world.connection);
     node_receive();
-    assert_null(world.notices);
+    assert_null(world.notices.first);
     assert_int_equal(world.dispatcher.call_count + world.dispatcher.waiting_count, 0);
     assert_int_equal(world.dispatcher.stream_count + chunk_bytes_alive(), 0);
     assert_true(dispatcher_deadline_ms(&world.dispatcher) == UINT64_MAX);
@@ -224,8 +223,8 @@ static void calls_of_one_connection_finish_in_any_order(void **state)
     for (size_t i = 0; i < 3; i++) start(i, take, 1000);
     assert_int_equal(node_receive(), 0);
     assert_int_equal(pass(), 3);
-    assert_true(world.calls[0]->next == world.calls[1] && world.calls[1]->next == world.calls[2]);
-    assert_int_equal(world.calls[0]->wait_ms, 1000);
+    assert_true(world.calls[0]->link.next == world.calls[1] && world.calls[1]->link.next == world.calls[2]);
+    assert_int_equal(world.calls[0]->request.wait_ms, 1000);
     node_respond(2, OUTCOME_CREATED);
     assert_true(!world.rpcs[0].outcome && !world.rpcs[1].outcome && world.rpcs[2].outcome == OUTCOME_CREATED);
     node_respond(0, OUTCOME_NO_LEADER);
@@ -254,7 +253,7 @@ static void deadlines_follow_the_wait_and_a_late_grant_goes_back(void **state)
     start(0, get, 0);
     start(1, take, 1000);
     pass();
-    uint64_t first_ms = world.calls[0]->arrived_ms + CALL_TIMEOUT_MS, number = world.calls[1]->number;
+    uint64_t first_ms = world.calls[0]->request.arrived_ms + CALL_TIMEOUT_MS, number = world.calls[1]->number;
     assert_int_equal(dispatcher_deadline_ms(&world.dispatcher), first_ms);
     dispatcher_expire(&world.dispatcher, first_ms - 1);
     assert_int_equal(world.rpcs[0].outcome, 0);

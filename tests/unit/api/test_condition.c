@@ -43,12 +43,12 @@ static struct tried apply_to(const struct operation *operation, struct condition
 {
     struct tried tried = {0};
     struct set_args *args = arena_alloc(&arena, sizeof *args);
-    struct call call = {.args = args};
+    struct call call = {.request.args = args};
     struct argument argument = {.setting = {.record = operation->args, .data = args, .arena = &arena},
                                 .problem = &tried.problem};
     tried.done = conditions_apply(&head, operation, &argument, &call);
     tried.args = *args;
-    tried.guard = call.guard;
+    tried.guard = call.request.guard;
     tried.call_args = args;
     return tried;
 }
@@ -133,7 +133,7 @@ static void a_condition_is_given_in_one_place(void **state)
     (void)state;
     struct set_args args = {.if_match = 7};
     struct problem problem = {0};
-    struct call call = {.args = &args};
+    struct call call = {.request.args = &args};
     struct argument argument = {
         .setting = {.record = &set_record, .data = &args, .arena = &arena, .given = 1}, .problem = &problem};
     struct conditions head = {.if_match = SLICE("\"8\"")};

@@ -4,6 +4,7 @@
 #include "api/call/inbox.h"
 #include "api/metrics/node_view.h"
 #include "base/memory.h"
+#include "tests/support/calls.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <poll.h>
@@ -43,14 +44,14 @@ static void calls_are_numbered_and_clean(void **state)
     (void)state;
     struct call *first = call_new();
     uint64_t number = first->number;
-    first->stale = true;
-    first->detail = arena_copy(&first->arena, SLICE("text"));
+    first->request.stale = true;
+    first->response.detail = arena_copy(&first->arena, SLICE("text"));
     call_free(first);
     struct call *second = call_new();
     assert_true(second->number > number);
-    assert_false(second->stale);
-    assert_int_equal(second->detail.size, 0);
-    assert_null(second->request);
+    assert_false(second->request.stale);
+    assert_int_equal(second->response.detail.size, 0);
+    assert_null(second->exchange);
     call_free(second);
 }
 
@@ -70,8 +71,8 @@ static void more_calls_than_are_kept_are_given_back(void **state)
 
 static void submit(struct call *call, size_t large)
 {
-    call->large = large;
-    mailbox_submit(mailbox, call);
+    call->request.large = large;
+    mailbox_submit(mailbox, one_call(call));
 }
 
 static bool has_mail(void)
@@ -85,12 +86,12 @@ static unsigned taken(struct call *const *calls, size_t count, size_t large_byte
 {
     unsigned found = 0;
     struct mail mail = mailbox_take(mailbox, large_bytes);
-    for (struct call *call = mail.calls, *next; call; call = next) {
-        next = call->next;
+    for (struct call *call = mail.calls.first, *next; call; call = next) {
+        next = call->link.next;
         for (size_t i = 0; i < count; i++) found |= (unsigned)(calls[i] == call) << i;
         call_free(call);
     }
-    free(mail.notices);
+    free(mail.notices.first);
     return found;
 }
 
@@ -153,7 +154,7 @@ static void it_can_be_woken_for_something_else(void **state)
     mailbox_wake(mailbox);
     assert_true(has_mail());
     struct mail mail = mailbox_take(mailbox, 0);
-    assert_true(!mail.calls && !mail.notices);
+    assert_true(!mail.calls.first && !mail.notices.first);
     assert_false(has_mail());
 }
 
@@ -177,20 +178,20 @@ static void mail_keeps_its_order(void **state)
 {
     (void)state;
     struct call *calls[4];
-    for (size_t i = 0; i < 4; i++) calls[i] = call_new();
-    calls[0]->next = calls[1];
-    calls[2]->next = calls[3];
-    mailbox_submit(mailbox, calls[0]);
-    mailbox_submit(mailbox, NULL);
-    mailbox_submit(mailbox, calls[2]);
+    struct call_chain parts[3] = {0};
+    for (size_t i = 0; i < 4; i++) {
+        calls[i] = call_new();
+        CHAIN_APPEND(&parts[i < 2 ? 0 : 2], calls[i], link);
+    }
+    for (size_t i = 0; i < 3; i++) mailbox_submit(mailbox, parts[i]);
     struct mail mail = mailbox_take(mailbox, 0);
-    struct call *at = mail.calls;
-    for (size_t i = 0; i < 4; i++, at = at->next) assert_ptr_equal(at, calls[i]);
+    struct call *at = mail.calls.first;
+    for (size_t i = 0; i < 4; i++, at = at->link.next) assert_ptr_equal(at, calls[i]);
     assert_null(at);
-    assert_null(mail.notices);
+    assert_null(mail.notices.first);
     for (size_t i = 0; i < 4; i++) call_free(calls[i]);
     mail = mailbox_take(mailbox, 0);
-    assert_null(mail.calls);
+    assert_null(mail.calls.first);
 }
 
 static void notices_keep_their_order(void **state)
@@ -202,9 +203,9 @@ static void notices_keep_their_order(void **state)
         notices[i]->kind = NOTICE_GONE;
         mailbox_notify(mailbox, notices[i]);
     }
-    struct notice *at = mailbox_take(mailbox, 0).notices;
+    struct notice *at = mailbox_take(mailbox, 0).notices.first;
     for (size_t i = 0; i < 3; i++) {
-        struct notice *next = at->next;
+        struct notice *next = at->link.next;
         assert_ptr_equal(at, notices[i]);
         free(at);
         at = next;
@@ -222,14 +223,14 @@ static void the_descriptor_tells_of_mail(void **state)
 {
     (void)state;
     assert_false(mail_lies_there(0));
-    mailbox_submit(mailbox, call_new());
-    mailbox_submit(mailbox, call_new());
+    mailbox_submit(mailbox, one_call(call_new()));
+    mailbox_submit(mailbox, one_call(call_new()));
     assert_true(mail_lies_there(0));
     struct mail mail = mailbox_take(mailbox, 0);
     assert_false(mail_lies_there(0));
-    call_free(mail.calls->next);
-    call_free(mail.calls);
-    assert_null(mailbox_take(mailbox, 0).calls);
+    call_free(mail.calls.first->link.next);
+    call_free(mail.calls.first);
+    assert_null(mailbox_take(mailbox, 0).calls.first);
 }
 
 static void answers_go_home_and_wake_once(void **state)
@@ -239,29 +240,30 @@ static void answers_go_home_and_wake_once(void **state)
     inbox_open(&one, mailbox);
     inbox_open(&two, mailbox);
     struct call *calls[5];
+    struct call_chain all = {0};
     for (size_t i = 0; i < 5; i++) {
         calls[i] = call_at(i % 2 ? &two : &one);
-        if (i) calls[i - 1]->next = calls[i];
+        CHAIN_APPEND(&all, calls[i], link);
     }
     assert_false(readable(&one));
-    mailbox_deliver(calls[0]);
+    mailbox_deliver(all);
     assert_true(readable(&one) && readable(&two));
     struct call *more = call_at(&one);
-    mailbox_deliver(more);
+    mailbox_deliver(one_call(more));
     eventfd_t wakes;
     assert_int_equal(eventfd_read(one.event_fd, &wakes), 0);
     assert_int_equal(wakes, 1);
     assert_int_equal(eventfd_write(one.event_fd, 1), 0);
     struct inbox inbox = inbox_take(&one);
     assert_false(readable(&one));
-    assert_ptr_equal(inbox.calls, calls[0]);
-    assert_ptr_equal(inbox.calls->next, calls[2]);
-    assert_ptr_equal(inbox.calls->next->next, calls[4]);
-    assert_ptr_equal(inbox.calls->next->next->next, more);
-    assert_null(more->next);
-    assert_ptr_equal(inbox_take(&two).calls, calls[1]);
-    assert_ptr_equal(calls[1]->next, calls[3]);
-    assert_null(inbox_take(&one).calls);
+    assert_ptr_equal(inbox.calls.first, calls[0]);
+    assert_ptr_equal(inbox.calls.first->link.next, calls[2]);
+    assert_ptr_equal(inbox.calls.first->link.next->link.next, calls[4]);
+    assert_ptr_equal(inbox.calls.first->link.next->link.next->link.next, more);
+    assert_null(more->link.next);
+    assert_ptr_equal(inbox_take(&two).calls.first, calls[1]);
+    assert_ptr_equal(calls[1]->link.next, calls[3]);
+    assert_null(inbox_take(&one).calls.first);
     for (size_t i = 0; i < 5; i++) call_free(calls[i]);
     call_free(more);
     inbox_close(&one);
@@ -273,7 +275,7 @@ static void answers_nobody_took_are_freed(void **state)
     (void)state;
     struct api_loop loop = {0};
     inbox_open(&loop, mailbox);
-    mailbox_deliver(call_at(&loop));
+    mailbox_deliver(one_call(call_at(&loop)));
     mailbox_ask_barrier(mailbox, 1);
     inbox_close(&loop);
     assert_int_equal(mailbox_barrier_count(mailbox), 0);
@@ -291,12 +293,12 @@ static void barriers_are_asked_of_every_thread(void **state)
     struct api_loop *loops[] = {&one, &two};
     for (size_t i = 0; i < 2; i++) {
         assert_true(readable(loops[i]));
-        struct notice *notice = inbox_take(loops[i]).barriers;
+        struct notice *notice = inbox_take(loops[i]).barriers.first;
         assert_int_equal(notice->kind, NOTICE_BARRIER);
         assert_int_equal(notice->number, 7);
-        assert_int_equal(notice->next->number, 8);
-        assert_null(notice->next->next);
-        free(notice->next);
+        assert_int_equal(notice->link.next->number, 8);
+        assert_null(notice->link.next->link.next);
+        free(notice->link.next);
         free(notice);
     }
     inbox_close(&one);
@@ -312,7 +314,7 @@ static void a_wake_without_mail_is_a_wake(void **state)
     inbox_wake(&loop);
     inbox_wake(&loop);
     assert_true(readable(&loop));
-    assert_null(inbox_take(&loop).calls);
+    assert_null(inbox_take(&loop).calls.first);
     assert_false(readable(&loop));
     inbox_close(&loop);
 }
@@ -346,8 +348,8 @@ static void *node_thread(void *arg)
     for (size_t seen = 0; seen < CALLS;) {
         mail_lies_there(60000);
         struct mail mail = mailbox_take(mailbox, 0);
-        for (struct call *call = mail.calls; call; call = call->next) {
-            call->revision = ++seen;
+        for (struct call *call = mail.calls.first; call; call = call->link.next) {
+            call->response.revision = ++seen;
             view.applied = seen;
         }
         mailbox_show(mailbox, &view);
@@ -367,20 +369,19 @@ static void two_threads_lose_nothing(void **state)
     struct node_view view = {0};
     size_t sent = 0, back = 0;
     while (back < CALLS) {
-        struct call *list = NULL, **end = &list;
+        struct call_chain list = {0};
         for (size_t i = 0; i < BURST && sent < CALLS; i++, sent++) {
-            *end = call_at(&loop);
-            (*end)->arrived_ms = sent + 1;
-            end = &(*end)->next;
+            CHAIN_APPEND(&list, call_at(&loop), link);
+            list.last->request.arrived_ms = sent + 1;
         }
         mailbox_submit(mailbox, list);
         struct pollfd poll_fd = {.fd = loop.event_fd, .events = POLLIN};
         if (poll(&poll_fd, 1, sent < CALLS ? 0 : 60000) != 1) continue;
-        for (struct call *call = inbox_take(&loop).calls, *next; call; call = next) {
-            next = call->next;
+        for (struct call *call = inbox_take(&loop).calls.first, *next; call; call = next) {
+            next = call->link.next;
             back++;
-            assert_int_equal(call->arrived_ms, back);
-            assert_int_equal(call->revision, back);
+            assert_int_equal(call->request.arrived_ms, back);
+            assert_int_equal(call->response.revision, back);
             call_free(call);
         }
         mailbox_view_newer(mailbox, &version, &view);

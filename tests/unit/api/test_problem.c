@@ -110,11 +110,11 @@ static const struct taken grant = {{(const uint8_t *)"x", 1}, 812, 0x32c00, 3000
 
 static struct call granted(enum outcome outcome)
 {
-    return (struct call){.operation = &thing_operations[0],
-                         .outcome = outcome,
-                         .shape = &taken_record,
-                         .result = &grant,
-                         .revision = 813};
+    return (struct call){.request.operation = &thing_operations[0],
+                         .response.outcome = outcome,
+                         .response.shape = &taken_record,
+                         .response.result = &grant,
+                         .response.revision = 813};
 }
 
 static struct route route_of(struct routes *routes, size_t number)
@@ -145,13 +145,13 @@ static void a_read_of_one_object_is_tagged(void **state)
 {
     struct route route = route_of(*state, 1);
     struct thing_view view = {.name = SLICE("x"), .revision = 7};
-    struct call call = {.operation = route.operation,
-                        .outcome = OUTCOME_OK,
-                        .shape = &view_record,
-                        .result = &view,
-                        .revision = 9,
-                        .stale = true,
-                        .age_ms = 12};
+    struct call call = {.request.operation = route.operation,
+                        .response.outcome = OUTCOME_OK,
+                        .response.shape = &view_record,
+                        .response.result = &view,
+                        .response.revision = 9,
+                        .request.stale = true,
+                        .response.age_ms = 12};
     struct buffer out = {0};
     struct reply reply = reply_to_call(&route, &call, REPLY_JSON, &out);
     assert_true(reply.tagged);
@@ -167,14 +167,15 @@ static void a_read_of_one_object_is_tagged(void **state)
 static void nothing_to_say_has_no_body(void **state)
 {
     struct route route = route_of(*state, 2);
-    struct call call = {.operation = route.operation, .outcome = OUTCOME_NOTHING, .revision = 5};
+    struct call call = {
+        .request.operation = route.operation, .response.outcome = OUTCOME_NOTHING, .response.revision = 5};
     struct buffer out = {0};
     struct reply reply = reply_to_call(&route, &call, REPLY_JSON, &out);
     assert_int_equal(reply.status, 204);
     assert_null(reply.type);
     assert_int_equal(out.size, 0);
     assert_int_equal(reply.revision, 5);
-    call.outcome = OUTCOME_OK;
+    call.response.outcome = OUTCOME_OK;
     reply = reply_to_call(&route, &call, REPLY_JSON, &out);
     expect_text(&out, "{}\n");
     buffer_free(&out);
@@ -184,12 +185,12 @@ static void refusals_are_problems_in_every_form(void **state)
 {
     struct route route = route_of(*state, 0);
     struct refusal refusal = {NULL, 2};
-    struct call call = {.operation = route.operation,
-                        .outcome = OUTCOME_TOO_MANY_WAITERS,
-                        .shape = &refusal_record,
-                        .result = &refusal,
-                        .detail = SLICE("full"),
-                        .revision = 5};
+    struct call call = {.request.operation = route.operation,
+                        .response.outcome = OUTCOME_TOO_MANY_WAITERS,
+                        .response.shape = &refusal_record,
+                        .response.result = &refusal,
+                        .response.detail = SLICE("full"),
+                        .response.revision = 5};
     for (enum reply_form form = REPLY_JSON; form <= REPLY_PLAIN; form++) {
         struct buffer out = {0};
         struct reply reply = reply_to_call(&route, &call, form, &out);
@@ -250,8 +251,10 @@ static void plain_text_is_one_bare_line(void **state)
     expect_text(&out, "812\n");
     out.size = 0;
     struct thing_view view = {.name = SLICE("x"), .revision = 7};
-    call = (struct call){
-        .operation = get.operation, .outcome = OUTCOME_OK, .shape = &view_record, .result = &view};
+    call = (struct call){.request.operation = get.operation,
+                         .response.outcome = OUTCOME_OK,
+                         .response.shape = &view_record,
+                         .response.result = &view};
     reply_to_call(&get, &call, REPLY_PLAIN, &out);
     expect_text(&out, "free\n");
     out.size = 0;
@@ -265,8 +268,10 @@ static void plain_text_is_one_bare_line(void **state)
 static struct reply line_of(void **state, const struct piece *piece, struct buffer *out)
 {
     struct route route = route_of(*state, 11);
-    struct call call = {
-        .operation = route.operation, .outcome = OUTCOME_OK, .shape = &piece_record, .result = piece};
+    struct call call = {.request.operation = route.operation,
+                        .response.outcome = OUTCOME_OK,
+                        .response.shape = &piece_record,
+                        .response.result = piece};
     assert_string_equal(route.operation->name, "thing.piece");
     out->size = 0;
     return reply_to_call(&route, &call, REPLY_PLAIN, out);
@@ -305,8 +310,10 @@ static void plain_text_of_a_list_is_a_line_each(void **state)
     struct route route = route_of(*state, 10);
     struct piece items[] = {{SLICE("17"), SLICE("1"), 1, 30000}, {SLICE("18"), SLICE("\"x\""), 2, 20000}};
     struct pieces pieces = {812, {items, 2}};
-    struct call call = {
-        .operation = route.operation, .outcome = OUTCOME_OK, .shape = &pieces_record, .result = &pieces};
+    struct call call = {.request.operation = route.operation,
+                        .response.outcome = OUTCOME_OK,
+                        .response.shape = &pieces_record,
+                        .response.result = &pieces};
     struct buffer out = {0};
     struct reply reply = reply_to_call(&route, &call, REPLY_PLAIN, &out);
     expect_text(&out, "17 exclusive 1\n18 shared x\n");

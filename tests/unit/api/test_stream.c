@@ -5,6 +5,7 @@
 #include "api/http/query.h"
 #include "api/http/reply.h"
 #include "base/memory.h"
+#include "tests/support/calls.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>
@@ -218,23 +219,22 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
     struct api_loop loops[2] = {0};
     struct stream *const streams[] = {(struct stream *)(void *)&loops[0], (struct stream *)(void *)&loops[1]};
     for (size_t i = 0; i < 2; i++) inbox_open(&loops[i], mailbox);
-    struct stream_batch *first = NULL, **end = &first;
+    struct batch_chain batches = {0};
     for (size_t i = 0; i < 6; i++) {
-        *end = stream_batch_new(&loops[i % 2], NULL, i == 5);
-        (*end)->sequence = i;
-        stream_batch_add(*end, streams[i % 2]);
-        end = &(*end)->next;
+        CHAIN_APPEND(&batches, stream_batch_new(&loops[i % 2], NULL, i == 5), link);
+        batches.last->sequence = i;
+        stream_batch_add(batches.last, streams[i % 2]);
     }
     struct call *call = call_new();
     call->home = &loops[1];
-    mailbox_deliver(call);
-    mailbox_post(first);
+    mailbox_deliver(one_call(call));
+    mailbox_post(batches);
     for (size_t i = 0; i < 2; i++) {
         struct inbox inbox = inbox_take(&loops[i]);
-        assert_ptr_equal(inbox.calls, i ? call : NULL);
+        assert_ptr_equal(inbox.calls.first, i ? call : NULL);
         uint64_t next = i;
-        for (struct stream_batch *parcel = inbox.batches, *after; parcel; parcel = after, next += 2) {
-            after = parcel->next;
+        for (struct stream_batch *parcel = inbox.batches.first, *after; parcel; parcel = after, next += 2) {
+            after = parcel->link.next;
             assert_int_equal(parcel->sequence, next);
             assert_int_equal(parcel->count, 1);
             assert_ptr_equal(parcel->streams[0], streams[i]);
@@ -242,10 +242,10 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
             stream_batch_free(parcel);
         }
         assert_int_equal(next, 6 + i);
-        assert_null(inbox_take(&loops[i]).batches);
+        assert_null(inbox_take(&loops[i]).batches.first);
     }
     call_free(call);
-    mailbox_post(stream_batch_new(&loops[0], NULL, true)); /* nobody takes it */
+    mailbox_post(one_batch(stream_batch_new(&loops[0], NULL, true))); /* nobody takes it */
     for (size_t i = 0; i < 2; i++) inbox_close(&loops[i]);
     mailbox_free(mailbox);
 }

@@ -82,7 +82,7 @@ bool raftlog_full(struct raftlog *log, uint64_t now_ms)
     return world.disk_full;
 }
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
     (void)calls;
 }
@@ -211,10 +211,10 @@ static inline struct call *new_call(const struct node *node, const char *operati
     assert_true(world.call_count < CALLS_MAX);
     struct call *call = &world.calls[world.call_count++];
     call->number = world.call_count;
-    call->operation = operation_by_name(slice_text(operation));
-    call->args = words_args(&call->arena, call->operation, arguments);
-    call->arrived_ms = node->now_ms;
-    assert_non_null(call->args);
+    call->request.operation = call->work.operation = operation_by_name(slice_text(operation));
+    call->work.args = words_args(&call->arena, call->work.operation, arguments);
+    call->work.arrived_ms = node->now_ms;
+    assert_non_null(call->work.args);
     return call;
 }
 

@@ -38,15 +38,15 @@ static size_t renewals;
 
 static struct call *answered;
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
     assert_null(answered);
-    answered = calls;
+    answered = calls.first;
 }
 
-void mailbox_post(struct stream_batch *parcels)
+void mailbox_post(struct batch_chain parcels)
 {
-    assert_null(parcels);
+    assert_null(parcels.first);
 }
 
 void mailbox_show(struct mailbox *mailbox, const struct node_view *view)

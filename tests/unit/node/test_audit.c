@@ -1,6 +1,7 @@
 // links: daemon support
 /* The log has a bounded number of denied requests in each minute. */
 #include "coordd/node/request/audit.h"
+#include "tests/support/calls.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>
@@ -14,12 +15,12 @@ static size_t deny(struct audit *audit, const char *address, size_t count, uint6
     char line[512];
     size_t found = 0;
     assert_true(log && saved >= 0 && dup2(fileno(log), STDERR_FILENO) >= 0);
-    audit_calls(audit, NULL, now_ms);
+    audit_calls(audit, (struct call_chain){0}, now_ms);
     for (size_t i = 0; i < count; i++) {
-        struct call call = {.operation = operation_by_name(SLICE("lock.get")),
-                            .outcome = i % 2 ? OUTCOME_FORBIDDEN : OUTCOME_UNAUTHENTICATED,
-                            .address = slice_text(address)};
-        audit_calls(audit, &call, now_ms);
+        struct call call = {.work.operation = operation_by_name(SLICE("lock.get")),
+                            .response.outcome = i % 2 ? OUTCOME_FORBIDDEN : OUTCOME_UNAUTHENTICATED,
+                            .request.address = slice_text(address)};
+        audit_calls(audit, one_call(&call), now_ms);
         arena_free(&call.arena);
     }
     assert_true(dup2(saved, STDERR_FILENO) >= 0);

@@ -163,14 +163,14 @@ static int set_up(void **state)
 static void none_is_written_for_a_client_that_left_before(void **state)
 {
     struct node node = {.apply.index = 7};
-    struct call gone = {.operation = operation_backup, .number = 1, .wait_expired = true},
-                here = {.operation = operation_backup, .number = 2};
+    struct call gone = {.work.operation = operation_backup, .number = 1, .work.wait_expired = true},
+                here = {.work.operation = operation_backup, .number = 2};
     (void)state;
     assert_true(backups_take(&node, &gone));
     assert_true(refused == &gone && why == OUTCOME_WAIT_BROKEN_OFF);
-    assert_null(node.disk.backups.first);
+    assert_null(node.disk.backups.calls.first);
     assert_true(backups_take(&node, &here));
-    assert_ptr_equal(node.disk.backups.first, &here);
+    assert_ptr_equal(node.disk.backups.calls.first, &here);
     backups_client_gone(&node, 2);
     assert_true(refused == &here && why == OUTCOME_WAIT_BROKEN_OFF);
     backups_write(&node);
@@ -181,8 +181,8 @@ static void none_is_written_for_a_client_that_left_before(void **state)
 static void the_node_does_not_wait_for_the_thread(void **state)
 {
     struct node node = {.apply.index = 7};
-    struct call leaves = {.operation = operation_backup, .number = 1},
-                stays = {.operation = operation_backup, .number = 2};
+    struct call leaves = {.work.operation = operation_backup, .number = 1},
+                stays = {.work.operation = operation_backup, .number = 2};
     (void)state;
     assert_true(backups_take(&node, &leaves) && backups_take(&node, &stays));
     backups_write(&node);
@@ -205,7 +205,8 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     backups_write(&node);
     assert_ptr_equal(answered, &stays);
     assert_string_equal(noted, "taken");
-    assert_true(stays.file == 42 && stays.file_size == 1000 && !node.disk.backups.first);
+    assert_true(stays.response.file == 42 && stays.response.file_size == 1000 &&
+                !node.disk.backups.calls.first);
     assert_true(backups_next_ms(&node) == UINT64_MAX);
     backups_client_gone(&node, 2);
     assert_null(node.disk.backups.downloads);
@@ -215,7 +216,7 @@ static void the_node_does_not_wait_for_the_thread(void **state)
 static void a_disk_that_runs_full_ends_it(void **state)
 {
     struct node node = {.apply.index = 7};
-    struct call call = {.operation = operation_backup, .number = 1};
+    struct call call = {.work.operation = operation_backup, .number = 1};
     (void)state;
     assert_true(backups_take(&node, &call));
     backups_write(&node);

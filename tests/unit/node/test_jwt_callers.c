@@ -67,7 +67,7 @@ static int tear_down(void **state)
     return coord_world_tear_down(state);
 }
 
-/* Prepends a call to a chain. Calls with the same number have the same JWT. */
+/* Calls with the same number have the same JWT. */
 static struct call *call_with(const char *signature, uint64_t number, struct call *next)
 {
     char claims[200];
@@ -78,9 +78,10 @@ static struct call *call_with(const char *signature, uint64_t number, struct cal
     struct slice jwt = arena_copy(&call->arena, make_jwt(HEADER, claims, signature));
     SHA256(jwt.data, jwt.size, digest);
     *caller = (struct caller){.kind = CALLER_TOKEN, .key = {digest, ACCESS_DIGEST_SIZE}, .jwt = jwt};
-    call->caller = caller;
+    call->request.caller = caller;
+    call_begin_work(call);
     call->number = number;
-    call->next = next;
+    call->link.next = next;
     return call;
 }
 
@@ -90,10 +91,10 @@ static size_t turn(struct call *calls)
     size_t valid = 0;
     the_node.now_ms++;
     the_node.run_again = false;
-    for (struct call *call = jwt_callers_admit(&the_node, calls), *next; call; call = next) {
-        next = call->next;
-        assert_int_equal(call->caller->kind == CALLER_JWT, !call->caller->refusal);
-        valid += call->caller->kind == CALLER_JWT;
+    struct call_chain ready = jwt_callers_admit(&the_node, (struct call_chain){.first = calls});
+    CHAIN_EACH (call, &ready, link) {
+        assert_int_equal(call->work.caller->kind == CALLER_JWT, !call->work.caller->refusal);
+        valid += call->work.caller->kind == CALLER_JWT;
         arena_free(&call->arena);
         free(call);
     }
@@ -139,7 +140,7 @@ static void forged_jwts_delay_neither_the_turn_nor_known_clients(void **state)
     signature_checks = 0;
     assert_int_equal(turn(call_with("one", 2, calls)), 2);
     assert_true(signature_checks == CHECKS_PER_TURN && overloaded == 10 && the_node.run_again);
-    assert_null(jwt_callers_admit(&the_node, NULL)); /* The budget is for the whole iteration. */
+    assert_null(jwt_callers_admit(&the_node, (struct call_chain){0}).first); /* The turn's budget is spent. */
     size_t valid = turn(call_with("one", 3, NULL));
     while (the_node.run_again) valid += turn(NULL);
     assert_true(valid == 1 && signature_checks == QUEUE_MAX + 1);

@@ -73,12 +73,12 @@ static void the_leader_drops_a_command_of_a_replaced_session(void **state)
     follower.now_ms += node_hold_ms(&follower);
     const struct call *next = submit_command();
     const struct wire_propose *current = forward();
-    assert_int_equal(abandoned->outcome, OUTCOME_OUTCOME_UNKNOWN);
+    assert_int_equal(abandoned->response.outcome, OUTCOME_OUTCOME_UNKNOWN);
 
     assert_int_equal(deliver(late), 0);
     assert_int_equal(deliver(current), 1);
     commit_and_apply();
-    assert_int_equal(next->outcome, OUTCOME_CREATED);
+    assert_int_equal(next->response.outcome, OUTCOME_CREATED);
 }
 
 /* A follower sends a frame again if the leader's confirmation is late. */
@@ -115,7 +115,7 @@ static void a_rejection_counts_in_its_own_term(void **state)
     (void)state;
     const struct call *call = submit_command();
     proposals_refused(&follower, reject_in_previous_term());
-    assert_int_equal(call->outcome, OUTCOME_STORAGE_FULL);
+    assert_int_equal(call->response.outcome, OUTCOME_STORAGE_FULL);
 }
 
 /* `storage_full` promises that nothing has changed, but the next leader executes the command. */
@@ -128,7 +128,7 @@ static void a_rejection_is_ignored_after_the_command_was_sent_to_the_next_leader
     assert_int_equal(deliver(forward()), 1);
     proposals_refused(&follower, late);
     commit_and_apply();
-    assert_int_equal(call->outcome, OUTCOME_CREATED);
+    assert_int_equal(call->response.outcome, OUTCOME_CREATED);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_both, close_both)

@@ -84,9 +84,9 @@ static struct call question(uint64_t number)
 {
     static uint64_t nothing[8];
     return (struct call){.number = number,
-                         .arrived_ms = 10000,
-                         .operation = operation_by_name(SLICE("group.leader_ack")),
-                         .args = nothing};
+                         .work.arrived_ms = 10000,
+                         .work.operation = operation_by_name(SLICE("group.leader_ack")),
+                         .work.args = nothing};
 }
 
 static void they_go_on_when_it_has_risen(void **state)
@@ -96,8 +96,8 @@ static void they_go_on_when_it_has_risen(void **state)
     assert_true(levels_hold_or_reject(node, &first) && levels_hold_or_reject(node, &second));
     level_begin(node->rows, LEVEL_NEWEST);
     levels_tick(node);
-    assert_ptr_equal(postponed_take_all(node), &first);
-    assert_ptr_equal(first.next, &second);
+    assert_ptr_equal(postponed_take_all(node).first, &first);
+    assert_ptr_equal(first.link.next, &second);
     assert_int_equal(answered, 0);
 }
 
@@ -132,9 +132,9 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
     assert_true(levels_hold_or_reject(node, &calls[3]));
     level_begin(node->rows, LEVEL_NEWEST);
     levels_tick(node);
-    assert_ptr_equal(postponed_take_all(node), &calls[1]);
-    assert_ptr_equal(calls[1].next, &calls[3]);
-    assert_null(calls[3].next);
+    assert_ptr_equal(postponed_take_all(node).first, &calls[1]);
+    assert_ptr_equal(calls[1].link.next, &calls[3]);
+    assert_null(calls[3].link.next);
 }
 
 /* Leadership would be handed to it, and the log would say again that it is wrong. */

@@ -184,15 +184,15 @@ static void slow_reads_take_turns_and_those_of_departed_clients_never_run(void *
     for (size_t i = 0; i < 4; i++)
         read_index_add_call(&world.leader, reads[i] = new_call(&world.leader, "lock.list", ""));
     const struct call *renewal = send_renewal(lease);
-    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
-    assert_int_equal(renewal->outcome, OUTCOME_OK);
-    assert_int_equal(reads[0]->outcome, OUTCOME_OK);
-    assert_int_equal(reads[1]->outcome, 0);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->response.outcome, OUTCOME_OK);
+    assert_int_equal(reads[0]->response.outcome, OUTCOME_OK);
+    assert_int_equal(reads[1]->response.outcome, 0);
     reads[1]->abandoned = true;
     turn();
-    assert_int_equal(reads[1]->outcome, OUTCOME_OVERLOADED);
-    assert_int_equal(reads[2]->outcome, OUTCOME_OK);
-    assert_int_equal(reads[3]->outcome, 0);
+    assert_int_equal(reads[1]->response.outcome, OUTCOME_OVERLOADED);
+    assert_int_equal(reads[2]->response.outcome, OUTCOME_OK);
+    assert_int_equal(reads[3]->response.outcome, 0);
 }
 
 static struct call *add_confirmed_read(void)
@@ -210,11 +210,11 @@ static void after_a_long_turn_reads_wait_for_the_renewals_that_it_delayed(void *
     world.busy_ms = PAUSE_MS_MAX;
     turn();
     world.busy_ms = 0;
-    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
-    assert_int_equal(renewal->outcome, OUTCOME_OK);
-    assert_int_equal(read->outcome, 0);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->response.outcome, OUTCOME_OK);
+    assert_int_equal(read->response.outcome, 0);
     turn();
-    assert_int_equal(read->outcome, OUTCOME_OK);
+    assert_int_equal(read->response.outcome, OUTCOME_OK);
 }
 
 static void reads_continue_if_all_turns_are_long_and_renewals_stall(void **state)
@@ -224,8 +224,8 @@ static void reads_continue_if_all_turns_are_long_and_renewals_stall(void **state
     step_us = 0;
     world.busy_ms = LONG_TURN_MS;
     run_delayed(LONG_TURN_MS + TURN_MS);
-    assert_int_equal(renewal->outcome, 0);
-    assert_int_equal(read->outcome, OUTCOME_OK);
+    assert_int_equal(renewal->response.outcome, 0);
+    assert_int_equal(read->response.outcome, OUTCOME_OK);
 }
 
 /* Begins the read rounds, commits an entry and confirms the rounds, without applying anything. */
@@ -247,9 +247,9 @@ static void a_renewal_waits_for_a_committed_revocation(void **state)
     commit_unapplied(operation_lease_revoke, words_args(&world.arena, operation_lease_revoke, words));
     const struct call *renewal = send_renewal(lease);
     commit_unapplied(operation_deferred, &(struct deferred_args){0});
-    assert_int_equal(renewal->outcome, 0);
+    assert_int_equal(renewal->response.outcome, 0);
     run_connected(AMPLE_MS);
-    assert_int_equal(renewal->outcome, OUTCOME_LEASE_OVER);
+    assert_int_equal(renewal->response.outcome, OUTCOME_LEASE_OVER);
 }
 
 static void a_renewal_does_not_wait_for_entries_after_its_round(void **state)
@@ -258,7 +258,7 @@ static void a_renewal_does_not_wait_for_entries_after_its_round(void **state)
     (void)state;
     commit_unapplied(operation_deferred, &(struct deferred_args){0});
     assert_true(world.leader.apply.index < raft_committed(world.leader.raft));
-    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    assert_int_equal(renewal->response.outcome, OUTCOME_OK);
 }
 
 /* The last batch arrives just before its lease is due, and is still waiting when the expiry is confirmed. */
@@ -273,14 +273,14 @@ static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **s
     world.leader.now_ms = world.leader.saved_ms = lease_clock_next_ms(world.leader.leases) - TURN_MS;
     for (size_t i = 0; i < CALLS_MAX - 1; i++) {
         batches[i] = send_renewal(i == CALLS_MAX - 2 ? due : other);
-        batches[i]->size = BATCH_BYTES_MIN;
+        batches[i]->request.size = BATCH_BYTES_MIN;
     }
     const struct call *single = send_renewal(other);
-    for (uint64_t ms = 0; ms < AMPLE_MS && !single->outcome; ms += TURN_MS) run_connected(TURN_MS);
-    assert_int_equal(single->outcome, OUTCOME_OK);
-    assert_int_equal(batches[CALLS_MAX - 2]->outcome, 0);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !single->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(single->response.outcome, OUTCOME_OK);
+    assert_int_equal(batches[CALLS_MAX - 2]->response.outcome, 0);
     run_connected(AMPLE_MS);
-    for (size_t i = 0; i < CALLS_MAX - 1; i++) assert_int_equal(batches[i]->outcome, OUTCOME_OK);
+    for (size_t i = 0; i < CALLS_MAX - 1; i++) assert_int_equal(batches[i]->response.outcome, OUTCOME_OK);
 }
 
 static size_t begun_count(void)
@@ -300,13 +300,13 @@ static void only_a_few_large_batches_are_in_flight(void **state)
     step_us = 0;
     for (size_t i = 0; i < CALLS_MAX; i++) {
         batches[i] = send_renewal(lease);
-        batches[i]->size = BATCH_WINDOW_BYTES / 2;
+        batches[i]->request.size = BATCH_WINDOW_BYTES / 2;
     }
     read_index_send(&world.leader);
     read_index_send(&world.leader);
     assert_int_equal(begun_count(), 2);
     run_connected(AMPLE_MS);
-    for (size_t i = 0; i < CALLS_MAX; i++) assert_int_equal(batches[i]->outcome, OUTCOME_OK);
+    for (size_t i = 0; i < CALLS_MAX; i++) assert_int_equal(batches[i]->response.outcome, OUTCOME_OK);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)

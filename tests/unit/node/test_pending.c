@@ -8,9 +8,9 @@ static size_t delivered_count;
 static struct lease_clock *clock; /* when it does not lead */
 
 /* The api's end of the mailbox, here an array. */
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    for (struct call *call = calls; call; call = call->next) delivered[delivered_count++] = call;
+    CHAIN_EACH (call, &calls, link) delivered[delivered_count++] = call;
 }
 
 struct call *call_new(void)
@@ -30,8 +30,8 @@ void call_free(struct call *call)
 static struct call *waiting_call(uint64_t arrived_ms, uint64_t wait_ms)
 {
     struct call *call = call_new();
-    call->arrived_ms = arrived_ms;
-    call->wait_ms = wait_ms;
+    call->work.arrived_ms = arrived_ms;
+    call->request.wait_ms = wait_ms;
     return call;
 }
 
@@ -57,7 +57,7 @@ static void left(struct pending *pending, struct call *call, enum outcome outcom
     pending_deliver(pending);
     assert_int_equal(delivered_count, 1);
     assert_ptr_equal(delivered[0], call);
-    assert_int_equal(call->outcome, outcome);
+    assert_int_equal(call->response.outcome, outcome);
     delivered_count = 0;
     pending_deliver(pending);
     assert_int_equal(delivered_count, 0);
@@ -79,7 +79,7 @@ static void an_entry_answers_its_request(void **state)
     applied(pending, 6, call->number, 9, OUTCOME_OK); /* another process's request of that number */
     nobody_left(pending);
     applied(pending, 5, call->number, 10, OUTCOME_CREATED);
-    assert_int_equal(call->revision, 10);
+    assert_int_equal(call->response.revision, 10);
     left(pending, call, OUTCOME_CREATED);
 }
 
@@ -96,7 +96,7 @@ static void a_later_entry_answers_who_waits(void **state)
     assert_int_equal(pending_next_ms(pending), 151);
     assert_false(pending_next_cancel(pending, 150, &cancel));
     pending_answer(pending, &(struct answer){.to_index = 10, .outcome = OUTCOME_CREATED}, 12, NULL);
-    assert_int_equal(call->revision, 12);
+    assert_int_equal(call->response.revision, 12);
     assert_int_equal(pending_next_ms(pending), UINT64_MAX);
     left(pending, call, OUTCOME_CREATED);
 }
@@ -182,7 +182,7 @@ static void stopping_answers_everybody_once(void **state)
     pending_deliver(pending);
     assert_int_equal(delivered_count, 40);
     for (size_t i = 0; i < 40; i++) {
-        assert_int_equal(calls[i]->outcome, i % 2 ? OUTCOME_SHUTTING_DOWN : OUTCOME_OUTCOME_UNKNOWN);
+        assert_int_equal(calls[i]->response.outcome, i % 2 ? OUTCOME_SHUTTING_DOWN : OUTCOME_OUTCOME_UNKNOWN);
         call_free(calls[i]);
     }
     assert_int_equal(pending_waiting(pending), 0);
@@ -219,7 +219,7 @@ static void a_grant_of_the_own_entry_needs_no_question(void **state)
     pending_reached(pending, 5, call->number, 10);
     pending_answer(pending, &answer, 10, &begun);
     assert_null(pending_unresolved(pending));
-    assert_int_equal(((const struct granted *)call->result)->expires_in_ms, 5000);
+    assert_int_equal(((const struct granted *)call->response.result)->expires_in_ms, 5000);
     left(pending, call, OUTCOME_CREATED);
 }
 
@@ -242,7 +242,7 @@ static void other_leases_are_asked_for(void **state)
         assert_true(unresolved->leases[0] == 77 && unresolved->leases[1] == 78);
         assert_null(pending_unresolved(pending));
         pending_resolve(pending, unresolved, (uint64_t[]){41, 42});
-        const struct granted *told = call->result;
+        const struct granted *told = call->response.result;
         assert_true(told->token == 12 && told->expires_in_ms == 41 && told->other_in_ms == 42);
         left(pending, call, OUTCOME_CREATED);
     }
@@ -255,7 +255,7 @@ static void a_stale_answer_does_not_guess(void **state)
     struct granted granted = {12, 77, 0};
     struct answer answer = granting(0, &granted);
     pending_reply_stale(pending, call, &answer, 9);
-    assert_true(((const struct granted *)call->result)->expires_in_ms == RECORD_UNKNOWN);
+    assert_true(((const struct granted *)call->response.result)->expires_in_ms == RECORD_UNKNOWN);
     left(pending, call, OUTCOME_CREATED);
 }
 
@@ -268,7 +268,7 @@ static void a_call_that_was_never_proposed_can_end(void **state)
     pending_add(pending, call);
     uint64_t number = call->number;
     assert_true(pending_end(pending, number, OUTCOME_NO_LEADER, "why"));
-    assert_true(slice_is(call->detail, "why"));
+    assert_true(slice_is(call->response.detail, "why"));
     left(pending, call, OUTCOME_NO_LEADER);
     assert_false(pending_end(pending, number, OUTCOME_NO_LEADER, ""));
 }

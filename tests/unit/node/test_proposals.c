@@ -52,10 +52,11 @@ static void own_commands_outlive_the_session(void **state)
 static struct call *submit(struct node *node, const char *name)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(slice_text(name));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    call->arrived_ms = node->now_ms;
-    struct setting setting = {.record = call->operation->args, .data = call->args, .arena = &call->arena};
+    call->request.operation = call->work.operation = operation_by_name(slice_text(name));
+    call->work.args = arena_alloc(&call->arena, call->work.operation->args->size);
+    call->work.arrived_ms = node->now_ms;
+    struct setting setting = {
+        .record = call->work.operation->args, .data = call->work.args, .arena = &call->arena};
     assert_true(setting_done(&setting));
     proposals_add_call(node, call);
     return call;
@@ -65,8 +66,8 @@ static void is_answered_with(struct world *world, struct call *call, enum outcom
 {
     pending_deliver(world->follower.pending);
     assert_ptr_equal(answered, call);
-    assert_null(call->next);
-    assert_int_equal(call->outcome, outcome);
+    assert_null(call->link.next);
+    assert_int_equal(call->response.outcome, outcome);
     answered = NULL;
     call_free(call);
 }
@@ -122,8 +123,8 @@ static void the_leader_refuses_an_oversized_command_of_an_older_follower(void **
     uint64_t before = last;
     struct call *call = submit(&world->follower, "lease.create");
     struct slice owner = slice_of(arena_alloc(&call->arena, COMMAND_ARGS_MAX), COMMAND_ARGS_MAX);
-    size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
-    memcpy((char *)call->args + offset, &owner, sizeof owner);
+    size_t offset = record_field(call->work.operation->args, SLICE("owner"))->offset;
+    memcpy((char *)call->work.args + offset, &owner, sizeof owner);
     go_on(world, 100, 0);
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
     assert_int_equal(last, before);
@@ -140,8 +141,8 @@ static void submit_backlog(struct node *node)
     for (int i = 0; i < BACKLOG; i++) {
         struct call *call = submit(node, "lease.create");
         struct slice owner = slice_of(arena_alloc(&call->arena, MIB), MIB);
-        size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
-        memcpy((char *)call->args + offset, &owner, sizeof owner);
+        size_t offset = record_field(call->work.operation->args, SLICE("owner"))->offset;
+        memcpy((char *)call->work.args + offset, &owner, sizeof owner);
     }
 }
 
@@ -150,8 +151,8 @@ static size_t take_answers(struct node *node, enum outcome outcome)
     size_t count = 0;
     pending_deliver(node->pending);
     for (struct call *next; answered; answered = next, count++) {
-        next = answered->next;
-        assert_int_equal(answered->outcome, outcome);
+        next = answered->link.next;
+        assert_int_equal(answered->response.outcome, outcome);
         call_free(answered);
     }
     return count;
@@ -175,9 +176,9 @@ static void a_backlog_is_sent_as_the_log_takes_it(void **state)
 static void submit_put(struct node *node, struct kv_put_args args)
 {
     struct call *call = call_new();
-    call->operation = kv_operation(KV_OP_PUT);
-    call->args = memcpy(arena_alloc(&call->arena, sizeof args), &args, sizeof args);
-    call->arrived_ms = node->now_ms;
+    call->request.operation = call->work.operation = kv_operation(KV_OP_PUT);
+    call->work.args = memcpy(arena_alloc(&call->arena, sizeof args), &args, sizeof args);
+    call->work.arrived_ms = node->now_ms;
     proposals_add_call(node, call);
 }
 
@@ -231,9 +232,9 @@ static void a_lost_refusal_is_seen_by_what_came_after(void **state)
     apply_all(&world->follower);
     pending_deliver(world->follower.pending);
     assert_ptr_equal(answered, refused);
-    assert_ptr_equal(refused->next, next);
-    assert_int_equal(refused->outcome, OUTCOME_STORAGE_FULL);
-    assert_int_equal(next->outcome, OUTCOME_CREATED);
+    assert_ptr_equal(refused->link.next, next);
+    assert_int_equal(refused->response.outcome, OUTCOME_STORAGE_FULL);
+    assert_int_equal(next->response.outcome, OUTCOME_CREATED);
     answered = NULL;
     call_free(refused);
     call_free(next);
@@ -376,14 +377,17 @@ static void acquire(struct node *node, const char *lock, const char *wait)
 {
     static const struct caller audited = {.request = {(const uint8_t *)"1", 1}};
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("lock.acquire"));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {.record = call->operation->args, .data = call->args, .arena = &call->arena};
-    assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("name")), slice_text(lock)));
-    assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("wait")), slice_text(wait)));
+    call->request.operation = call->work.operation = operation_by_name(SLICE("lock.acquire"));
+    call->work.args = arena_alloc(&call->arena, call->work.operation->args->size);
+    struct setting setting = {
+        .record = call->work.operation->args, .data = call->work.args, .arena = &call->arena};
+    assert_true(
+        setting_text(&setting, record_field(call->work.operation->args, SLICE("name")), slice_text(lock)));
+    assert_true(
+        setting_text(&setting, record_field(call->work.operation->args, SLICE("wait")), slice_text(wait)));
     assert_true(setting_done(&setting));
-    call->wait_ms = operation_wait_ms(call->operation, call->args);
-    call->caller = strcmp(lock, "audited") == 0 ? &audited : NULL;
+    call->request.wait_ms = operation_wait_ms(call->work.operation, call->work.args);
+    call->work.caller = strcmp(lock, "audited") == 0 ? &audited : NULL;
     proposals_add_call(node, call);
 }
 
@@ -392,7 +396,7 @@ static void end_calls(struct node *node)
     proposals_forget_sent(node);
     pending_deliver(node->pending);
     for (struct call *next; answered; answered = next) {
-        next = answered->next;
+        next = answered->link.next;
         call_free(answered);
     }
 }

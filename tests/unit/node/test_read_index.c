@@ -132,14 +132,15 @@ static void a_question_that_begins_anew_has_another_number(void **state)
 static void a_read_is_refused_when_the_session_is_late(void **state)
 {
     struct node *node = *state;
-    struct call call = {.operation = operation_by_name(SLICE("lock.list")), .arrived_ms = 10000};
+    struct call call = {.request = {.operation = operation_by_name(SLICE("lock.list")), .arrived_ms = 10000}};
+    call_begin_work(&call);
     read_index_add_call(node, &call);
     turn(node, 12000);
     read_index_reject(node, OUTCOME_STARTING, "", false);
-    assert_int_equal(call.outcome, 0);
+    assert_int_equal(call.response.outcome, 0);
     late = true;
     read_index_reject(node, OUTCOME_STARTING, "", false);
-    assert_int_equal(call.outcome, OUTCOME_STARTING);
+    assert_int_equal(call.response.outcome, OUTCOME_STARTING);
     arena_free(&call.arena);
     late = false;
 }

@@ -57,11 +57,11 @@ static void a_deposed_leader_serves_no_stale_read(void **state)
     (void)state;
     const struct call *before = send_read();
     run_connected(AMPLE_MS);
-    assert_int_equal(before->outcome, OUTCOME_OK);
+    assert_int_equal(before->response.outcome, OUTCOME_OK);
     depose_leader_unnoticed();
     const struct call *after = send_read();
     run_connected(AMPLE_MS);
-    assert_int_equal(after->outcome, 0);
+    assert_int_equal(after->response.outcome, 0);
 }
 
 /* The new leader would not know of the renewal, and would expire the lease earlier than promised. */
@@ -71,11 +71,11 @@ static void a_deposed_leader_renews_no_lease(void **state)
     uint64_t lease = create_lease();
     const struct call *before = send_renewal(lease);
     run_connected(AMPLE_MS);
-    assert_int_equal(before->outcome, OUTCOME_OK);
+    assert_int_equal(before->response.outcome, OUTCOME_OK);
     depose_leader_unnoticed();
     const struct call *after = send_renewal(lease);
     run_connected(AMPLE_MS);
-    assert_int_equal(after->outcome, 0);
+    assert_int_equal(after->response.outcome, 0);
 }
 
 /* A follower serves a read from its own state once it has applied the index that the leader returns. */
@@ -100,10 +100,10 @@ static void a_read_does_not_share_a_round_that_began_before_it(void **state)
     const struct call *second = send_read();
     net_deliver_all(world.net);
     run_delayed(AMPLE_MS);
-    assert_int_equal(first->outcome, OUTCOME_OK);
-    assert_int_equal(second->outcome, 0);
+    assert_int_equal(first->response.outcome, OUTCOME_OK);
+    assert_int_equal(second->response.outcome, 0);
     run_connected(AMPLE_MS);
-    assert_int_equal(second->outcome, OUTCOME_OK);
+    assert_int_equal(second->response.outcome, OUTCOME_OK);
 }
 
 /* The followers would not know of a renewal that its round did not announce (contacts.h). */
@@ -135,10 +135,10 @@ static void a_lease_that_was_renewed_in_time_survives_a_slow_quorum(void **state
     run_connected(TTL_MS - AMPLE_MS);
     const struct call *renewal = send_renewal(lease);
     run_delayed(TTL_MS / 2);
-    assert_int_equal(renewal->outcome, 0);
+    assert_int_equal(renewal->response.outcome, 0);
     run_connected(AMPLE_MS);
     assert_true(lease_exists(lease));
-    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    assert_int_equal(renewal->response.outcome, OUTCOME_OK);
 }
 
 /* A round that was confirmed before the deadline does not count. */
@@ -148,7 +148,7 @@ static void an_expiry_waits_for_a_round_that_began_after_the_deadline(void **sta
     uint64_t lease = create_lease();
     const struct call *read = send_read();
     run_connected(TTL_MS - AMPLE_MS);
-    assert_int_equal(read->outcome, OUTCOME_OK);
+    assert_int_equal(read->response.outcome, OUTCOME_OK);
     run_delayed(TTL_MS);
     assert_int_equal(world.leader.view.expired_leases, 0);
     run_connected(AMPLE_MS);
@@ -213,8 +213,8 @@ static void a_renewal_succeeds_only_after_the_checkpoint_is_cleared(void **state
     run_connected(AMPLE_MS);
     assert_int_not_equal(committed_checkpoint(lease), 0);
     const struct call *renewal = send_renewal(lease);
-    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
-    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->response.outcome, OUTCOME_OK);
     assert_int_equal(committed_checkpoint(lease), 0);
 }
 

@@ -8,6 +8,7 @@
 #include "coordd/process/log.h"
 #include "coordd/node/node.h"
 #include "coordd/peers/peers.h"
+#include "tests/support/calls.h"
 #include "tests/unit/storage/storage_test.h"
 
 enum { HEARTBEAT_MS = 100, SLOW_TURN_MS = 150, TURNS_MAX = 400 /* one minute, many times the lease's TTL */ };
@@ -39,11 +40,11 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
     now_ms += SLOW_TURN_MS;
 }
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    if (!calls) return;
-    response = calls->outcome;
-    call_free(calls);
+    if (!calls.first) return;
+    response = calls.first->response.outcome;
+    call_free(calls.first);
 }
 
 /* --- tests --- */
@@ -53,11 +54,11 @@ static void submit_lease_creation(struct mailbox *mailbox)
     const struct record *shape = operation_lease_create->args;
     uint64_t ttl_ms = 2000;
     struct call *call = call_new();
-    call->operation = operation_lease_create;
-    call->args = arena_alloc(&call->arena, shape->size);
-    memcpy((char *)call->args + record_field(shape, SLICE("ttl"))->offset, &ttl_ms, sizeof ttl_ms);
-    call->arrived_ms = now_ms;
-    mailbox_submit(mailbox, call);
+    call->request.operation = operation_lease_create;
+    call->request.args = arena_alloc(&call->arena, shape->size);
+    memcpy((char *)call->request.args + record_field(shape, SLICE("ttl"))->offset, &ttl_ms, sizeof ttl_ms);
+    call->request.arrived_ms = now_ms;
+    mailbox_submit(mailbox, one_call(call));
 }
 
 /* An expiry takes several iterations. If each slow iteration restarted it, no lock would ever be freed. */

@@ -10,6 +10,7 @@
 #include "coordd/peers/peers.h"
 #include "storage/raftlog.h"
 #include "storage/snapshot.h"
+#include "tests/support/calls.h"
 #include "tests/unit/storage/storage_test.h"
 
 enum { TURN_MS = 100, FEW_TURNS = 10, MANY_TURNS = 200 };
@@ -45,9 +46,9 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
     now_ms += TURN_MS;
 }
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    if (calls) call_free(calls);
+    if (calls.first) call_free(calls.first);
 }
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker defines these names
@@ -167,13 +168,13 @@ static int close_node(void **state)
 static void block_the_log(void)
 {
     struct call *call = call_new();
-    call->operation = operation_lease_create;
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    memcpy((char *)call->args + record_field(call->operation->args, SLICE("ttl"))->offset, &(uint64_t){60000},
-           sizeof(uint64_t));
-    call->arrived_ms = now_ms;
+    call->request.operation = operation_lease_create;
+    call->request.args = arena_alloc(&call->arena, call->request.operation->args->size);
+    memcpy((char *)call->request.args + record_field(call->request.operation->args, SLICE("ttl"))->offset,
+           &(uint64_t){60000}, sizeof(uint64_t));
+    call->request.arrived_ms = now_ms;
     log_full = true;
-    mailbox_submit(mailbox, call);
+    mailbox_submit(mailbox, one_call(call));
     run(FEW_TURNS);
     assert_true(node->disk.saving.blocked);
 }

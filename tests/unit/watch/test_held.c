@@ -21,9 +21,9 @@ static const struct answer *run(struct world *world, const struct operation *ope
 static struct call *call_of(struct world *world, const char *name, const char *line)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(slice_text(name));
-    call->args = words_args(&call->arena, call->operation, line);
-    assert_non_null(call->args);
+    call->request.operation = call->work.operation = operation_by_name(slice_text(name));
+    call->work.args = words_args(&call->arena, call->work.operation, line);
+    assert_non_null(call->work.args);
     (void)world;
     return call;
 }
@@ -31,11 +31,12 @@ static struct call *call_of(struct world *world, const char *name, const char *l
 /* Done and answered, as pending would. */
 static void answered(struct world *world, struct call *call)
 {
-    const struct answer *answer = run(world, call->operation, call->args);
+    const struct answer *answer = run(world, call->work.operation, call->work.args);
     assert_non_null(answer);
-    call->outcome = answer->outcome;
-    call->shape = answer->shape;
-    call->result = answer->shape ? record_copy(answer->shape, answer->data, &call->arena, NULL, NULL) : NULL;
+    call->response.outcome = answer->outcome;
+    call->response.shape = answer->shape;
+    call->response.result =
+        answer->shape ? record_copy(answer->shape, answer->data, &call->arena, NULL, NULL) : NULL;
 }
 
 static uint64_t holders(struct world *world, const char *name)
@@ -49,8 +50,8 @@ static uint64_t holders(struct world *world, const char *name)
 
 static void undo(struct world *world, struct call *call)
 {
-    const struct operation *operation = operation_by_name(slice_text(call->operation->undo));
-    const void *args = undo_args(&call->arena, operation, call->shape, call->result, 0);
+    const struct operation *operation = operation_by_name(slice_text(call->work.operation->undo));
+    const void *args = undo_args(&call->arena, operation, call->response.shape, call->response.result, 0);
     assert_int_equal(run(world, operation, args)->outcome, OUTCOME_OK);
 }
 
@@ -102,12 +103,12 @@ static void only_streams_that_hold_have_a_first_command(void **state)
                 *hold = call_of(world, "lock.hold", "name=a owner=me");
     assert_false(held_prepare(plain));
     assert_false(held_prepare(watch));
-    assert_null(plain->hold);
+    assert_null(plain->work.hold);
     assert_true(held_prepare(hold));
-    assert_string_equal(hold->operation->name, "lock.take");
+    assert_string_equal(hold->work.operation->name, "lock.take");
     answered(world, hold);
     assert_true(held_granted(hold));
-    assert_string_equal(hold->operation->name, "lock.hold");
+    assert_string_equal(hold->work.operation->name, "lock.hold");
     call_free(plain);
     call_free(watch);
     call_free(hold);
@@ -121,9 +122,9 @@ static void a_refusal_is_the_streams(void **state)
     answered(world, one);
     assert_true(held_prepare(hold));
     answered(world, hold);
-    assert_int_equal(hold->outcome, OUTCOME_LOCK_HELD);
+    assert_int_equal(hold->response.outcome, OUTCOME_LOCK_HELD);
     assert_false(held_granted(hold));
-    assert_string_equal(hold->operation->name, "lock.hold");
+    assert_string_equal(hold->work.operation->name, "lock.hold");
     call_free(one);
     call_free(hold);
 }

@@ -21,7 +21,7 @@ static void each_gets_what_it_watches(void **state)
     end(world);
     deliver(world);
     assert_int_equal(delivered_count, 5);
-    assert_int_equal(delivered[0]->outcome, OUTCOME_OK);
+    assert_int_equal(delivered[0]->response.outcome, OUTCOME_OK);
     assert_string_equal(told(&all), "made ab 1 at 1;made abc 2 at 2;gone ab 3 at 3;");
     assert_string_equal(told(&exact), "made ab 1 at 1;gone ab 3 at 3;");
     assert_string_equal(told(&prefix), "made ab 1 at 1;made abc 2 at 2;gone ab 3 at 3;");
@@ -142,8 +142,8 @@ static void too_old_a_revision_is_refused(void **state)
     assert_true(floor > 1);
     struct call *call = open_since(world, &stream, "", floor - 1);
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_REVISION_GONE);
-    const struct watch_refused *refused = call->result;
+    assert_int_equal(call->response.outcome, OUTCOME_REVISION_GONE);
+    const struct watch_refused *refused = call->response.result;
     assert_int_equal(refused->oldest, floor);
     assert_int_equal(refused->revision, 6);
     open_since(world, &stream, "", floor);
@@ -220,12 +220,12 @@ static void a_revision_to_come_is_waited_for(void **state)
     for (unsigned i = 2; i <= 5; i++) one(world, "a", i);
     turn(world);
     turn(world);
-    assert_int_equal(call->outcome, OUTCOME_OK);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
     assert_string_equal(told(&stream), "made a 4 at 4;made a 5 at 5;");
     assert_true(watches_next_ms(world->watches) > world->view.now_ms);
     world->view.now_ms += WATCH_AHEAD_MS;
     turn(world);
-    assert_int_equal(other->outcome, OUTCOME_MIN_REVISION_AHEAD);
+    assert_int_equal(other->response.outcome, OUTCOME_MIN_REVISION_AHEAD);
     assert_int_equal(watches_counts(world->watches).kept, 0);
 }
 
@@ -381,7 +381,7 @@ static void the_end_is_told(void **state)
     assert_true(live.last && behind.last && !polled.last);
     assert_string_equal(told(&live), "end;");
     assert_string_equal(told(&behind), "end;");
-    assert_int_equal(delivered[2]->outcome, OUTCOME_SHUTTING_DOWN);
+    assert_int_equal(delivered[2]->response.outcome, OUTCOME_SHUTTING_DOWN);
 }
 
 static void a_node_without_a_leader_ends_its_streams(void **state)
@@ -399,12 +399,12 @@ static void a_node_without_a_leader_ends_its_streams(void **state)
     assert_string_equal(told(&stream), "end;");
     struct call *call = open_now(world, &refused, "", 0);
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_NO_LEADER);
+    assert_int_equal(call->response.outcome, OUTCOME_NO_LEADER);
     world->view.no_leader_since_ms = 0;
     turn(world);
     call = open_now(world, &refused, "", 0);
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_OK);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
     buffer_free(&refused.text);
 }
 
@@ -422,7 +422,7 @@ static void a_client_that_is_gone_gets_a_last_parcel(void **state)
     deliver(world);
     assert_true(stream.last);
     assert_string_equal(told(&stream), "");
-    assert_int_equal(other->outcome, OUTCOME_WAIT_BROKEN_OFF);
+    assert_int_equal(other->response.outcome, OUTCOME_WAIT_BROKEN_OFF);
     watches_credit(world->watches, call->number, 100);
 }
 /* --- all at once --- */

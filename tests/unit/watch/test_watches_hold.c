@@ -16,16 +16,15 @@ struct stream {
 };
 static struct call *answered;
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    assert_null(calls->next);
-    answered = calls;
+    assert_null(calls.first->link.next);
+    answered = calls.first;
 }
 
-void mailbox_post(struct stream_batch *parcels)
+void mailbox_post(struct batch_chain parcels)
 {
-    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
-        next = parcel->next;
+    CHAIN_EACH (parcel, &parcels, link) {
         assert_int_equal(parcel->count, 1);
         if (parcel->chunk) buffer_add(&parcel->streams[0]->text, parcel->chunk->bytes, parcel->chunk->size);
         parcel->streams[0]->last = parcel->last;
@@ -121,23 +120,26 @@ static void turn(struct world *world, uint64_t now_ms)
 static struct call *hold(struct world *world, const char *name, struct stream *stream)
 {
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("lock.hold"));
-    call->args = arena_alloc(&call->arena, call->operation->args->size);
-    struct setting setting = {.record = call->operation->args, .data = call->args, .arena = &call->arena};
-    assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("name")), slice_text(name)));
+    call->request.operation = call->work.operation = operation_by_name(SLICE("lock.hold"));
+    call->work.args = arena_alloc(&call->arena, call->work.operation->args->size);
+    struct setting setting = {
+        .record = call->work.operation->args, .data = call->work.args, .arena = &call->arena};
+    assert_true(
+        setting_text(&setting, record_field(call->work.operation->args, SLICE("name")), slice_text(name)));
     assert_true(setting_done(&setting));
     call->stream = stream;
-    call->form = STREAM_NDJSON;
-    call->arrived_ms = world->view.now_ms;
+    call->request.form = STREAM_NDJSON;
+    call->work.arrived_ms = world->view.now_ms;
     assert_true(held_prepare(call));
-    pending_reply(world->pending, call, run(world, call->operation, call->args), world->view.applied);
+    pending_reply(world->pending, call, run(world, call->work.operation, call->work.args),
+                  world->view.applied);
     return call;
 }
 
 static void is_answered(struct call *call, enum outcome outcome)
 {
     assert_ptr_equal(answered, call);
-    assert_int_equal(call->outcome, outcome);
+    assert_int_equal(call->response.outcome, outcome);
     answered = NULL;
     call_free(call);
 }
@@ -331,10 +333,10 @@ static void a_hold_stream_does_not_wait_for_other_watchers_to_catch_up(void **st
     const void *args = arguments_of(world, put, "k");
     for (int i = 0; i < 2000; i++) run(world, put, args);
     struct call *call = call_new();
-    call->operation = operation_by_name(SLICE("election.observe"));
-    call->args = arguments_of(world, call->operation, "idle");
+    call->request.operation = call->work.operation = operation_by_name(SLICE("election.observe"));
+    call->work.args = arguments_of(world, call->work.operation, "idle");
     call->stream = &other;
-    call->since_given = true;
+    call->work.since_given = true;
     watches_see(world->watches, &world->view);
     watches_open(world->watches, call);
     turn(world, 1000);

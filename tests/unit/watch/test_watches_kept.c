@@ -9,12 +9,12 @@ static struct call *question(struct world *world, const char *name, uint64_t sin
     struct call *call = call_new();
     struct thing *args = arena_alloc(&call->arena, sizeof *args);
     args->name = slice_text(name);
-    call->operation = &operations[0];
-    call->args = args;
-    call->arrived_ms = world->view.now_ms;
-    call->wait_ms = wait_ms;
-    call->since_given = true;
-    call->since = since;
+    call->request.operation = call->work.operation = &operations[0];
+    call->work.args = args;
+    call->work.arrived_ms = world->view.now_ms;
+    call->request.wait_ms = wait_ms;
+    call->work.since_given = true;
+    call->work.since = since;
     return call;
 }
 
@@ -23,7 +23,7 @@ static bool run(struct world *world, struct call *call)
     struct apply apply;
     struct answer answer;
     apply_begin(&apply, world->rows, &world->arena, world->view.applied, 1, 5000);
-    coord_query(&apply, call->operation, call->args);
+    coord_query(&apply, call->work.operation, call->work.args);
     bool kept = watches_keep(world->watches, call, &apply, &answer);
     if (!kept) pending_reply(world->pending, call, &answer, world->view.applied);
     arena_reset(&world->arena);
@@ -45,11 +45,11 @@ static void a_request_waits_for_a_change(void **state)
     turn(world);
     assert_int_equal(delivered_count, 1);
     assert_ptr_equal(delivered[0], call);
-    assert_int_equal(call->outcome, OUTCOME_OK);
-    assert_int_equal(((const struct thing *)call->result)->number, 3);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
+    assert_int_equal(((const struct thing *)call->response.result)->number, 3);
     one(world, "b", 4);
     turn(world);
-    assert_int_equal(absent->outcome, OUTCOME_OK);
+    assert_int_equal(absent->response.outcome, OUTCOME_OK);
     assert_int_equal(watches_counts(world->watches).kept, 0);
 }
 
@@ -62,7 +62,7 @@ static void what_was_seen_is_no_change_when_it_comes_here(void **state)
     assert_false(run(world, call)); /* but what else is ahead was seen in another cluster */
     deliver(world);
     call = question(world, "a", revision + 1, 60000);
-    call->stale = true;
+    call->request.stale = true;
     assert_true(run(world, call));
     assert_int_equal(one(world, "a", 2), revision + 1);
     turn(world);
@@ -81,7 +81,7 @@ static void a_request_that_is_late_does_not_wait(void **state)
     assert_false(run(world, call));
     assert_true(run(world, absent)); /* the history tells that nothing of it changed */
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_OK);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
 }
 
 static void what_the_history_cannot_tell_is_answered(void **state)
@@ -110,9 +110,9 @@ static void what_was_seen_in_a_lost_future_is_no_answer(void **state)
         struct call *waits = question(world, "a", lost, 60000), *asks = question(world, "a", lost, 0);
         assert_false(run(world, waits) || run(world, asks));
         deliver(world);
-        assert_int_equal(waits->outcome, OUTCOME_OK);
-        assert_int_equal(asks->outcome, OUTCOME_OK);
-        assert_int_equal(((const struct thing *)waits->result)->revision, revision);
+        assert_int_equal(waits->response.outcome, OUTCOME_OK);
+        assert_int_equal(asks->response.outcome, OUTCOME_OK);
+        assert_int_equal(((const struct thing *)waits->response.result)->revision, revision);
         assert_false(run(world, question(world, "b", lost, 60000)));
         assert_true(run(world, question(world, "a", revision, 60000)));
         assert_true(run(world, question(world, "a", world->view.applied, 60000)));
@@ -133,10 +133,10 @@ static void the_history_may_be_trimmed_during_a_wait(void **state)
     assert_true(events_floor(world->rows) > 2);
     world->view.now_ms += 501;
     turn(world);
-    assert_ptr_equal(watches_due(world->watches), call);
+    assert_ptr_equal(watches_due(world->watches).first, call);
     assert_false(run(world, call));
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_UNCHANGED);
+    assert_int_equal(call->response.outcome, OUTCOME_UNCHANGED);
 }
 
 static void without_a_wait_or_a_change_nothing_is_new(void **state)
@@ -146,8 +146,8 @@ static void without_a_wait_or_a_change_nothing_is_new(void **state)
     struct call *call = question(world, "a", revision, 0);
     assert_false(run(world, call));
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_UNCHANGED);
-    assert_int_equal(call->revision, revision);
+    assert_int_equal(call->response.outcome, OUTCOME_UNCHANGED);
+    assert_int_equal(call->response.revision, revision);
 }
 
 static void at_the_end_of_the_wait_the_newest_state_is_looked_at(void **state)
@@ -158,18 +158,18 @@ static void at_the_end_of_the_wait_the_newest_state_is_looked_at(void **state)
     assert_true(run(world, call));
     assert_int_equal(watches_next_ms(world->watches), world->view.now_ms + 501);
     turn(world);
-    assert_null(watches_due(world->watches));
+    assert_null(watches_due(world->watches).first);
     world->view.now_ms += 500;
     turn(world);
-    assert_null(watches_due(world->watches));
+    assert_null(watches_due(world->watches).first);
     world->view.now_ms++;
     turn(world);
-    assert_ptr_equal(watches_due(world->watches), call);
-    assert_null(call->next);
-    assert_true(call->wait_expired);
+    assert_ptr_equal(watches_due(world->watches).first, call);
+    assert_null(call->link.next);
+    assert_true(call->work.wait_expired);
     assert_false(run(world, call));
     deliver(world);
-    assert_int_equal(call->outcome, OUTCOME_UNCHANGED);
+    assert_int_equal(call->response.outcome, OUTCOME_UNCHANGED);
 }
 
 static void what_happens_elsewhere_is_no_change(void **state)
@@ -180,20 +180,20 @@ static void what_happens_elsewhere_is_no_change(void **state)
     for (unsigned i = 0; i < 1000; i++) one(world, "b", i);
     world->view.now_ms += 501;
     turn(world);
-    assert_ptr_equal(watches_due(world->watches), absent);
+    assert_ptr_equal(watches_due(world->watches).first, absent);
     assert_false(run(world, absent));
     deliver(world);
-    assert_int_equal(absent->outcome, OUTCOME_UNCHANGED);
+    assert_int_equal(absent->response.outcome, OUTCOME_UNCHANGED);
 }
 
 static struct call *wait_until(struct world *world, const char *name, uint64_t number, uint64_t revision)
 {
     struct call *call = question(world, name, 0, 60000);
-    struct thing *args = call->args;
+    struct thing *args = call->work.args;
     args->number = number;
     args->revision = revision;
-    call->operation = &operations[3];
-    call->since_given = false;
+    call->request.operation = call->work.operation = &operations[3];
+    call->work.since_given = false;
     return call;
 }
 
@@ -212,7 +212,7 @@ static void a_condition_is_looked_at_whenever_its_object_changes(void **state)
     assert_true(watches_next_ms(world->watches) > world->view.now_ms);
     one(world, "a", 3);
     turn(world);
-    assert_int_equal(call->outcome, OUTCOME_OK);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
     assert_int_equal(watches_counts(world->watches).kept, 0);
     assert_int_equal(delivered_count, 2);
 }
@@ -235,7 +235,7 @@ static void a_condition_is_looked_at_when_its_revision_is_reached(void **state)
     one(world, "b", 1);
     turn(world);
     assert_int_equal(delivered_count, 1);
-    assert_int_equal(call->outcome, OUTCOME_OK);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
 }
 
 static void many_that_wait_are_answered_in_bounded_turns(void **state)

@@ -20,12 +20,12 @@ static struct call *open_keys(struct world *world, struct stream *stream, struct
                               uint64_t since)
 {
     struct call *call = call_new();
-    call->operation = &keys_operation;
-    call->args = record_copy(&watch_keys_args_record, &args, &call->arena, NULL, NULL);
+    call->request.operation = call->work.operation = &keys_operation;
+    call->work.args = record_copy(&watch_keys_args_record, &args, &call->arena, NULL, NULL);
     call->stream = stream;
-    call->form = STREAM_NDJSON;
-    call->since_given = since != NOW;
-    call->since = since;
+    call->request.form = STREAM_NDJSON;
+    call->work.since_given = since != NOW;
+    call->work.since = since;
     watches_open(world->watches, call);
     deliver(world);
     return call;
@@ -85,8 +85,8 @@ static bool can_start(struct world *world, struct watch_keys_args args, uint64_t
     struct call *call = open_keys(world, &stream, args, since);
     watches_gone(world->watches, call->number);
     messages(world, &stream);
-    assert_true(call->outcome == OUTCOME_OK || call->outcome == OUTCOME_REVISION_GONE);
-    return call->outcome == OUTCOME_OK;
+    assert_true(call->response.outcome == OUTCOME_OK || call->response.outcome == OUTCOME_REVISION_GONE);
+    return call->response.outcome == OUTCOME_OK;
 }
 
 static void a_range_includes_its_start_and_excludes_its_end(void **state)
@@ -113,8 +113,8 @@ static void a_stream_from_the_future_skips_earlier_events_and_claims_no_progress
     struct stream stream = {0};
     change(world, "a", 1);
     struct call *call = open_keys(world, &stream, ALL, 3);
-    assert_int_equal(call->outcome, OUTCOME_OK);
-    assert_int_equal(call->revision, 1);
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
+    assert_int_equal(call->response.revision, 1);
     change(world, "a", 1);
     watches_switched(world->watches);
     watches_progress(world->watches, call->number);

@@ -122,9 +122,9 @@ static struct call *open_keys(struct world *world, struct stream *stream, unsign
     static const struct operation operation = {
         .kind = OPERATION_STREAM, .args = &thing_record, .watch = watch_keys_natively};
     struct call *call = open_as(stream, "", how);
-    call->operation = &operation;
-    call->since_given = !(how & INITIAL);
-    call->since = since;
+    call->request.operation = call->work.operation = &operation;
+    call->work.since_given = !(how & INITIAL);
+    call->work.since = since;
     watches_open(world->watches, call);
     deliver(world);
     return call;
@@ -385,11 +385,11 @@ static void woken_long_polls_share_the_time_of_a_turn(void **state)
     for (size_t i = 0; i < POLLS; i++) {
         struct call *call = open_as(NULL, "a0", EXACT);
         struct answer answer;
-        call->operation = &operations[0];
-        call->since_given = true;
-        call->wait_ms = 60000;
+        call->request.operation = call->work.operation = &operations[0];
+        call->work.since_given = true;
+        call->request.wait_ms = 60000;
         begin(world);
-        coord_query(&world->apply, call->operation, call->args);
+        coord_query(&world->apply, call->work.operation, call->work.args);
         assert_true(watches_keep(world->watches, call, &world->apply, &answer));
     }
     tell_many(world, MANY);

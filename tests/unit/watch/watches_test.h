@@ -181,15 +181,14 @@ static struct call *delivered[4096];
 static size_t delivered_count, parcel_count;
 static bool closing; /* The test's streams no longer exist. */
 
-void mailbox_deliver(struct call *calls)
+void mailbox_deliver(struct call_chain calls)
 {
-    for (struct call *call = calls; call; call = call->next) delivered[delivered_count++] = call;
+    CHAIN_EACH (call, &calls, link) delivered[delivered_count++] = call;
 }
 
-void mailbox_post(struct stream_batch *parcels)
+void mailbox_post(struct batch_chain parcels)
 {
-    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
-        next = parcel->next;
+    CHAIN_EACH (parcel, &parcels, link) {
         parcel_count++;
         assert_ptr_equal(parcel->home, &home);
         for (size_t i = 0; i < parcel->count && !closing; i++) {
@@ -338,10 +337,10 @@ static inline struct call *open_as(struct stream *stream, const char *name, unsi
     struct thing *args = arena_alloc(&call->arena, sizeof *args);
     *args =
         (struct thing){slice_text(name), how & EXACT, (how & GONE_ONLY ? 1 : 0) | (how & INITIAL ? 2 : 0)};
-    call->operation = &operations[2];
-    call->args = args;
+    call->request.operation = call->work.operation = &operations[2];
+    call->work.args = args;
     call->stream = stream;
-    call->form = how & SSE ? STREAM_SSE : STREAM_NDJSON;
+    call->request.form = how & SSE ? STREAM_SSE : STREAM_NDJSON;
     return call;
 }
 
@@ -357,8 +356,8 @@ static inline struct call *open_since(struct world *world, struct stream *stream
                                       uint64_t since)
 {
     struct call *call = open_as(stream, name, 0);
-    call->since_given = true;
-    call->since = since;
+    call->work.since_given = true;
+    call->work.since = since;
     watches_open(world->watches, call);
     return call;
 }

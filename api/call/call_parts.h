@@ -1,0 +1,137 @@
+/* A call is one request on its way to the node and back. One thread at a time owns the call and its arena:
+ * the API thread until mailbox_submit, then the node until mailbox_deliver, and then the API thread again,
+ * which frees it. */
+#ifndef COORDD_API_CALL_CALL_PARTS_H
+#define COORDD_API_CALL_CALL_PARTS_H
+
+#include "api/call/stream.h"
+#include "base/chain.h"
+#include "coord/access/access.h"
+#include "coord/operation.h"
+
+/* What the client requested. It is constant after submission, and so is everything that it points to, so
+ * both threads may read it. COMMAND, QUERY and STREAM mark the fields for only one kind of operation. */
+struct call_request {
+    const struct operation *operation;
+    void *args;
+    const void *guard; /* COMMAND: a struct guarded_args that wraps `operation` and `args`, or NULL */
+    /* COMMAND: a retry with the same idempotency key is not shown a grant, so an undelivered one is undone. */
+    bool hides_replayed_grant;
+    const struct caller *caller; /* who sent the request (coord/access/access.h) */
+    uint64_t arrived_ms;         /* the CLOCK_BOOTTIME at which the API thread read the request */
+    uint64_t wait_ms;            /* how long the call may wait for a grant or a change; 0: it does not wait */
+    /* COMMAND: the size of a body above 64 KiB if the call does not wait, else 0. Other calls may overtake
+     * a large one. */
+    size_t large;
+    size_t size;     /* the size of the request's body */
+    uint64_t client; /* An overloaded node shares its time equally between these numbers. */
+    /* COMMAND: it is a read-only transaction (coord/txn/txn_read.h), so it is treated as a QUERY. */
+    bool read_only;
+    bool continues;        /* QUERY: it reads a later part of a result, so it precedes new reads. */
+    bool stale;            /* QUERY: respond immediately from the local state. */
+    uint64_t min_revision; /* QUERY: respond only after this node has applied this revision; 0: none. */
+    /* If this is set, a QUERY of an object waits or returns UNCHANGED unless the object has changed after
+     * the revision `since`. A STREAM begins with the events after `since`. */
+    bool since_given;
+    uint64_t since;
+    enum stream_form form;
+    bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
+    struct slice address; /* The client's address for the audit log; empty if access control is off. */
+    struct slice path;    /* The same for the path of the request. */
+    struct slice secret;  /* a new token for the response; `args` has only its digest (FIELD_SECRET) */
+    const struct page *page; /* the page to serve if the node allows the call; NULL for an ordinary call */
+};
+
+struct call_response {
+    enum outcome outcome;
+    const struct record *shape; /* the layout of `result`, or NULL if there is no result */
+    const void *result;
+    struct slice detail;
+    bool replayed;     /* This is the stored response to an earlier request with the same Idempotency-Key. */
+    uint64_t revision; /* the index of the entry that produced the response, or of the state that was read */
+    /* the offset from the entry times in `result` to wall-clock time (coord/wall_time.h) */
+    uint64_t ahead_ms;
+    uint64_t age_ms;    /* for a stale read, the time since this node last knew that it was up to date */
+    uint64_t file_size; /* If this is not 0, the response is a backup in the file descriptor `file`. */
+    int file;
+    struct slice warning; /* a warning for the client (problem.h) */
+};
+
+/* The node's progress with a call. Only the node thread uses this part. */
+struct call_work {
+    /* What the node runs next. These begin as in the request and can then differ: a hold stream first runs
+     * the acquiring command, a list continues at a later cursor, and a JWT becomes a verified caller. */
+    const struct operation *operation;
+    void *args;
+    const void *guard;
+    const struct caller *caller;
+    uint64_t arrived_ms, since;
+    bool since_given;
+
+    struct slice by;            /* the caller's name, for an audited operation */
+    uint64_t index;             /* the index of its entry, once that is proposed and known */
+    bool wait_expired;          /* The wait has ended, so the next read determines the response. */
+    uint64_t unchanged_through; /* No event up to this revision concerned the object that the call reads. */
+    bool admitted;              /* A check against the newest state has confirmed the caller's permission. */
+    bool needs_fresh_check;     /* The local state denies the call, so the newest state must decide. */
+    unsigned skipped_pages;     /* pages of a list that were skipped because they were empty */
+    uint64_t first_page_revision; /* the revision at which the first page was skipped */
+    struct watch_request *hold;   /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */
+    uint64_t ttls_from_ms;        /* the remaining TTLs in the result count from this time or a later one */
+    uint64_t issuers_revision;    /* the revision of the issuers against which its JWT was verified */
+};
+
+struct call {
+    CHAIN_LINK(call) link;
+    struct arena arena; /* contains the arguments and the result */
+    uint64_t number;    /* identifies the call in notices; unique in this process, from 1 */
+    struct call_request request;
+    struct call_response response;
+    struct call_work work;
+    size_t weight; /* the bytes that response_backlog_add has counted */
+    /* Only the API thread sets these. */
+    struct stream *stream;  /* STREAM: the API thread's end, which the node feeds after a success */
+    struct api_loop *home;  /* the inbox to which the response goes */
+    void *exchange;         /* the exchange that waits for the response (call.h), or NULL */
+    size_t request_bytes;   /* the size of its arena when it was submitted */
+    _Atomic bool abandoned; /* No client waits for the response any more. The node reads this too. */
+};
+CHAIN(call_chain, call);
+
+/* The node calls this when it takes the call from the mailbox. */
+static inline void call_begin_work(struct call *call)
+{
+    const struct call_request *request = &call->request;
+    call->work = (struct call_work){.operation = request->operation,
+                                    .args = request->args,
+                                    .guard = request->guard,
+                                    .caller = request->caller,
+                                    .arrived_ms = request->arrived_ms,
+                                    .since = request->since,
+                                    .since_given = request->since_given};
+}
+
+static inline bool call_is_read(const struct call *call)
+{
+    return call->request.operation->kind == OPERATION_QUERY || call->request.read_only;
+}
+
+/* Returns when the call's wait ends. The arrival time and the clock are truncated to milliseconds, so one
+ * is added to keep the wait from ending early. */
+static inline uint64_t call_wait_end_ms(const struct call *call)
+{
+    return call->work.arrived_ms + (call->request.wait_ms ? call->request.wait_ms + 1 : 0);
+}
+
+/* A wait without `since` lasts until the object is settled (operation.h). */
+static inline bool call_waits_settled(const struct call *call)
+{
+    return call->request.operation->settled && call->request.wait_ms && !call->request.since_given;
+}
+
+static inline bool call_has_jwt(const struct call *call)
+{
+    return call->request.caller && call->request.caller->jwt.size;
+}
+
+#endif
