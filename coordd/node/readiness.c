@@ -27,8 +27,8 @@ static uint64_t stall_timeout_ms(const struct node *node)
 static bool is_stuck(struct node *node, bool has_leader)
 {
     struct readiness *readiness = &node->readiness;
-    const struct proposal *head = &node->request.proposals.sent, *oldest = head->next;
-    if (oldest == head || !has_leader) {
+    const struct proposal *oldest = node->request.proposals.sent.first;
+    if (!oldest || !has_leader) {
         readiness->oldest_since_ms = 0;
     } else if (!readiness->oldest_since_ms || readiness->oldest != oldest->number) {
         readiness->oldest = oldest->number;

@@ -11,12 +11,6 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
     struct watches *watches = memory_new(sizeof *watches);
     watches->pending = pending;
     watches->leases = leases;
-    for (size_t i = 0; i < WATCHER_STATES; i++) link_open(&watches->states[i]);
-    for (size_t i = 0; i < WATCH_SLOTS; i++) link_open(&watches->slots[i]);
-    link_open(&watches->shared.all);
-    link_open(&watches->woken);
-    link_open(&watches->holders);
-    link_open(&watches->over);
     return watches;
 }
 
@@ -25,9 +19,9 @@ static void free_watcher(struct watches *watches, struct watcher *watcher)
     hold_let_go(watches, watcher);
     watch_memory_done(watches, watcher);
     outline_release(watches, watcher->outline);
-    link_remove(&watcher->of_state);
-    link_remove(&watcher->of_topic);
-    link_remove(&watcher->of_slot);
+    CHAIN_REMOVE(&watches->states[watcher->state], watcher, of_state);
+    CHAIN_REMOVE(&watcher->topic->watchers, watcher, of_topic);
+    CHAIN_REMOVE(&watches->slots[watcher->number % WATCH_SLOTS], watcher, of_slot);
     watches->state_counts[watcher->state]--;
     map_remove(&watches->watchers, watcher->number);
     struct reader *reader = watcher->topic->reader;
@@ -41,8 +35,7 @@ void watches_free(struct watches *watches)
 {
     CHECK(watches->waiters.count == 0);
     for (size_t i = 0; i < WATCHER_STATES; i++)
-        while (!link_is_empty(&watches->states[i]))
-            free_watcher(watches, CONTAINER_OF(watches->states[i].next, struct watcher, of_state));
+        CHAIN_EACH (watcher, &watches->states[i], of_state) free_watcher(watches, watcher);
     CHAIN_EACH (parcel, &watches->batches, link) stream_batch_free(parcel);
     for (struct held *held = watches_ended(watches), *next; held; held = next) {
         next = held->next;
@@ -71,11 +64,11 @@ void watches_see(struct watches *watches, const struct watches_view *view)
 
 void watcher_enter(struct watches *watches, struct watcher *watcher, enum watcher_state state)
 {
-    link_remove(&watcher->of_state);
+    CHAIN_REMOVE(&watches->states[watcher->state], watcher, of_state);
     watches->state_counts[watcher->state]--;
     watcher->state = state;
     watches->state_counts[state]++;
-    link_add(&watches->states[state], &watcher->of_state);
+    CHAIN_APPEND(&watches->states[state], watcher, of_state);
 }
 
 bool watcher_has_room(const struct watcher *watcher)
@@ -165,10 +158,8 @@ static void end_all(struct watches *watches, const char *why)
     for (size_t i = 0; i < STREAM_FORMS; i++)
         ends[i] = watch_control("end", watches->view.applied, false, why, (enum stream_form)i);
     for (size_t i = 0; i < WATCHER_STATES; i++)
-        while (!link_is_empty(&watches->states[i])) {
-            struct watcher *watcher = CONTAINER_OF(watches->states[i].next, struct watcher, of_state);
+        CHAIN_EACH (watcher, &watches->states[i], of_state)
             watcher_end(watches, watcher, ends[watcher->form]);
-        }
     for (size_t i = 0; i < STREAM_FORMS; i++) chunk_release(ends[i]);
 }
 
@@ -195,13 +186,13 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
     struct reader *reader = reader_of(watches, call->work.caller);
     reader->watchers++;
     watcher->topic = topics_hold(&watches->topics, &request->scopes[0], request->types, reader);
-    link_add(&watcher->topic->watchers, &watcher->of_topic);
+    CHAIN_APPEND(&watcher->topic->watchers, watcher, of_topic);
     if (!watches->watchers.count)
         watches->slot_ms = watches->view.now_ms + SLOT_MS; /* nobody wanted the slots until now */
-    link_add(&watches->slots[watcher->number % WATCH_SLOTS], &watcher->of_slot);
+    CHAIN_APPEND(&watches->slots[watcher->number % WATCH_SLOTS], watcher, of_slot);
     map_put(&watches->watchers, watcher->number, watcher);
     watches->state_counts[WATCHER_LIVE]++; /* as zeroed; it leaves at once when it has to catch up */
-    watcher_enter(watches, watcher, WATCHER_LIVE);
+    CHAIN_APPEND(&watches->states[WATCHER_LIVE], watcher, of_state);
     return watcher;
 }
 
@@ -360,9 +351,7 @@ void watches_switched(struct watches *watches)
     static const enum watcher_state behind[] = {WATCHER_LIVE, WATCHER_CATCHING_UP};
     uint64_t applied = watches->view.applied;
     for (size_t i = 0; i < 2; i++) {
-        struct link *head = &watches->states[behind[i]];
-        while (!link_is_empty(head)) {
-            struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
+        CHAIN_EACH (watcher, &watches->states[behind[i]], of_state) {
             uint64_t at = behind[i] == WATCHER_LIVE ? applied : watches->catchup_revision;
             if (watcher->seen < at) watcher->seen = at;
             watcher_enter(watches, watcher, WATCHER_WAITING);
@@ -390,11 +379,8 @@ static void give_signs(struct watches *watches)
     struct chunk *pings[STREAM_FORMS];
     for (size_t i = 0; i < STREAM_FORMS; i++)
         pings[i] = stream_encoders[i].ping ? chunk_new(slice_text(stream_encoders[i].ping)) : NULL;
-    struct link *head = &watches->slots[watches->slot];
-    for (struct link *link = head->next; link != head; link = link->next) {
-        struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_slot);
+    CHAIN_EACH (watcher, &watches->slots[watches->slot], of_slot)
         give_sign(watches, watcher, pings[watcher->form]);
-    }
     for (size_t i = 0; i < STREAM_FORMS; i++)
         if (pings[i]) chunk_release(pings[i]);
     watches->slot = (watches->slot + 1) % WATCH_SLOTS;
@@ -439,16 +425,15 @@ void watches_post(struct watches *watches)
 
 uint64_t watches_next_ms(const struct watches *watches)
 {
-    bool woken = !link_is_empty(&watches->woken);
+    bool woken = watches->woken.first;
     bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
                 parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due.first ||
-                !link_is_empty(&watches->over) || watches->ended || pending_has_granted(watches->pending);
+                watches->over.first || watches->ended || pending_has_granted(watches->pending);
     if (busy) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
     if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;
-    if (!link_is_empty(&watches->holders) && watches->session_until_ms < until_ms)
-        until_ms = watches->session_until_ms;
+    if (watches->holders.first && watches->session_until_ms < until_ms) until_ms = watches->session_until_ms;
     const struct timer *first = heap_first(&watches->deadlines);
     return first && first->at_ms < until_ms ? first->at_ms : until_ms;
 }
@@ -472,9 +457,7 @@ void watches_check(const struct watches *watches)
     size_t count = 0;
     for (size_t i = 0; i < WATCHER_STATES; i++) {
         size_t here = 0;
-        for (const struct link *link = watches->states[i].next; link != &watches->states[i];
-             link = link->next)
-            here++;
+        CHAIN_EACH (watcher, &watches->states[i], of_state) here++;
         CHECK(here == watches->state_counts[i]);
         count += here;
     }

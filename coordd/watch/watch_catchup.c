@@ -6,11 +6,6 @@
 
 enum { ROWS_PER_TURN = 256, BYTES_PER_TURN = 1024 * 1024 };
 
-static struct watcher *watcher_of(struct link *link)
-{
-    return CONTAINER_OF(link, struct watcher, of_state);
-}
-
 bool watch_catchup_pending(const struct watches *watches)
 {
     return watches->state_counts[WATCHER_WAITING] || watches->state_counts[WATCHER_CATCHING_UP];
@@ -18,21 +13,15 @@ bool watch_catchup_pending(const struct watches *watches)
 
 static void begin(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_WAITING];
     watches->catchup_revision = UINT64_MAX;
-    for (struct link *link = head->next; link != head; link = link->next)
-        if (watcher_of(link)->seen < watches->catchup_revision)
-            watches->catchup_revision = watcher_of(link)->seen;
+    CHAIN_EACH (watcher, &watches->states[WATCHER_WAITING], of_state)
+        if (watcher->seen < watches->catchup_revision) watches->catchup_revision = watcher->seen;
 }
 
 static void join(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_WAITING];
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        struct watcher *watcher = watcher_of(link);
+    CHAIN_EACH (watcher, &watches->states[WATCHER_WAITING], of_state)
         if (watcher->seen >= watches->catchup_revision) watcher_enter(watches, watcher, WATCHER_CATCHING_UP);
-    }
 }
 
 /* Returns true if the history has lost events that the watcher may need. */
@@ -47,23 +36,16 @@ static bool has_gap(const struct watches *watches, const struct watcher *watcher
 /* The history was trimmed past some of them. */
 static void drop_overtaken(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_CATCHING_UP];
     uint64_t floor = events_floor(watches->view.rows);
     if (watches->catchup_revision >= floor) return;
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        if (has_gap(watches, watcher_of(link), floor)) watcher_reset(watches, watcher_of(link), floor);
-    }
+    CHAIN_EACH (watcher, &watches->states[WATCHER_CATCHING_UP], of_state)
+        if (has_gap(watches, watcher, floor)) watcher_reset(watches, watcher, floor);
     watches->catchup_revision = floor;
 }
 
 static void arrive(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_CATCHING_UP];
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        watcher_caught_up(watches, watcher_of(link));
-    }
+    CHAIN_EACH (watcher, &watches->states[WATCHER_CATCHING_UP], of_state) watcher_caught_up(watches, watcher);
     watches->catchup_revision = watches->view.applied;
 }
 

@@ -57,7 +57,7 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
     struct watcher *watcher = watcher_new(watches, call, &held->request);
     watcher->held = held;
     watcher->seen = watcher->resume_revision = event.revision;
-    link_add(&watches->holders, &watcher->of_holders);
+    CHAIN_APPEND(&watches->holders, watcher, of_holders);
     if (watcher->seen < watches->view.applied) watcher_enter(watches, watcher, WATCHER_WAITING);
     pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, event.revision);
     send_chunk(watches, watcher, chunk, false);
@@ -95,31 +95,25 @@ bool hold_wants(const struct watcher *watcher, const struct event *event)
 void hold_seen(struct watches *watches, struct watcher *watcher, const struct event *event)
 {
     if (!watcher->held || !held_ends(watcher->held, event)) return;
+    CHAIN_REMOVE(watcher->over ? &watches->over : &watches->holders, watcher, of_holders);
     watcher->over = true;
-    link_remove(&watcher->of_holders);
-    link_add(&watches->over, &watcher->of_holders);
+    CHAIN_APPEND(&watches->over, watcher, of_holders);
 }
 
 void hold_let_go(struct watches *watches, struct watcher *watcher)
 {
     if (!watcher->held) return;
-    link_remove(&watcher->of_holders);
+    CHAIN_REMOVE(watcher->over ? &watches->over : &watches->holders, watcher, of_holders);
     if (watcher->over)
         held_free(watcher->held);
     else
         add_ended(watches, watcher->held);
 }
 
-static struct watcher *first_of(struct link *head)
-{
-    return CONTAINER_OF(head->next, struct watcher, of_holders);
-}
-
 static bool lose_all(struct watches *watches)
 {
-    bool any = !link_is_empty(&watches->holders);
-    while (!link_is_empty(&watches->holders)) {
-        struct watcher *watcher = first_of(&watches->holders);
+    bool any = watches->holders.first;
+    CHAIN_EACH (watcher, &watches->holders, of_holders) {
         struct chunk *chunk = watch_control("lost", watches->view.applied, false,
                                             "this node was partitioned from the cluster for too long; stop "
                                             "working, because another client may hold the grant by now",
@@ -162,9 +156,8 @@ bool hold_heartbeat(struct watches *watches, struct watcher *watcher)
 static void send_keepalives(struct watches *watches)
 {
     watches->keepalives_due = false;
-    if (link_is_empty(&watches->holders) || !sends_keepalives(watches)) return;
-    for (struct link *link = watches->holders.next; link != &watches->holders; link = link->next) {
-        struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_holders);
+    if (!watches->holders.first || !sends_keepalives(watches)) return;
+    CHAIN_EACH (watcher, &watches->holders, of_holders) {
         if (watcher->held->reported_until_ms >= watches->session_until_ms) continue;
         watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CATCHING_UP;
         if (watcher->state == WATCHER_LIVE && watcher->unsent < WATCH_NARROW_WINDOW)
@@ -174,7 +167,7 @@ static void send_keepalives(struct watches *watches)
 
 void holds_step(struct watches *watches)
 {
-    while (!link_is_empty(&watches->over)) watcher_end(watches, first_of(&watches->over), NULL);
+    while (watches->over.first) watcher_end(watches, watches->over.first, NULL);
     if (watches->view.now_ms >= watches->session_until_ms) lose_all(watches);
     if (watches->keepalives_due) send_keepalives(watches);
 }

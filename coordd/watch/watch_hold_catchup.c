@@ -3,19 +3,11 @@
  * with the other watchers. */
 #include "coordd/watch/watch_internal.h"
 
-static struct watcher *watcher_of(struct link *link)
-{
-    return CONTAINER_OF(link, struct watcher, of_state);
-}
-
 /* Returns the lowest revision that one of the hurried streams has seen. */
 static uint64_t gather(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_WAITING];
     uint64_t lowest = UINT64_MAX;
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        struct watcher *watcher = watcher_of(link);
-        next = link->next;
+    CHAIN_EACH (watcher, &watches->states[WATCHER_WAITING], of_state) {
         if (!watcher->held || watcher->seen < events_floor(watches->view.rows)) continue;
         if (watcher->seen < lowest) lowest = watcher->seen;
         watcher_enter(watches, watcher, WATCHER_HURRIED);
@@ -25,9 +17,9 @@ static uint64_t gather(struct watches *watches)
 
 void holds_catch_up(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_HURRIED];
+    const struct watcher_chain *head = &watches->states[WATCHER_HURRIED];
     uint64_t at = gather(watches);
-    if (link_is_empty(head)) return;
+    if (!head->first) return;
     uint64_t until_ms = boottime_ms() + WATCH_LIVE_MS;
     struct event_cursor cursor;
     bool behind;
@@ -36,8 +28,7 @@ void holds_catch_up(struct watches *watches)
         revision_send_stored(watches, &cursor, WATCHER_HURRIED);
         arena_reset(&watches->arena);
     }
-    while (!link_is_empty(head)) {
-        struct watcher *watcher = watcher_of(head->next);
+    CHAIN_EACH (watcher, head, of_state) {
         if (watcher->seen < at) watcher->seen = at;
         if (behind)
             watcher_enter(watches, watcher, WATCHER_WAITING);

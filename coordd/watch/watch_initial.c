@@ -367,10 +367,10 @@ static void step(struct watches *watches, struct watcher *watcher)
 
 void initial_step(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_INITIAL];
+    const struct watcher_chain *head = &watches->states[WATCHER_INITIAL];
     uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
-    for (size_t i = 0; i < STEPS_PER_TURN && !link_is_empty(head); i++) {
-        struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
+    for (size_t i = 0; i < STEPS_PER_TURN && head->first; i++) {
+        struct watcher *watcher = head->first;
         bool room = watcher_has_room(watcher);
         watcher_enter(watches, watcher,
                       room ? WATCHER_INITIAL : WATCHER_BLOCKED); /* to the end of the line */

@@ -19,33 +19,7 @@ enum {
     WATCH_RETRY_MS = 10,                     /* the interval at which work that waits for memory is retried */
 };
 
-/* A node of a circular doubly linked list. The head of a list is also such a node. */
-struct link {
-    struct link *previous, *next;
-};
-
-static inline void link_open(struct link *head)
-{
-    head->previous = head->next = head;
-}
-static inline void link_add(struct link *head, struct link *link)
-{
-    link->previous = head->previous;
-    link->next = head;
-    head->previous->next = link;
-    head->previous = link;
-}
-static inline void link_remove(struct link *link)
-{
-    if (!link->next) return;
-    link->previous->next = link->next;
-    link->next->previous = link->previous;
-    link->previous = link->next = NULL;
-}
-static inline bool link_is_empty(const struct link *head)
-{
-    return head->next == head;
-}
+CHAIN(watcher_chain, watcher);
 
 /* --- permissions (watch_reader.c) --- */
 
@@ -92,7 +66,8 @@ size_t ranges_find(const struct ranges *ranges, struct slice path,
 /* The watchers and long polls that have the same scope, event types and reader. */
 struct topic {
     struct topic *next; /* the next topic with the same hash */
-    struct link watchers, polls;
+    struct watcher_chain watchers;
+    CHAIN(, interest) polls;
     struct reader *reader; /* the reader of all of its watchers */
     uint64_t hash;
     uint64_t serial; /* It is never 0, and never reused. */
@@ -151,7 +126,7 @@ struct initial;
 struct outline;
 
 struct watcher {
-    struct link of_state, of_topic, of_slot, of_holders;
+    CHAIN_LINK(watcher) of_state, of_topic, of_slot, of_holders;
     struct topic *topic;
     struct stream *stream;
     struct api_loop *home;
@@ -203,21 +178,22 @@ struct part {
 
 struct shared_chunks {
     struct map by_hash;
-    struct link all;
+    CHAIN(, shared_chunk) all;
     uint64_t sweep_ms;
 };
 
 /* --- long polls (watch_poll.c) --- */
 
 struct interest {
-    struct link of_topic;
+    CHAIN_LINK(interest) of_topic;
     struct topic *topic;
     struct waiter *waiter;
 };
 
 struct waiter {
     struct call *call; /* The waiter is stored in this call's arena. */
-    struct link of_woken;
+    CHAIN_LINK(waiter) of_woken;
+    bool woken;
     struct timer deadline, revision;
     size_t interest_count;
     struct interest interests[];
@@ -232,10 +208,10 @@ struct watches {
     struct topics topics;
     struct map readers;  /* chains of readers, by hash */
     struct map watchers; /* by call number */
-    struct link states[WATCHER_STATES];
+    struct watcher_chain states[WATCHER_STATES];
     size_t state_counts[WATCHER_STATES];
     uint64_t catchup_revision;
-    struct link slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
+    struct watcher_chain slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
     struct batch_chain batches;
@@ -251,10 +227,11 @@ struct watches {
     uint64_t bookmarked[STREAM_FORMS];
     struct map waiters; /* by call number */
     struct heap deadlines, revisions;
-    struct link woken;
+    CHAIN(, waiter) woken;
     struct call_chain due;
     uint64_t resets;
-    struct link holders, over; /* hold streams whose grant is valid, and those whose grant has ended */
+    struct watcher_chain holders,
+        over; /* hold streams whose grant is valid, and those whose grant has ended */
     uint64_t session, session_until_ms;
     bool keepalives_due; /* The session was renewed, and some hold streams have not been told yet. */
     struct held *ended;

@@ -16,7 +16,7 @@ enum {
 /* --- shared chunks --- */
 
 struct shared_chunk {
-    struct link link;
+    CHAIN_LINK(shared_chunk) link;
     struct part part;
     struct chunk *chunk;
     uint64_t used_ms;
@@ -44,37 +44,30 @@ void shared_add(struct watches *watches, const struct part *part, struct chunk *
     struct shared_chunk *shared = memory_new(sizeof *shared);
     *shared = (struct shared_chunk){.part = *part, .chunk = chunk, .used_ms = watches->view.now_ms};
     chunk_hold(chunk);
-    link_add(&watches->shared.all, &shared->link);
+    CHAIN_APPEND(&watches->shared.all, shared, link);
     map_put(&watches->shared.by_hash, hash, shared);
 }
 
 static void forget(struct watches *watches, struct shared_chunk *shared)
 {
     map_remove(&watches->shared.by_hash, hash_of(&shared->part));
-    link_remove(&shared->link);
+    CHAIN_REMOVE(&watches->shared.all, shared, link);
     chunk_release(shared->chunk);
     free(shared);
 }
 
 void shared_free(struct watches *watches)
 {
-    struct link *head = &watches->shared.all;
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        next = link->next;
-        forget(watches, CONTAINER_OF(link, struct shared_chunk, link));
-    }
+    CHAIN_EACH (shared, &watches->shared.all, link) forget(watches, shared);
     map_free(&watches->shared.by_hash);
 }
 
 static void sweep(struct watches *watches)
 {
-    struct link *head = &watches->shared.all;
     uint64_t now_ms = watches->view.now_ms, half = chunk_bytes_budget() / 2;
     if (now_ms < watches->shared.sweep_ms) return;
     watches->shared.sweep_ms = now_ms + (chunk_bytes_alive() > half ? 1 : WATCH_RETRY_MS);
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        struct shared_chunk *shared = CONTAINER_OF(link, struct shared_chunk, link);
-        next = link->next;
+    CHAIN_EACH (shared, &watches->shared.all, link) {
         if (atomic_load_explicit(&shared->chunk->references, memory_order_relaxed) > 1) continue;
         if (now_ms >= shared->used_ms + UNUSED_KEPT_MS || chunk_bytes_alive() > half) forget(watches, shared);
     }
@@ -124,13 +117,10 @@ static void end_deadlocked(struct watches *watches, struct watcher *watcher)
 
 void watch_memory_step(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_STARVED];
     sweep(watches);
     if (watches->view.now_ms < watches->starved_retry_ms) return;
     watches->starved_retry_ms = watches->view.now_ms + WATCH_RETRY_MS;
-    for (struct link *link = head->next, *next; link != head; link = next) {
-        struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_state);
-        next = link->next;
+    CHAIN_EACH (watcher, &watches->states[WATCHER_STARVED], of_state) {
         if (watch_memory_admits(watches, watcher)) {
             watcher_resume(watches, watcher);
         } else if (is_deadlocked(watches, watcher)) {

@@ -160,12 +160,12 @@ bool parts_pending(const struct watches *watches)
 
 bool parts_step(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_IN_PARTS];
+    const struct watcher_chain *head = &watches->states[WATCHER_IN_PARTS];
     if (!parts_pending(watches)) return false;
     uint64_t floor = events_floor(watches->view.rows), until_ms = boottime_ms() + WATCH_STEP_MS;
     size_t waiting = watches->state_counts[WATCHER_WAITING];
-    for (size_t i = 0; i < PARTS_PER_TURN && !link_is_empty(head); i++) {
-        struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
+    for (size_t i = 0; i < PARTS_PER_TURN && head->first; i++) {
+        struct watcher *watcher = head->first;
         if (watcher->place.revision <= floor) {
             watcher_reset(watches, watcher, floor);
         } else if (!watcher_has_room(watcher)) {

@@ -71,10 +71,11 @@ static bool is_unchanged(struct watches *watches, struct call *call, const struc
 static void let_go(struct watches *watches, struct waiter *waiter)
 {
     for (size_t i = 0; i < waiter->interest_count; i++) {
-        link_remove(&waiter->interests[i].of_topic);
+        CHAIN_REMOVE(&waiter->interests[i].topic->polls, &waiter->interests[i], of_topic);
         topics_drop(&watches->topics, waiter->interests[i].topic);
     }
-    link_remove(&waiter->of_woken);
+    if (waiter->woken) CHAIN_REMOVE(&watches->woken, waiter, of_woken);
+    waiter->woken = false;
     heap_remove(&watches->deadlines, &waiter->deadline);
     heap_remove(&watches->revisions, &waiter->revision);
     map_remove(&watches->waiters, waiter->call->number);
@@ -92,7 +93,7 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
         struct interest *interest = &waiter->interests[i];
         interest->waiter = waiter;
         interest->topic = topics_hold(&watches->topics, &request->scopes[i], (struct list){0}, NULL);
-        link_add(&interest->topic->polls, &interest->of_topic);
+        CHAIN_APPEND(&interest->topic->polls, interest, of_topic);
     }
     map_put(&watches->waiters, call->number, waiter);
     if (request->revision > watches->view.applied)
@@ -187,7 +188,8 @@ void polls_ahead(struct watches *watches, struct call *call)
 
 static void wake(struct watches *watches, struct waiter *waiter)
 {
-    if (!waiter->of_woken.next) link_add(&watches->woken, &waiter->of_woken);
+    if (!waiter->woken) CHAIN_APPEND(&watches->woken, waiter, of_woken);
+    waiter->woken = true;
 }
 
 void polls_wake_all(struct watches *watches)
@@ -198,8 +200,7 @@ void polls_wake_all(struct watches *watches)
 
 void polls_wake(struct watches *watches, struct topic *topic)
 {
-    for (struct link *link = topic->polls.next; link != &topic->polls; link = link->next)
-        wake(watches, CONTAINER_OF(link, struct interest, of_topic)->waiter);
+    CHAIN_EACH (interest, &topic->polls, of_topic) wake(watches, interest->waiter);
 }
 
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes)
@@ -236,7 +237,8 @@ static void run(struct watches *watches, struct waiter *waiter)
 {
     struct call *call = waiter->call;
     const struct watches_view *view = &watches->view;
-    link_remove(&waiter->of_woken);
+    CHAIN_REMOVE(&watches->woken, waiter, of_woken);
+    waiter->woken = false;
     call->work.caller = watch_caller(watches, call->work.caller);
     if (call->work.operation->kind == OPERATION_STREAM) {
         let_go(watches, waiter);
@@ -263,7 +265,7 @@ static void run(struct watches *watches, struct waiter *waiter)
 static void end_wait(struct watches *watches, struct waiter *waiter)
 {
     struct call *call = waiter->call;
-    bool woken = waiter->of_woken.next;
+    bool woken = waiter->woken;
     let_go(watches, waiter);
     call->work.caller = watch_caller(watches, call->work.caller);
     if (call->request.event_source && !watches->view.no_leader_since_ms) {
@@ -283,9 +285,8 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
 void polls_step(struct watches *watches)
 {
     uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
-    for (size_t i = 0; i < RUNS_PER_TURN && !link_is_empty(&watches->woken) && !response_backlog_is_full();
-         i++) {
-        run(watches, CONTAINER_OF(watches->woken.next, struct waiter, of_woken));
+    for (size_t i = 0; i < RUNS_PER_TURN && watches->woken.first && !response_backlog_is_full(); i++) {
+        run(watches, watches->woken.first);
         if (boottime_ms() >= until_ms) break;
     }
     for (struct timer *first;

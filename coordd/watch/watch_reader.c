@@ -116,9 +116,7 @@ static bool has_lost_jwt(const struct watcher *watcher)
 static void end_streams_if(struct watches *watches, bool (*ends)(const struct watcher *watcher))
 {
     for (size_t i = 0; i < WATCH_SLOTS; i++)
-        for (struct link *link = watches->slots[i].next, *next; link != &watches->slots[i]; link = next) {
-            struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_slot);
-            next = link->next;
+        CHAIN_EACH (watcher, &watches->slots[i], of_slot) {
             if (!ends(watcher)) continue;
             struct chunk *chunk =
                 watch_control("end", watches->view.applied, false,

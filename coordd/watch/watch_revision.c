@@ -14,7 +14,7 @@ enum {
 
 /* An event that has topics. */
 struct match {
-    struct match *next;
+    CHAIN_LINK(match) link;
     const struct event *event;
     size_t ordinal;
     struct topic **topics;
@@ -28,17 +28,12 @@ struct sending {
     struct arena *arena;
     enum watcher_state whom;
     uint64_t revision;
-    struct match *matches, **matches_end;
+    CHAIN(, match) matches;
     struct topic *hidden;
     size_t deliveries, bytes;
     bool late;    /* The time for live deliveries was used up before this revision. */
     bool overdue; /* The time for this revision is used up. */
 };
-
-static struct watcher *watcher_of(struct link *link)
-{
-    return CONTAINER_OF(link, struct watcher, of_topic);
-}
 
 static bool concerns(const struct sending *sending, const struct watcher *watcher)
 {
@@ -49,19 +44,19 @@ static bool concerns(const struct sending *sending, const struct watcher *watche
 
 static void count_recipients(const struct sending *sending, struct topic *topic)
 {
-    for (struct link *link = topic->watchers.next; link != &topic->watchers; link = link->next) {
-        if (!concerns(sending, watcher_of(link))) continue;
+    CHAIN_EACH (watcher, &topic->watchers, of_topic) {
+        if (!concerns(sending, watcher)) continue;
         topic->survey.recipients++;
-        topic->survey.has_holds |= watcher_of(link)->held != NULL;
+        topic->survey.has_holds |= watcher->held != NULL;
     }
 }
 
 /* The topic leaves the index until the survey ends, so that its further events cost nothing. */
 static void divert(struct sending *sending, struct topic *topic)
 {
-    for (struct link *link = topic->watchers.next; link != &topic->watchers; link = link->next)
-        if (concerns(sending, watcher_of(link)))
-            parts_begin(sending->watches, watcher_of(link), sending->revision, topic->survey.first_ordinal);
+    CHAIN_EACH (watcher, &topic->watchers, of_topic)
+        if (concerns(sending, watcher))
+            parts_begin(sending->watches, watcher, sending->revision, topic->survey.first_ordinal);
     topics_hide(&sending->watches->topics, topic);
     topic->survey.next_hidden = sending->hidden;
     sending->hidden = topic;
@@ -91,8 +86,7 @@ static struct match *survey_event(struct sending *sending, struct slice path, si
     for (size_t i = 0; i < count; i++) survey_topic(sending, topics[i], ordinal);
     struct match *match = arena_alloc(sending->arena, sizeof *match);
     *match = (struct match){.ordinal = ordinal, .topics = topics, .topic_count = count};
-    *sending->matches_end = match;
-    sending->matches_end = &match->next;
+    CHAIN_APPEND(&sending->matches, match, link);
     return match;
 }
 
@@ -140,7 +134,7 @@ static bool postpone(struct sending *sending, struct watcher *watcher, const str
 static void send_to(struct sending *sending, struct watcher *watcher, struct match *match)
 {
     if (postpone(sending, watcher, match)) return;
-    bool more = match->next && watcher->matched_last != match->ordinal;
+    bool more = match->link.next && watcher->matched_last != match->ordinal;
     struct chunk *chunk = chunk_of(sending, match, watcher, more);
     if (!chunk) {
         parts_begin(sending->watches, watcher, sending->revision, match->ordinal);
@@ -167,9 +161,9 @@ static void for_each_recipient(struct sending *sending, struct match *match,
     for (size_t i = 0; i < match->topic_count; i++) {
         struct topic *topic = match->topics[i];
         if (!topic_wants(topic, match->event)) continue;
-        for (struct link *link = topic->watchers.next; link != &topic->watchers; link = link->next)
-            if (concerns(sending, watcher_of(link)) && hold_wants(watcher_of(link), match->event))
-                visit(sending, watcher_of(link), match);
+        CHAIN_EACH (watcher, &topic->watchers, of_topic)
+            if (concerns(sending, watcher) && hold_wants(watcher, match->event))
+                visit(sending, watcher, match);
     }
 }
 
@@ -177,27 +171,23 @@ static void send_matches(struct sending *sending)
 {
     for (struct topic *topic = sending->hidden; topic; topic = topic->survey.next_hidden)
         topics_show(&sending->watches->topics, topic);
-    if (!sending->matches) return;
-    for (struct match *match = sending->matches; match && sending->matches->next; match = match->next)
-        for_each_recipient(sending, match, mark_last);
-    uint64_t until_ms = sending->matches->next ? boottime_ms() + WATCH_LIVE_MS : 0;
-    for (struct match *match = sending->matches; match; match = match->next) {
+    bool several = sending->matches.first != sending->matches.last;
+    if (several)
+        CHAIN_EACH (match, &sending->matches, link) for_each_recipient(sending, match, mark_last);
+    uint64_t until_ms = several ? boottime_ms() + WATCH_LIVE_MS : 0;
+    CHAIN_EACH (match, &sending->matches, link) {
         for_each_recipient(sending, match, send_to);
         for (size_t form = 0; form < STREAM_FORMS; form++)
             for (size_t more = 0; more < 2; more++)
                 if (match->chunks[form][more]) chunk_release(match->chunks[form][more]);
-        if (match->next && !sending->overdue) sending->overdue = boottime_ms() >= until_ms;
+        if (match->link.next && !sending->overdue) sending->overdue = boottime_ms() >= until_ms;
     }
 }
 
 static void begin(struct sending *sending, struct watches *watches, struct arena *arena, uint64_t revision,
                   enum watcher_state whom)
 {
-    *sending = (struct sending){.watches = watches,
-                                .arena = arena,
-                                .whom = whom,
-                                .revision = revision,
-                                .matches_end = &sending->matches};
+    *sending = (struct sending){.watches = watches, .arena = arena, .whom = whom, .revision = revision};
     watches->surveys++;
 }
 

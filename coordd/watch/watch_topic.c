@@ -61,8 +61,6 @@ static struct topic *topic_new(const struct watch_scope *scope, struct list type
     for (size_t i = 0; i < types.count; i++) topic->types[i] = copy_to(&at, wanted[i]);
     topic->prefix = scope->prefix;
     topic->reader = reader;
-    link_open(&topic->watchers);
-    link_open(&topic->polls);
     return topic;
 }
 
@@ -113,7 +111,7 @@ struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope
 
 void topics_drop(struct topics *topics, struct topic *topic)
 {
-    if (!link_is_empty(&topic->watchers) || !link_is_empty(&topic->polls)) return;
+    if (topic->watchers.first || topic->polls.first) return;
     topics_hide(topics, topic);
     topics->count--;
     free(topic);

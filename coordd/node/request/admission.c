@@ -56,15 +56,14 @@ bool admission_request(struct node *node, struct ticket *ticket, const struct ca
     ticket->bytes =
         call->request.large ? 0 : call->request.size; /* The API threads limit the bytes of large requests. */
     lane->bytes += ticket->bytes;
-    if (TAILQ_EMPTY(&admission->rejectable)) TAILQ_INIT(&admission->rejectable);
-    TAILQ_INSERT_TAIL(&admission->rejectable, ticket, by_age);
+    CHAIN_APPEND(&admission->rejectable, ticket, by_age);
     return false;
 }
 
 /* Completes the removal of a command from its lane's queue. */
 static struct ticket *stop_waiting(struct node *node, struct ticket *ticket)
 {
-    if (!ticket->item.vital) TAILQ_REMOVE(&node->request.admission.rejectable, ticket, by_age);
+    if (!ticket->item.vital) CHAIN_REMOVE(&node->request.admission.rejectable, ticket, by_age);
     lane_of(node, ticket)->bytes -= ticket->bytes;
     return ticket;
 }
@@ -91,7 +90,7 @@ struct ticket *admission_next(struct node *node)
 
 struct ticket *admission_excess(const struct node *node)
 {
-    if (node->now_ms >= admission_next_ms(node)) return TAILQ_FIRST(&node->request.admission.rejectable);
+    if (node->now_ms >= admission_next_ms(node)) return node->request.admission.rejectable.first;
     for (size_t i = 0; i < LANES; i++) {
         const struct admission_lane *lane = &node->request.admission.lanes[i];
         struct fair_item *victim = fair_victim(&lane->waiting);
@@ -129,7 +128,7 @@ void admission_end(struct node *node, struct ticket *ticket)
 
 uint64_t admission_next_ms(const struct node *node)
 {
-    const struct ticket *oldest = TAILQ_FIRST(&node->request.admission.rejectable);
+    const struct ticket *oldest = node->request.admission.rejectable.first;
     return oldest ? oldest->since_ms + ADMISSION_WAIT_MS : UINT64_MAX;
 }
 

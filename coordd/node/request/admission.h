@@ -20,7 +20,7 @@ enum { ADMISSION_WAIT_MS = 4000 }; /* A waiting command is rejected before its c
 /* The state of one command, from admission_request to admission_end. */
 struct ticket {
     struct fair_item item;
-    TAILQ_ENTRY(ticket) by_age;
+    CHAIN_LINK(ticket) by_age;
     struct cost_class class;
     uint64_t since_ms;
     uint64_t charged_us; /* Its share of the lane's window; 0 until it is admitted. */
@@ -33,8 +33,8 @@ struct admission {
         struct fair_queue waiting;
         uint64_t in_flight_us;
         size_t bytes;
-    } lanes[2];                      /* Indexed by cost_class.heavy. */
-    TAILQ_HEAD(, ticket) rejectable; /* The waiting commands that are not vital, oldest first. */
+    } lanes[2];                 /* Indexed by cost_class.heavy. */
+    CHAIN(, ticket) rejectable; /* The waiting commands that are not vital, oldest first. */
 };
 
 /* Returns true if the command may be proposed now. Otherwise it waits. */

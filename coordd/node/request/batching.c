@@ -108,14 +108,13 @@ void batching_receive(struct node *node, uint64_t from, const struct wire_propos
 static bool should_wait(struct node *node)
 {
     const struct batching *batching = &node->request.batching;
-    const struct proposal *head = &node->request.proposals.queued;
     size_t count = batching->command_count;
-    for (const struct proposal *at = head->next; at != head && count <= POSTPONED_COMMANDS_MAX; at = at->next)
-        count++;
+    CHAIN_EACH (at, &node->request.proposals.queued, link)
+        if (++count > POSTPONED_COMMANDS_MAX) break;
     if (!count || count > POSTPONED_COMMANDS_MAX) return false;
     bool all_join = true;
     for (size_t i = 0; i < batching->command_count; i++) all_join &= inspect(node, batching->commands[i]);
-    for (const struct proposal *at = head->next; at != head; at = at->next)
+    CHAIN_EACH (at, &node->request.proposals.queued, link)
         all_join &= inspect(node, unguarded(at->operation, at->args, node->request.session.id));
     return all_join || presence_awaited_until_ms(node);
 }

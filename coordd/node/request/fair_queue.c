@@ -10,7 +10,7 @@ struct fair_flow {
     uint64_t key, queued_us;
     uint64_t start_us; /* The virtual time at which its first item starts. */
     struct timer finish, backlog;
-    TAILQ_HEAD(fair_items, fair_item) items;
+    CHAIN(, fair_item) items;
 };
 
 static bool may_reject(const struct fair_item *item)
@@ -21,8 +21,8 @@ static bool may_reject(const struct fair_item *item)
 /* Updates the position of the flow after its items have changed, or frees it if it has none. */
 static void reschedule(struct fair_queue *queue, struct fair_flow *flow)
 {
-    const struct fair_item *first = TAILQ_FIRST(&flow->items);
-    if (first && may_reject(TAILQ_LAST(&flow->items, fair_items)))
+    const struct fair_item *first = flow->items.first;
+    if (first && may_reject(flow->items.last))
         heap_set(&queue->by_backlog, &flow->backlog, UINT64_MAX - flow->queued_us);
     else
         heap_remove(&queue->by_backlog, &flow->backlog);
@@ -43,14 +43,13 @@ void fair_add(struct fair_queue *queue, uint64_t key, struct fair_item *item)
         flow = memory_new(sizeof *flow);
         flow->key = key;
         flow->start_us = queue->virtual_us;
-        TAILQ_INIT(&flow->items);
         map_put(&queue->flows, key, flow);
     }
     if (!queue->count++) queue->measured_us = queue->estimated_us = 0;
     if (item->continues)
-        TAILQ_INSERT_HEAD(&flow->items, item, link);
+        CHAIN_PREPEND(&flow->items, item, link);
     else
-        TAILQ_INSERT_TAIL(&flow->items, item, link);
+        CHAIN_APPEND(&flow->items, item, link);
     item->flow = flow;
     flow->queued_us += item->cost_us;
     queue->queued_us += item->cost_us;
@@ -60,7 +59,7 @@ void fair_add(struct fair_queue *queue, uint64_t key, struct fair_item *item)
 void fair_remove(struct fair_queue *queue, struct fair_item *item)
 {
     struct fair_flow *flow = item->flow;
-    TAILQ_REMOVE(&flow->items, item, link);
+    CHAIN_REMOVE(&flow->items, item, link);
     item->flow = NULL;
     flow->queued_us -= item->cost_us;
     queue->queued_us -= item->cost_us;
@@ -73,7 +72,7 @@ struct fair_item *fair_take(struct fair_queue *queue)
     struct timer *first = heap_first(&queue->by_finish);
     if (!first) return NULL;
     struct fair_flow *flow = CONTAINER_OF(first, struct fair_flow, finish);
-    struct fair_item *item = TAILQ_FIRST(&flow->items);
+    struct fair_item *item = flow->items.first;
     flow->start_us = first->at_ms;
     if (flow->start_us > queue->virtual_us) queue->virtual_us = flow->start_us;
     fair_remove(queue, item);
@@ -95,7 +94,7 @@ void fair_measured(struct fair_queue *queue, const struct fair_item *item, uint6
 struct fair_item *fair_victim(const struct fair_queue *queue)
 {
     struct timer *first = heap_first(&queue->by_backlog);
-    return first ? TAILQ_LAST(&CONTAINER_OF(first, struct fair_flow, backlog)->items, fair_items) : NULL;
+    return first ? CONTAINER_OF(first, struct fair_flow, backlog)->items.last : NULL;
 }
 
 bool fair_has_excess(const struct fair_queue *queue)

@@ -10,10 +10,9 @@
 #ifndef COORDD_NODE_REQUEST_FAIR_QUEUE_H
 #define COORDD_NODE_REQUEST_FAIR_QUEUE_H
 
+#include "base/chain.h"
 #include "base/heap.h"
 #include "base/map.h"
-
-#include <sys/queue.h>
 
 enum {
     FAIR_BACKLOG_US = 1000 * 1000,
@@ -25,7 +24,7 @@ struct fair_item {
     bool vital;       /* It is never part of the excess. */
     bool continues;   /* It continues a request that is partly served, so it goes first in its flow. */
     struct fair_flow *flow;
-    TAILQ_ENTRY(fair_item) link;
+    CHAIN_LINK(fair_item) link;
 };
 
 /* A struct of zeroes is an empty queue. */

@@ -22,7 +22,7 @@ struct pending {
     struct heap deadlines;
     struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
     struct call_chain answered, granted;
-    struct unresolved *unresolved, **unresolved_end;
+    struct unresolved_chain unresolved;
     const struct lease_clock *clock;
     uint64_t now_ms, ahead_ms;
     bool shutting_down;
@@ -31,9 +31,7 @@ struct pending {
 
 struct pending *pending_new(void)
 {
-    struct pending *pending = memory_new(sizeof *pending);
-    pending->unresolved_end = &pending->unresolved;
-    return pending;
+    return memory_new(sizeof(struct pending));
 }
 
 void pending_free(struct pending *pending)
@@ -156,8 +154,7 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
     struct unresolved *unresolved = arena_alloc(&call->arena, sizeof *unresolved);
     *unresolved = (struct unresolved){.call = call, .leases = walk->leases, .count = walk->count};
     response_backlog_add(call);
-    *pending->unresolved_end = unresolved;
-    pending->unresolved_end = &unresolved->next;
+    CHAIN_APPEND(&pending->unresolved, unresolved, link);
 }
 
 /* Copies the result into the call's arena and fills in the remaining TTLs. Returns false if they must be
@@ -176,12 +173,11 @@ static bool resolve_here(struct pending *pending, struct call *call, const struc
     return false;
 }
 
-struct unresolved *pending_unresolved(struct pending *pending)
+struct unresolved_chain pending_unresolved(struct pending *pending)
 {
-    struct unresolved *first = pending->unresolved;
-    pending->unresolved = NULL;
-    pending->unresolved_end = &pending->unresolved;
-    return first;
+    struct unresolved_chain all = pending->unresolved;
+    pending->unresolved = (struct unresolved_chain){0};
+    return all;
 }
 
 void pending_resolve(struct pending *pending, struct unresolved *unresolved,

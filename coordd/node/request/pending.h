@@ -74,14 +74,15 @@ void pending_reply(struct pending *pending, struct call *call, const struct answ
 /* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the
  * response. */
 struct unresolved {
-    struct unresolved *next;
+    CHAIN_LINK(unresolved) link;
     struct call *call;
     const uint64_t *leases;
     size_t count;
 };
+CHAIN(unresolved_chain, unresolved);
 /* Returns the list of the responses that were set aside since this was last called. Pass each to
  * pending_resolve exactly once, with the remaining TTLs. */
-struct unresolved *pending_unresolved(struct pending *pending);
+struct unresolved_chain pending_unresolved(struct pending *pending);
 void pending_resolve(struct pending *pending, struct unresolved *unresolved,
                      const uint64_t *remaining_ttls_ms);
 

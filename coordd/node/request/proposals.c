@@ -45,39 +45,15 @@ _Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a comm
 _Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
 _Static_assert(APPEND_BYTES_MAX + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "entries must fit into a frame");
 
-static void ring_open(struct proposal *head)
-{
-    head->next = head->previous = head;
-}
-
-static void ring_add(struct proposal *before, struct proposal *proposal)
-{
-    proposal->next = before;
-    proposal->previous = before->previous;
-    before->previous->next = proposal;
-    before->previous = proposal;
-}
-
-static void ring_remove(struct proposal *proposal)
-{
-    proposal->previous->next = proposal->next;
-    proposal->next->previous = proposal->previous;
-}
-
 void proposals_open(struct node *node)
 {
-    struct proposals *proposals = &node->request.proposals;
-    ring_open(&proposals->queued);
-    ring_open(&proposals->sent);
-    proposals->own_number = COMMAND_OWN;
+    node->request.proposals.own_number = COMMAND_OWN;
 }
 
-/* A proposal that awaits admission is a ring by itself. */
 static void add(struct node *node, struct proposal *proposal, bool admitted)
 {
     node->request.proposals.count++;
-    ring_open(proposal);
-    if (admitted) ring_add(&node->request.proposals.queued, proposal);
+    if (admitted) CHAIN_APPEND(&node->request.proposals.queued, proposal, link);
 }
 
 /* Returns the call's guard, with the caller added if access control or the journal needs it. Returns NULL
@@ -123,10 +99,11 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
     add(node, proposal, true);
 }
 
-/* Removes the proposal from its ring. The proposal of a call is freed later, with the call. */
+/* Removes a queued or sent proposal. The proposal of a call is freed later, with the call. */
 static void drop(struct node *node, struct proposal *proposal)
 {
-    ring_remove(proposal);
+    CHAIN_REMOVE(proposal->term ? &node->request.proposals.sent : &node->request.proposals.queued, proposal,
+                 link);
     node->request.proposals.count--;
     node->request.proposals.stream_bytes -= proposal->bytes;
     if (proposal->term) map_remove(&node->request.proposals.by_number, proposal->number);
@@ -138,13 +115,13 @@ static void drop(struct node *node, struct proposal *proposal)
     free(proposal);
 }
 
-static void queue_again(struct node *node, struct proposal *proposal, struct proposal *before)
+static void queue_again(struct node *node, struct proposal *proposal, struct proposal *after)
 {
-    ring_remove(proposal);
+    CHAIN_REMOVE(&node->request.proposals.sent, proposal, link);
     map_remove(&node->request.proposals.by_number, proposal->number);
     node->request.proposals.stream_bytes -= proposal->bytes;
     proposal->term = proposal->bytes = 0;
-    ring_add(before, proposal);
+    CHAIN_INSERT(&node->request.proposals.queued, after, proposal, link);
 }
 
 /* Fails a proposal that is not in the log or whose outcome is unknown. A command of the node itself is
@@ -154,7 +131,7 @@ static void fail_proposal(struct node *node, struct proposal *proposal, enum out
 {
     uint64_t number = proposal->number;
     if (!proposal->call) {
-        queue_again(node, proposal, &node->request.proposals.queued);
+        queue_again(node, proposal, node->request.proposals.queued.last);
         return;
     }
     drop(node, proposal);
@@ -171,28 +148,30 @@ static struct proposal *proposal_of(struct ticket *ticket)
 static void queue_admitted(struct node *node)
 {
     for (struct ticket *ticket; (ticket = admission_next(node));)
-        ring_add(&node->request.proposals.queued, proposal_of(ticket));
-    for (struct ticket *ticket; (ticket = admission_excess(node));)
+        CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
+    for (struct ticket *ticket; (ticket = admission_excess(node));) {
+        CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
         fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED,
                       "more writes are waiting than the cluster can apply in time; retry later");
+    }
 }
 
 /* Queues the commands that await admission, when all queued commands are about to be discarded. */
 static void queue_waiting(struct node *node)
 {
     for (struct ticket *ticket; (ticket = admission_take_any(node));)
-        ring_add(&node->request.proposals.queued, proposal_of(ticket));
+        CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
 }
 
 /* --- sending --- */
 
 static void mark_sent(struct node *node, struct proposal *proposal, uint64_t term, uint64_t position)
 {
-    ring_remove(proposal);
+    CHAIN_REMOVE(&node->request.proposals.queued, proposal, link);
     proposal->term = term;
     proposal->position = position;
     proposal->session = node->request.session.id;
-    ring_add(&node->request.proposals.sent, proposal);
+    CHAIN_APPEND(&node->request.proposals.sent, proposal, link);
     map_put(&node->request.proposals.by_number, proposal->number, proposal);
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
@@ -206,8 +185,8 @@ static void count_in_stream(struct node *node, struct proposal *proposal, size_t
 /* The node's own commands may enter a full stream, because a marker may be needed to empty it. */
 static bool stream_takes_next(const struct proposals *proposals)
 {
-    const struct proposal *next = proposals->queued.next;
-    return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
+    const struct proposal *next = proposals->queued.first;
+    return next && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
 }
 
 /* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
@@ -222,7 +201,7 @@ static void propose_here(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
     while (stream_takes_next(proposals) && !batch_is_full(node) && !raft_transferring(node->raft)) {
-        struct proposal *proposal = proposals->queued.next;
+        struct proposal *proposal = proposals->queued.first;
         const char *refusal =
             proposal->call ? space_refusal(node, proposal->operation, proposal->args) : NULL;
         if (refusal) {
@@ -237,14 +216,13 @@ static void propose_here(struct node *node)
     }
 }
 
-/* Moves the next queued proposal to the stream and returns it, or returns the head of `sent` if none can
- * move. */
+/* Moves the next queued proposal to the stream and returns it, or returns NULL if none can move. */
 static struct proposal *extend_stream(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
-    if (!stream_takes_next(proposals)) return &proposals->sent;
-    mark_sent(node, proposals->queued.next, proposals->term, proposals->next++);
-    return proposals->sent.previous;
+    if (!stream_takes_next(proposals)) return NULL;
+    mark_sent(node, proposals->queued.first, proposals->term, proposals->next++);
+    return proposals->sent.last;
 }
 
 /* Sends one frame with the proposals from `from` on that are consecutive in this node's stream, and
@@ -258,7 +236,7 @@ static struct proposal *send_frame(struct node *node, struct proposal *from, boo
                                    .first = from->position,
                                    .proposals = {items, 0}};
     size_t bytes = 0;
-    while (from != &proposals->sent && propose.proposals.count < FRAME_PROPOSALS && bytes < FRAME_BYTES &&
+    while (from && propose.proposals.count < FRAME_PROPOSALS && bytes < FRAME_BYTES &&
            from->position == propose.first + propose.proposals.count) {
         node->payload.size = 0;
         record_encode_at(from->operation->args, from->args, level_of(node->rows), &node->payload);
@@ -266,7 +244,7 @@ static struct proposal *send_frame(struct node *node, struct proposal *from, boo
         items[propose.proposals.count++] = (struct wire_proposal){from->operation->code, from->number, args};
         bytes += args.size + PROPOSAL_OVERHEAD;
         if (first_time) count_in_stream(node, from, args.size + PROPOSAL_OVERHEAD);
-        from = first_time ? extend_stream(node) : from->next;
+        from = first_time ? extend_stream(node) : from->link.next;
     }
     node_send(node, node->status.leader, WIRE_PROPOSE, &propose);
     return from;
@@ -275,18 +253,18 @@ static struct proposal *send_frame(struct node *node, struct proposal *from, boo
 static void resend_from(struct node *node, uint64_t position)
 {
     struct proposals *proposals = &node->request.proposals;
-    struct proposal *at = proposals->sent.next;
-    while (at != &proposals->sent &&
+    struct proposal *at = proposals->sent.first;
+    while (at &&
            (at->term != proposals->term || at->session != proposals->session || at->position < position))
-        at = at->next;
-    while (at != &proposals->sent) at = send_frame(node, at, false);
+        at = at->link.next;
+    while (at) at = send_frame(node, at, false);
     proposals->activity_ms = node->now_ms;
 }
 
 static bool stream_has_unapplied(const struct proposals *proposals)
 {
-    const struct proposal *last = proposals->sent.previous;
-    return last != &proposals->sent && last->term == proposals->term && last->position;
+    const struct proposal *last = proposals->sent.last;
+    return last && last->term == proposals->term && last->position;
 }
 
 /* Queues a command that changes nothing. Once it is applied, the outcome of all earlier commands of the
@@ -295,9 +273,10 @@ static void add_marker(struct node *node)
 {
     struct wait_cancel_args nothing = {node->request.session.id >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
     proposals_add_own(node, operation_wait_cancel, &nothing);
-    struct proposal *queued = &node->request.proposals.queued, *marker = queued->previous;
-    ring_remove(marker);
-    ring_add(queued->next, marker); /* It goes before the commands that wait for capacity in the stream. */
+    struct proposal *marker = node->request.proposals.queued.last;
+    CHAIN_REMOVE(&node->request.proposals.queued, marker, link);
+    /* It goes before the commands that wait for capacity in the stream. */
+    CHAIN_PREPEND(&node->request.proposals.queued, marker, link);
 }
 
 /* If the stream has made no progress for a while, a frame may have been lost. This requests the leader's
@@ -305,7 +284,6 @@ static void add_marker(struct node *node)
 static void probe_leader(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
-    const struct call *last = proposals->sent.previous->call;
     if (!stream_has_unapplied(proposals) || proposals->term != node->status.term ||
         node->now_ms < proposals->activity_ms + 2 * node->settings.heartbeat_ms)
         return;
@@ -313,6 +291,7 @@ static void probe_leader(struct node *node)
         .term = proposals->term, .session = proposals->session, .first = proposals->next};
     node_send(node, node->status.leader, WIRE_PROPOSE, &probe);
     proposals->activity_ms = node->now_ms;
+    const struct call *last = proposals->sent.last->call;
     if (last && node->now_ms >= last->work.arrived_ms + node_hold_ms(node)) add_marker(node);
 }
 
@@ -327,17 +306,17 @@ static void send_to_leader(struct node *node)
     if (!stream_takes_next(proposals)) return;
     proposals->activity_ms = node->now_ms;
     presence_announce(node);
-    for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = send_frame(node, at, true);
+    for (struct proposal *at = extend_stream(node); at;) at = send_frame(node, at, true);
 }
 
 /* The leader accepts no more commands from an earlier session, but entries that it has already accepted
  * may still arrive here. After a timeout, the outcome of the remaining commands is reported as unknown. */
 static void fail_old_sessions(struct node *node)
 {
-    struct proposal *head = &node->request.proposals.sent;
+    const struct proposals *proposals = &node->request.proposals;
     if (node->now_ms < node->request.session.since_ms + node_hold_ms(node)) return;
-    while (head->next != head && head->next->session != node->request.session.id)
-        fail_proposal(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+    while (proposals->sent.first && proposals->sent.first->session != node->request.session.id)
+        fail_proposal(node, proposals->sent.first, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
 void proposals_send(struct node *node)
@@ -378,9 +357,9 @@ uint64_t proposals_next_ms(const struct node *node)
 
 static void fail_rejected_before(struct node *node, const struct proposal *applied)
 {
-    struct proposal *at = applied->previous, *before;
-    for (; at->position && at->term == applied->term && at->session == applied->session; at = before) {
-        before = at->previous;
+    struct proposal *at = applied->link.previous, *before;
+    for (; at && at->position && at->term == applied->term && at->session == applied->session; at = before) {
+        before = at->link.previous;
         fail_proposal(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
     }
 }
@@ -405,36 +384,33 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
  * terms are proposed again, before the queued ones. */
 void proposals_term_applied(struct node *node, uint64_t term)
 {
-    struct proposals *proposals = &node->request.proposals;
-    struct proposal *before = proposals->queued.next;
-    while (proposals->sent.next != &proposals->sent && proposals->sent.next->term < term)
-        queue_again(node, proposals->sent.next, before);
+    struct proposal *after = NULL;
+    CHAIN_EACH (proposal, &node->request.proposals.sent, link) {
+        if (proposal->term >= term) break;
+        queue_again(node, proposal, after);
+        after = proposal;
+    }
 }
 
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
     if (all) queue_waiting(node);
-    struct proposal *head = &node->request.proposals.queued;
-    for (struct proposal *at = head->next, *next; at != head; at = next) {
-        next = at->next;
+    CHAIN_EACH (at, &node->request.proposals.queued, link)
         if (at->call && (all || node->now_ms >= at->call->work.arrived_ms + node_hold_ms(node)))
             fail_proposal(node, at, outcome, detail);
-    }
 }
 
 void proposals_forget_sent(struct node *node)
 {
-    struct proposal *head = &node->request.proposals.sent;
-    while (head->next != head) fail_proposal(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+    CHAIN_EACH (proposal, &node->request.proposals.sent, link)
+        fail_proposal(node, proposal, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
 void proposals_free(struct node *node)
 {
-    struct proposal *heads[] = {&node->request.proposals.queued, &node->request.proposals.sent};
     queue_waiting(node);
-    for (size_t i = 0; i < 2; i++)
-        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop unlinks a proposal before it frees it
-        while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
+    CHAIN_EACH (proposal, &node->request.proposals.queued, link) drop(node, proposal);
+    CHAIN_EACH (proposal, &node->request.proposals.sent, link) drop(node, proposal);
     map_free(&node->request.proposals.by_number);
     admission_free(node);
     batching_free(node);

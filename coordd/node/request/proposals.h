@@ -22,7 +22,7 @@ enum {
  * If a command is still not applied when an entry of a later term is, it can never be applied. Only then
  * is it proposed again as a new command. */
 struct proposal {
-    struct proposal *previous, *next;
+    CHAIN_LINK(proposal) link;
     const struct operation *operation;
     const void *args;
     struct call *call;    /* The call whose arena holds this struct; NULL for the node's own commands. */
@@ -42,14 +42,14 @@ struct follower_stream { /* The leader's view of the command stream of another n
 };
 
 struct proposals {
-    struct proposal queued, sent; /* The heads of two circular lists, both in sending order. */
-    struct map by_number;         /* The proposals in `sent`. */
-    size_t count;                 /* The proposals in both lists, and those that await admission. */
-    uint64_t own_number;          /* The number of the node's newest own command. */
-    uint64_t term, session, next; /* This node's stream, and the next position in it. */
-    size_t stream_bytes;          /* What the proposals in `sent` took on the link. */
-    uint64_t activity_ms;         /* When the stream last made progress, was sent or was probed. */
-    uint64_t proposed_bytes;      /* The total that this node has appended to the log for its own clients. */
+    CHAIN(, proposal) queued, sent; /* Both are in sending order. */
+    struct map by_number;           /* The proposals in `sent`. */
+    size_t count;                   /* The proposals in both lists, and those that await admission. */
+    uint64_t own_number;            /* The number of the node's newest own command. */
+    uint64_t term, session, next;   /* This node's stream, and the next position in it. */
+    size_t stream_bytes;            /* What the proposals in `sent` took on the link. */
+    uint64_t activity_ms;           /* When the stream last made progress, was sent or was probed. */
+    uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;
 };

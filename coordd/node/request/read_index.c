@@ -34,9 +34,7 @@ _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result mu
 
 void read_index_open(struct node *node, uint64_t last_number)
 {
-    struct read_index *read_index = &node->request.read_index;
-    read_index->end = &read_index->first;
-    read_index->last_number = last_number;
+    node->request.read_index.last_number = last_number;
 }
 
 /* Gives the request a new number, so that a late reply to the earlier attempt is ignored. That reply may
@@ -50,26 +48,20 @@ static void reset_request(struct read_index *read_index, struct read_request *re
     request->answer = NULL;
 }
 
-static void append(struct read_index *read_index, struct read_request *request)
-{
-    request->next = NULL;
-    *read_index->end = request;
-    read_index->end = &request->next;
-}
-
 static struct read_request *add(struct node *node, enum read_request_kind kind)
 {
     struct read_request *request = memory_new(sizeof *request);
     request->kind = kind;
     request->number = ++node->request.read_index.last_number;
     request->arrived_ms = node->now_ms;
-    append(&node->request.read_index, request);
+    CHAIN_APPEND(&node->request.read_index.requests, request, link);
     return request;
 }
 
 static void discard(struct node *node, struct read_request *request)
 {
     if (node->request.read_index.holds_back) node_run_again(node);
+    CHAIN_REMOVE(&node->request.read_index.requests, request, link);
     map_remove(&node->request.read_index.by_number, request->number);
     arena_free(&request->arena);
     free(request);
@@ -213,7 +205,7 @@ void read_index_send(struct node *node)
     renewals_review_pause(node);
     node->request.read_index.holds_back = node->request.renewals.pause_until_ms;
     if (!node_open_term(node)) return;
-    for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
+    CHAIN_EACH (request, &node->request.read_index.requests, link) {
         bool begins = renewals_may_begin(node, request, &window_bytes);
         if (window_bytes >= BATCH_WINDOW_BYTES) node->request.read_index.holds_back = true;
         if (node->leader.term) {
@@ -230,16 +222,10 @@ void read_index_send(struct node *node)
 
 void read_index_restart(struct node *node)
 {
-    struct read_request *request = node->request.read_index.first;
-    node->request.read_index.first = NULL;
-    node->request.read_index.end = &node->request.read_index.first;
-    for (struct read_request *next; request; request = next) {
-        next = request->next;
+    CHAIN_EACH (request, &node->request.read_index.requests, link) {
         reset_request(&node->request.read_index, request);
         if (request->kind == READ_REMOTE || request->kind == READ_REMOTE_CALL)
             discard(node, request); /* The follower will send the request to the next leader. */
-        else
-            append(&node->request.read_index, request);
     }
 }
 
@@ -317,8 +303,7 @@ void read_index_receive_call(struct node *node, uint64_t from, const struct oper
 {
     if (!node->leader.term || operation->kind != OPERATION_QUERY) return;
     if (reads_has_remote(node, from, wire->number)) return;
-    for (const struct read_request *request = node->request.read_index.first; request;
-         request = request->next)
+    CHAIN_EACH (request, &node->request.read_index.requests, link)
         if (request->kind == READ_REMOTE_CALL && request->from == from &&
             request->remote_number == wire->number)
             return;
@@ -466,9 +451,8 @@ static bool is_ready(const struct node *node, const struct read_request *request
 
 static void take_unresolved(struct node *node)
 {
-    struct unresolved *unresolved = pending_unresolved(node->pending);
-    for (struct unresolved *next; unresolved; unresolved = next) {
-        next = unresolved->next;
+    struct unresolved_chain all = pending_unresolved(node->pending);
+    CHAIN_EACH (unresolved, &all, link) {
         struct read_request *request = add(node, READ_UNRESOLVED);
         request->unresolved = unresolved;
         set_leases(request, unresolved->leases, unresolved->count, false);
@@ -479,17 +463,10 @@ static void take_unresolved(struct node *node)
 void read_index_respond(struct node *node)
 {
     take_unresolved(node);
-    struct read_request *request = node->request.read_index.first;
-    node->request.read_index.first = NULL;
-    node->request.read_index.end = &node->request.read_index.first;
-    for (struct read_request *next; request; request = next) {
-        next = request->next;
+    CHAIN_EACH (request, &node->request.read_index.requests, link) {
         bool reads = request->kind == READ_CALL && call_is_read(request->call);
         bool dropped = reads && reads_drop_abandoned(node, request->call);
-        if (dropped || (is_ready(node, request) && serve_request(node, request)))
-            discard(node, request);
-        else
-            append(&node->request.read_index, request);
+        if (dropped || (is_ready(node, request) && serve_request(node, request))) discard(node, request);
     }
     take_unresolved(node);
 }
@@ -498,7 +475,7 @@ void read_index_respond(struct node *node)
 
 void read_index_client_gone(struct node *node, uint64_t number)
 {
-    for (struct read_request *request = node->request.read_index.first; request; request = request->next)
+    CHAIN_EACH (request, &node->request.read_index.requests, link)
         if (request->kind == READ_CALL && request->call->number == number)
             request->call->work.wait_expired = true;
 }
@@ -542,16 +519,9 @@ static bool has_timed_out(struct node *node, struct read_request *request)
 
 void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
-    struct read_request *request = node->request.read_index.first;
-    node->request.read_index.first = NULL;
-    node->request.read_index.end = &node->request.read_index.first;
-    for (struct read_request *next; request; request = next) {
-        next = request->next;
+    CHAIN_EACH (request, &node->request.read_index.requests, link) {
         bool calls = request->kind == READ_CALL || (all && request->kind == READ_UNRESOLVED);
-        if (!calls || !(all || has_timed_out(node, request))) {
-            append(&node->request.read_index, request);
-            continue;
-        }
+        if (!calls || !(all || has_timed_out(node, request))) continue;
         struct call *call = request->kind == READ_CALL ? request->call : request->unresolved->call;
         if (request->kind != READ_CALL) /* The command was executed, so its response must not be a failure. */
             pending_refuse(node->pending, call, OUTCOME_OUTCOME_UNKNOWN, detail);
@@ -572,8 +542,7 @@ static void earliest(uint64_t *until_ms, uint64_t at_ms)
 uint64_t read_index_next_ms(const struct node *node)
 {
     uint64_t until_ms = UINT64_MAX;
-    for (const struct read_request *request = node->request.read_index.first; request;
-         request = request->next) {
+    CHAIN_EACH (request, &node->request.read_index.requests, link) {
         if (!node->leader.term && request->sent_ms && !request->confirmed)
             earliest(&until_ms, request->sent_ms + resend_ms(node));
         if (request->kind != READ_CALL) continue;
@@ -590,9 +559,7 @@ uint64_t read_index_next_ms(const struct node *node)
 void read_index_free(struct node *node)
 {
     struct read_index *read_index = &node->request.read_index;
-    while (read_index->first) {
-        struct read_request *request = read_index->first;
-        read_index->first = request->next;
+    CHAIN_EACH (request, &read_index->requests, link) {
         arena_free(&request->arena);
         free(request);
     }

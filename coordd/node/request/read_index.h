@@ -22,7 +22,7 @@ enum read_request_kind {
 };
 
 struct read_request {
-    struct read_request *next;
+    CHAIN_LINK(read_request) link;
     enum read_request_kind kind;
     uint64_t number;
     struct call *call;                 /* READ_CALL */
@@ -49,7 +49,7 @@ struct read_request {
 };
 
 struct read_index {
-    struct read_request *first, **end;
+    CHAIN(, read_request) requests;
     struct map by_number; /* The requests that were sent to the leader. */
     uint64_t last_number;
     size_t response_bytes; /* The size of the leader's recent responses to forwarded queries; 0 if unknown. */

@@ -47,7 +47,7 @@ void renewals_review_pause(struct node *node)
 {
     struct renewals *renewals = &node->request.renewals;
     if (!renewals->pause_until_ms) return;
-    for (const struct read_request *at = node->request.read_index.first; at; at = at->next)
+    CHAIN_EACH (at, &node->request.read_index.requests, link)
         if (is_single(at) && at->arrived_ms <= renewals->delayed_ms) return;
     renewals->pause_until_ms = 0;
 }
@@ -77,7 +77,7 @@ bool renewals_may_begin(struct node *node, const struct read_request *request, s
 
 bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 {
-    for (const struct read_request *at = node->request.read_index.first; at; at = at->next)
+    CHAIN_EACH (at, &node->request.read_index.requests, link)
         if (renewals_is_batch(at) && at->arrived_ms <= by_ms) return true;
     return false;
 }

@@ -311,12 +311,10 @@ static void note_situations(struct sim_node *sim, const struct node *node)
     if (sim->seen_session && !node->request.session.id) mark(MARK_SESSION_LOST);
     if (sim->seen_session != node->request.session.id)
         sim_trace("%s: session L%llx", sim->name, (unsigned long long)node->request.session.id);
-    for (const struct read_request *question = node->request.read_index.first; question;
-         question = question->next)
+    CHAIN_EACH (question, &node->request.read_index.requests, link)
         if (question->kind == READ_UNRESOLVED) mark(MARK_ANSWER_ASKED_FOR_LEASE);
-    const struct proposal *queued = node->request.proposals.queued.next;
-    if (queued != &node->request.proposals.queued && queued->session && !queued->term)
-        mark(MARK_PROPOSAL_SENT_AGAIN);
+    const struct proposal *queued = node->request.proposals.queued.first;
+    if (queued && queued->session && !queued->term) mark(MARK_PROPOSAL_SENT_AGAIN);
     sim->seen_expiring = expiring;
     sim->seen_session = node->request.session.id;
     sim->seen_leadership = node->leader.term;

@@ -7,9 +7,8 @@ enum { DARK_MS = 8000 };
 void judge_unanswered(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
-    const struct proposal *sent = &node->request.proposals.sent;
     if (!world.calm || world.now_ms < world.answers_from_ms + DARK_MS || !sim_is_member(sim)) return;
-    for (const struct proposal *at = sent->next; at != sent; at = at->next)
+    CHAIN_EACH (at, &node->request.proposals.sent, link)
         if (at->call && node->now_ms > at->call->request.arrived_ms + DARK_MS)
             sim_fail("%s: request %llu came %llu ms ago, and is neither in the log nor refused", sim->name,
                      (unsigned long long)at->call->number,

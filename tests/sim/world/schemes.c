@@ -254,8 +254,7 @@ bool schemes_wait(void)
 /* The client of one of its requests waits to be told how long its lease lasts. */
 static bool is_asking(const struct node *node)
 {
-    for (const struct read_request *question = node->request.read_index.first; question;
-         question = question->next)
+    CHAIN_EACH (question, &node->request.read_index.requests, link)
         if (question->kind == READ_UNRESOLVED && question->sent_ms && !question->confirmed) return true;
     return false;
 }
@@ -263,8 +262,7 @@ static bool is_asking(const struct node *node)
 /* It will be in the log that something is held by a connection there, and the node does not know it yet. */
 static bool is_taking(const struct node *node)
 {
-    const struct proposal *sent = &node->request.proposals.sent;
-    for (const struct proposal *at = sent->next; at != sent; at = at->next)
+    CHAIN_EACH (at, &node->request.proposals.sent, link)
         if (at->call ? at->call->work.hold != NULL : at->operation == operation_wait_take) return true;
     return false;
 }
@@ -287,8 +285,7 @@ static void hang_held(struct sim_node *sim)
 /* What was granted and reached nobody is on its way back. */
 static bool gives_back(const struct node *node)
 {
-    const struct proposal *sent = &node->request.proposals.sent;
-    for (const struct proposal *at = sent->next; at != sent; at = at->next)
+    CHAIN_EACH (at, &node->request.proposals.sent, link)
         if (!at->call && at->operation != operation_wait_take && at->operation != operation_wait_cancel)
             return true;
     return false;

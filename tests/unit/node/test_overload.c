@@ -286,8 +286,7 @@ static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **s
 static size_t begun_count(void)
 {
     size_t count = 0;
-    for (const struct read_request *at = world.leader.request.read_index.first; at; at = at->next)
-        count += at->round != 0;
+    CHAIN_EACH (at, &world.leader.request.read_index.requests, link) count += at->round != 0;
     return count;
 }
 

@@ -218,7 +218,7 @@ static void a_grant_of_the_own_entry_needs_no_question(void **state)
     sent(pending, call, 5);
     pending_reached(pending, 5, call->number, 10);
     pending_answer(pending, &answer, 10, &begun);
-    assert_null(pending_unresolved(pending));
+    assert_null(pending_unresolved(pending).first);
     assert_int_equal(((const struct granted *)call->response.result)->expires_in_ms, 5000);
     left(pending, call, OUTCOME_CREATED);
 }
@@ -236,11 +236,11 @@ static void other_leases_are_asked_for(void **state)
         pending_reached(pending, 5, call->number, 10);
         pending_answer(pending, &answer, revision, &begun);
         nobody_left(pending);
-        struct unresolved *unresolved = pending_unresolved(pending);
+        struct unresolved *unresolved = pending_unresolved(pending).first;
         assert_ptr_equal(unresolved->call, call);
         assert_int_equal(unresolved->count, 2);
         assert_true(unresolved->leases[0] == 77 && unresolved->leases[1] == 78);
-        assert_null(pending_unresolved(pending));
+        assert_null(pending_unresolved(pending).first);
         pending_resolve(pending, unresolved, (uint64_t[]){41, 42});
         const struct granted *told = call->response.result;
         assert_true(told->token == 12 && told->expires_in_ms == 41 && told->other_in_ms == 42);

@@ -502,7 +502,7 @@ static void a_follower_confirms_only_connected_waiters_and_only_if_it_is_up_to_d
     struct node *follower = &world->follower;
     go_on(world, 1000, 0);
     acquire(follower, "a", "10s");
-    uint64_t number = follower->request.proposals.queued.next->number;
+    uint64_t number = follower->request.proposals.queued.first->number;
     forward(world);
     assert_true(follower->request.session.id);
     assert_int_equal(confirmed_on_request(follower, 0), follower->request.session.id);

@@ -32,7 +32,7 @@ static bool run(struct node *node, uint64_t duration_ms, bool keeps_up)
 
 static void set_in_flight(struct node *node, struct proposal *proposal)
 {
-    node->request.proposals.sent.next = proposal ? proposal : &node->request.proposals.sent;
+    node->request.proposals.sent.first = proposal;
 }
 
 static int set_up(void **state)
