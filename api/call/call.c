@@ -37,8 +37,7 @@ bool call_may_grant(const struct operation *operation)
 
 bool call_is_long_lived(const struct exchange *exchange)
 {
-    return exchange->stream ||
-           (exchange->call && (exchange->call->request.wait_ms || exchange->call->stream));
+    return exchange->stream || (exchange->call && call_may_wait(exchange->call));
 }
 
 /* --- secrets --- */

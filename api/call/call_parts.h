@@ -57,8 +57,25 @@ struct call_response {
     struct slice warning; /* a warning for the client (problem.h) */
 };
 
+/* Why a call waits in the node, which determines the one module that holds it. */
+enum call_wait {
+    CALL_UNHELD,            /* It has just arrived, or it has its response. */
+    CALL_AWAITS_ENTRY,      /* a command that waits for its entry or for a later grant (pending.h) */
+    CALL_AWAITS_READ_ROUND, /* a read, a renewal or an access check (read_index.h) */
+    CALL_AWAITS_TTLS,       /* a response that lacks the remaining TTLs of its leases (read_index.h) */
+    CALL_AWAITS_CLUSTER,    /* an operation on the cluster itself (cluster_admin.h) */
+    CALL_AWAITS_BACKUP,     /* a backup that is not written yet (backups.h) */
+    CALL_AWAITS_READ_TIME,  /* a read that waits for its share of a turn (reads.h) */
+    CALL_AWAITS_JWT,        /* a call whose JWT is not verified yet (jwt_callers.h) */
+    CALL_AWAITS_RETRY,      /* a call that is submitted again in the next turn (postponed.h) */
+    CALL_AWAITS_CHANGE,     /* a long poll, or a stream that is ahead of this node (watch.h) */
+    CALL_AWAITS_STREAM,     /* a hold stream that has its grant and is about to begin (held.h) */
+};
+enum { CALL_WAITS = CALL_AWAITS_STREAM + 1 };
+
 /* The node's progress with a call. Only the node thread uses this part. */
 struct call_work {
+    enum call_wait wait;
     /* What the node runs next. These begin as in the request and can then differ: a hold stream first runs
      * the acquiring command, a list continues at a later cursor, and a JWT becomes a verified caller. */
     const struct operation *operation;
@@ -109,6 +126,12 @@ static inline void call_begin_work(struct call *call)
                                     .arrived_ms = request->arrived_ms,
                                     .since = request->since,
                                     .since_given = request->since_given};
+}
+
+/* The node gets a NOTICE_GONE if the client of such a call disconnects. */
+static inline bool call_may_wait(const struct call *call)
+{
+    return call->request.wait_ms || call->stream;
 }
 
 static inline bool call_is_read(const struct call *call)

@@ -25,6 +25,7 @@
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/request/authorize.h"
+#include "coordd/node/request/holders.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
@@ -61,7 +62,7 @@ static struct mail collect_input(struct node *node)
     uint64_t busy_ms = boottime_ms() - node->now_ms;
     peers_wait(node->peers, wakeup_next_ms(node));
     struct mail mail = mailbox_take(node->settings.mailbox, large_bytes(node));
-    CHAIN_EACH (call, &mail.calls, link) call_begin_work(call);
+    pending_receive(node->pending, mail.calls);
     uint64_t last_ms = node->now_ms;
     node_begin_turn(node, boottime_ms());
     applying_begin_turn(node);
@@ -175,7 +176,7 @@ static bool still_has_work(struct node *node)
 static void stop_when_idle(struct node *node)
 {
     if (!node->stopping || still_has_work(node)) return;
-    requests_refuse_all(node, OUTCOME_SHUTTING_DOWN, "");
+    holders_shut_down(node);
     proposals_forget_sent(node);
     pending_stop(node->pending, OUTCOME_OUTCOME_UNKNOWN, OUTCOME_OUTCOME_UNKNOWN);
     pending_deliver(node->pending);

@@ -87,6 +87,7 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
         arena_alloc(&call->arena, sizeof *waiter + request->scope_count * sizeof waiter->interests[0]);
     if (is_admitted_token(watches, call->work.caller))
         call->work.caller = access_stored_caller(&call->arena, call->work.caller);
+    call->work.wait = CALL_AWAITS_CHANGE;
     waiter->call = call;
     waiter->interest_count = request->scope_count;
     for (size_t i = 0; i < request->scope_count; i++) {
@@ -111,6 +112,7 @@ static bool is_over(const struct watches *watches, const struct call *call)
 /* It is taken in as if it had just come. */
 static void again(struct watches *watches, struct call *call)
 {
+    call->work.wait = CALL_AWAITS_CHANGE;
     CHAIN_APPEND(&watches->due, call, link);
 }
 

@@ -11,6 +11,7 @@
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/digest.h"
+#include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_size.h"
 #include "tests/sim/world/schemes.h"
 
@@ -248,6 +249,7 @@ static void start(struct sim_node *sim)
         sim->run_at_ms = sim->busy_until_ms = sim_local_ms(sim);
         sim->lag_ms = 0;
         judge_node(sim);
+        judge_calls_held(sim);
     } else {
         sim_died(sim, (enum death)how);
     }

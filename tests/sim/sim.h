@@ -289,6 +289,7 @@ struct sim_node {
     char founders[400], join[ADDRESS_SIZE]; /* of its command line */
     unsigned moves;                         /* how often it has had another address */
     /* mailbox */
+    CHAIN(, taken_call) unanswered; /* the calls that the node has not responded to (judges/judge_calls.h) */
     struct call_chain calls;
     struct notice_chain notices;
     /* peers */

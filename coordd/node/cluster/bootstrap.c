@@ -597,7 +597,7 @@ bool bootstrap_turn(struct node *node)
     if (node->cluster.bootstrap && node->cluster.bootstrap->founded && found_no_live_cluster(node))
         enter_cluster(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
-    CHAIN_EACH (call, &mail.calls, link) call_begin_work(call);
+    pending_receive(node->pending, mail.calls);
     handle_notices(node, mail.notices);
     if (!node->cluster.bootstrap) { /* The node has become a member in this turn. */
         node_publish_state(node);

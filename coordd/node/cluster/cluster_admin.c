@@ -355,6 +355,7 @@ void cluster_admin_open(struct node *node, uint64_t last_number)
 
 void cluster_admin_take(struct node *node, struct call *call)
 {
+    call->work.wait = CALL_AWAITS_CLUSTER;
     route(node,
           (struct cluster_request){.operation = call->work.operation, .call = call, .args = call->work.args});
 }

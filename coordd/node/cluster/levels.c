@@ -281,13 +281,6 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
     return true;
 }
 
-/* If the call stayed postponed, it could later acquire something for a client that is no longer waiting. */
-void levels_client_gone(struct node *node, uint64_t number)
-{
-    struct call *call = postponed_remove(node, number);
-    if (call) reject(node, call, needed_by(call), level_of(node->rows));
-}
-
 bool levels_rising(const struct node *node)
 {
     const struct levels *levels = &node->cluster.levels;

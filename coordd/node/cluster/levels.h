@@ -33,8 +33,6 @@ void levels_receive(struct node *node, uint64_t from, const struct wire_about *a
 /* Returns false if the cluster supports the call. Otherwise it takes the call, and postpones it if the level
  * is about to rise, or rejects it. */
 bool levels_hold_or_reject(struct node *node, struct call *call);
-/* Rejects the postponed call of a client that has disconnected. */
-void levels_client_gone(struct node *node, uint64_t number);
 /* Whether no member is known to hold this level back, so that the cluster has reached it or soon will. */
 bool levels_coming(const struct node *node, uint64_t level);
 /* Whether this leader has proposed a higher level that is not applied yet. */

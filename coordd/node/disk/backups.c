@@ -34,6 +34,7 @@ bool backups_take(struct node *node, struct call *call)
     }
     journal_writer_action(node, call);
     call->response.revision = node->apply.index;
+    call->work.wait = CALL_AWAITS_BACKUP;
     CHAIN_APPEND(&node->disk.backups.calls, call, link);
     node_run_again(node);
     return true;
@@ -185,17 +186,18 @@ void backups_restart(struct node *node)
     discard_snapshot(node);
 }
 
-void backups_client_gone(struct node *node, uint64_t number)
+void backups_download_ended(struct node *node, uint64_t number)
 {
     struct backup_download **download = &node->disk.backups.downloads;
     while (*download && (*download)->number != number) download = &(*download)->next;
     if (*download) drop_download(download);
-    CHAIN_EACH (call, &node->disk.backups.calls, link) {
-        if (call->number != number) continue;
-        if (!call->link.previous) cancel_snapshot(node);
-        CHAIN_REMOVE(&node->disk.backups.calls, call, link);
-        pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
-    }
+}
+
+void backups_client_gone(struct node *node, struct call *call)
+{
+    if (call == node->disk.backups.calls.first) cancel_snapshot(node);
+    CHAIN_REMOVE(&node->disk.backups.calls, call, link);
+    pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
 }
 
 void backups_refuse(struct node *node, enum outcome outcome)

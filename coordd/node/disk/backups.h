@@ -28,7 +28,9 @@ void backups_write(struct node *node);
 /* Discards the snapshot in progress, because the state is about to be replaced. Its call keeps waiting. */
 void backups_restart(struct node *node);
 /* Called when the client has received the whole backup or has disconnected. */
-void backups_client_gone(struct node *node, uint64_t number);
+void backups_download_ended(struct node *node, uint64_t number);
+/* Ends a call that waits for its backup. */
+void backups_client_gone(struct node *node, struct call *call);
 /* Rejects all waiting calls. */
 void backups_refuse(struct node *node, enum outcome outcome);
 uint64_t backups_next_ms(const struct node *node);

@@ -113,6 +113,7 @@ static void enqueue(struct node *node, struct call *call)
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many JWTs are waiting to be verified");
         return;
     }
+    call->work.wait = CALL_AWAITS_JWT;
     CHAIN_APPEND(&callers->queue, call, link);
     callers->queued++;
 }
@@ -175,12 +176,9 @@ void jwt_callers_applied(struct node *node, const struct apply *apply)
                     "an issuer was changed while the request was in flight; send the request again");
 }
 
-void jwt_callers_gone(struct node *node, uint64_t number)
+void jwt_callers_gone(struct node *node, struct call *call)
 {
-    CHAIN_EACH (call, &node->request.jwt_callers.queue, link)
-        if (call->number == number)
-            pending_refuse(node->pending, dequeue(&node->request.jwt_callers, call), OUTCOME_WAIT_BROKEN_OFF,
-                           "");
+    pending_refuse(node->pending, dequeue(&node->request.jwt_callers, call), OUTCOME_WAIT_BROKEN_OFF, "");
 }
 
 void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail)

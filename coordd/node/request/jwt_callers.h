@@ -31,7 +31,7 @@ bool jwt_callers_retry(struct node *node, struct call *call);
  * matched against bindings that have changed since, the client gets a retryable error instead. */
 void jwt_callers_applied(struct node *node, const struct apply *apply);
 /* Ends the queued call of a client that has disconnected. */
-void jwt_callers_gone(struct node *node, uint64_t number);
+void jwt_callers_gone(struct node *node, struct call *call);
 void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail);
 void jwt_callers_free(struct node *node);
 

@@ -1,10 +1,7 @@
 #include "coordd/node/request/pending.h"
 
 #include "base/check.h"
-#include "base/heap.h"
-#include "base/map.h"
 #include "base/memory.h"
-#include "coordd/node/request/audit.h"
 #include "coordd/watch/held.h"
 
 struct wait {
@@ -15,20 +12,6 @@ struct wait {
     bool node_stops; /* The client was still connected when the node began to shut down. */
 };
 
-struct pending {
-    struct map by_number, by_index; /* The values are struct wait. */
-    size_t waiter_count;            /* The calls in by_number that may wait. */
-    size_t gone_count;              /* The calls in by_number that are `gone`. */
-    struct heap deadlines;
-    struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
-    struct call_chain answered, granted;
-    struct unresolved_chain unresolved;
-    const struct lease_clock *clock;
-    uint64_t now_ms, ahead_ms;
-    bool shutting_down;
-    struct audit audit;
-};
-
 struct pending *pending_new(void)
 {
     return memory_new(sizeof(struct pending));
@@ -36,6 +19,7 @@ struct pending *pending_new(void)
 
 void pending_free(struct pending *pending)
 {
+    map_free(&pending->lasting);
     map_free(&pending->by_number);
     map_free(&pending->by_index);
     heap_free(&pending->deadlines);
@@ -123,10 +107,13 @@ static void queue_response(struct pending *pending, struct call *call)
 {
     call->response.ahead_ms = pending->ahead_ms;
     if (call->work.hold && held_granted(call)) {
+        call->work.wait = CALL_AWAITS_STREAM;
         CHAIN_PREPEND(&pending->granted, call, link);
         return;
     }
     response_backlog_add(call);
+    call->work.wait = CALL_UNHELD;
+    if (call_may_wait(call)) map_remove(&pending->lasting, call->number);
     CHAIN_APPEND(&pending->answered, call, link);
 }
 
@@ -154,6 +141,7 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
     struct unresolved *unresolved = arena_alloc(&call->arena, sizeof *unresolved);
     *unresolved = (struct unresolved){.call = call, .leases = walk->leases, .count = walk->count};
     response_backlog_add(call);
+    call->work.wait = CALL_AWAITS_TTLS;
     CHAIN_APPEND(&pending->unresolved, unresolved, link);
 }
 
@@ -260,10 +248,19 @@ void pending_deliver(struct pending *pending)
 
 /* --- tracking calls in flight --- */
 
+void pending_receive(struct pending *pending, struct call_chain calls)
+{
+    CHAIN_EACH (call, &calls, link) {
+        call_begin_work(call);
+        if (call_may_wait(call)) map_put(&pending->lasting, call->number, call);
+    }
+}
+
 void pending_add(struct pending *pending, struct call *call)
 {
     struct wait *wait = arena_alloc(&call->arena, sizeof *wait);
     wait->call = call;
+    call->work.wait = CALL_AWAITS_ENTRY;
     call->work.index = 0;
     wait->may_wait = call->request.wait_ms != 0;
     pending->waiter_count += wait->may_wait;

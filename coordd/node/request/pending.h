@@ -21,11 +21,38 @@
 #define COORDD_NODE_REQUEST_PENDING_H
 
 #include "api/call/mailbox.h"
+#include "base/heap.h"
+#include "base/map.h"
 #include "coord/coord.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/wait.h"
+#include "coordd/node/request/audit.h"
 
-struct pending;
+/* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the
+ * response. */
+struct unresolved {
+    CHAIN_LINK(unresolved) link;
+    struct call *call;
+    const uint64_t *leases;
+    size_t count;
+};
+CHAIN(unresolved_chain, unresolved);
+
+/* Only pending.c changes this struct. */
+struct pending {
+    struct map lasting; /* By number, the unanswered calls that call_may_wait selects, of any holder. */
+    struct map by_number, by_index; /* The values are struct wait. */
+    size_t waiter_count;            /* The calls in by_number that may wait. */
+    size_t gone_count;              /* The calls in by_number that are `gone`. */
+    struct heap deadlines;
+    struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
+    struct call_chain answered, granted;
+    struct unresolved_chain unresolved;
+    const struct lease_clock *clock;
+    uint64_t now_ms, ahead_ms;
+    bool shutting_down;
+    struct audit audit;
+};
 
 struct pending *pending_new(void);
 void pending_free(struct pending *pending);
@@ -37,6 +64,8 @@ void pending_rows(struct pending *pending, struct rows *const *rows);
 /* Sets how far the wall time is ahead of the times in responses (coord/wall_time.h). */
 void pending_wall_time(struct pending *pending, uint64_t ahead_ms);
 
+/* Takes note of the calls that the node has taken from the mailbox. */
+void pending_receive(struct pending *pending, struct call_chain calls);
 /* pending_add registers a call that will be proposed. pending_sent records the session `origin` under
  * which it is sent, each time that it is sent. */
 void pending_add(struct pending *pending, struct call *call);
@@ -71,15 +100,6 @@ void pending_refuse(struct pending *pending, struct call *call, enum outcome out
 void pending_reply(struct pending *pending, struct call *call, const struct answer *answer,
                    uint64_t revision);
 
-/* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the
- * response. */
-struct unresolved {
-    CHAIN_LINK(unresolved) link;
-    struct call *call;
-    const uint64_t *leases;
-    size_t count;
-};
-CHAIN(unresolved_chain, unresolved);
 /* Returns the list of the responses that were set aside since this was last called. Pass each to
  * pending_resolve exactly once, with the remaining TTLs. */
 struct unresolved_chain pending_unresolved(struct pending *pending);

@@ -5,17 +5,13 @@
 
 void postponed_add(struct node *node, struct call *call)
 {
+    call->work.wait = CALL_AWAITS_RETRY;
     CHAIN_APPEND(&node->request.postponed.calls, call, link);
 }
 
-struct call *postponed_remove(struct node *node, uint64_t number)
+void postponed_remove(struct node *node, struct call *call)
 {
-    CHAIN_EACH (call, &node->request.postponed.calls, link) {
-        if (call->number != number) continue;
-        CHAIN_REMOVE(&node->request.postponed.calls, call, link);
-        return call;
-    }
-    return NULL;
+    CHAIN_REMOVE(&node->request.postponed.calls, call, link);
 }
 
 struct call_chain postponed_take_all(struct node *node)

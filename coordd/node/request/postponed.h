@@ -13,8 +13,7 @@ struct postponed {
 };
 
 void postponed_add(struct node *node, struct call *call);
-/* Returns NULL if no call with this number is postponed. */
-struct call *postponed_remove(struct node *node, uint64_t number);
+void postponed_remove(struct node *node, struct call *call);
 struct call_chain postponed_take_all(struct node *node);
 
 #endif

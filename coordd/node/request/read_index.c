@@ -70,6 +70,7 @@ static void discard(struct node *node, struct read_request *request)
 void read_index_add_call(struct node *node, struct call *call)
 {
     struct read_request *request = add(node, READ_CALL);
+    call->work.wait = CALL_AWAITS_READ_ROUND;
     request->call = call;
     request->arrived_ms = call->work.arrived_ms;
 }
@@ -471,14 +472,7 @@ void read_index_respond(struct node *node)
     take_unresolved(node);
 }
 
-/* --- timeouts and disconnects --- */
-
-void read_index_client_gone(struct node *node, uint64_t number)
-{
-    CHAIN_EACH (request, &node->request.read_index.requests, link)
-        if (request->kind == READ_CALL && request->call->number == number)
-            request->call->work.wait_expired = true;
-}
+/* --- timeouts --- */
 
 /* A renewal fails after a third of its shortest TTL at the latest, so that the holder has time to react. */
 static uint64_t give_up_ms(struct node *node, struct read_request *request)

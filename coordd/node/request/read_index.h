@@ -68,8 +68,6 @@ void read_index_send(struct node *node);
 void read_index_respond(struct node *node);
 /* Starts this node's requests again and drops those of followers, because the leader has changed. */
 void read_index_restart(struct node *node);
-/* Keeps the call of a disconnected client from waiting for a change. */
-void read_index_client_gone(struct node *node, uint64_t number);
 /* Rejects the calls that have waited too long, or all calls. */
 void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all);
 uint64_t read_index_next_ms(const struct node *node);

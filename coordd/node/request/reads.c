@@ -50,6 +50,7 @@ void reads_add(struct node *node, struct call *call, bool confirmed)
     struct queued_read *read = memory_new(sizeof *read);
     read->operation = call->work.operation;
     read->args = call->work.args;
+    call->work.wait = CALL_AWAITS_READ_TIME;
     read->call = call;
     read->confirmed = confirmed;
     read->item.vital = call->request.page != NULL;

@@ -10,12 +10,12 @@
 #include "coord/issuer/issuer.h"
 #include "coord/journal/journal.h"
 #include "coord/txn/txn.h"
+#include "coordd/node/request/holders.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
-#include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/request/authorize.h"
@@ -112,16 +112,6 @@ void requests_rerun_reads(struct node *node, struct call_chain calls)
         call->work.arrived_ms = node->now_ms;
         submit_read(node, call);
     }
-}
-
-void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail)
-{
-    proposals_refuse(node, outcome, detail, true);
-    read_index_reject(node, outcome, detail, true);
-    cluster_admin_end(node, outcome);
-    backups_refuse(node, outcome);
-    reads_reject_all(node, outcome, detail);
-    jwt_callers_refuse(node, outcome, detail);
 }
 
 /* Renewals have their own timeout, which applies even while a leader is known. */
@@ -259,12 +249,7 @@ static void accept_offers(struct node *node)
 void requests_gone(struct node *node, struct notice_chain gone)
 {
     CHAIN_EACH (notice, &gone, link) {
-        pending_gone(node->pending, notice->number);
-        watches_gone(node->watches, notice->number);
-        read_index_client_gone(node, notice->number);
-        levels_client_gone(node, notice->number);
-        jwt_callers_gone(node, notice->number);
-        backups_client_gone(node, notice->number);
+        holders_client_gone(node, notice->number);
         free(notice);
     }
     release_stream_grants(node);

@@ -18,7 +18,6 @@ void requests_rerun_reads(struct node *node, struct call_chain calls);
 void requests_retry_postponed(struct node *node);
 /* Rejects the calls that have waited too long for a leader, a session or a quorum. */
 void requests_reject_overdue(struct node *node);
-void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail);
 
 /* Requests or renews this node's session when that is due. */
 void requests_keep_session(struct node *node);

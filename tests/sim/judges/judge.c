@@ -427,7 +427,7 @@ void judge_query(const struct call *call, uint64_t time_ms)
     if (call->request.read_only)
         txn_read(&apply, call->request.args, call->request.guard);
     else
-        coord_query(&apply, call->request.operation, call->request.args);
+        coord_query(&apply, call->request.operation, call->work.args);
     struct answer *answer = apply.answers;
     if (call->request.since_given && answer->outcome == OUTCOME_UNCHANGED) answer->outcome = OUTCOME_OK;
     if (polled && answer->outcome == OUTCOME_LEASE_OVER)

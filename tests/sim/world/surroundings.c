@@ -6,6 +6,7 @@
 #include "coordd/process/clock.h"
 #include "coordd/credentials/jwt_signature.h"
 #include "coordd/process/log.h"
+#include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_size.h"
 
 #include <stdarg.h>
@@ -194,14 +195,17 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
 {
     (void)large_bytes;
     struct sim_node *sim = of_mailbox(mailbox);
-    struct mail mail = {sim->calls, sim->notices};
-    mailbox_crash(sim);
+    struct mail mail = {0};
+    CHAIN_SPLICE(&mail.calls, &sim->calls, link);
+    CHAIN_SPLICE(&mail.notices, &sim->notices, link);
+    judge_calls_taken(sim, mail.calls);
     return mail;
 }
 
 /* Whatever lies there is lost with the process. */
 void mailbox_crash(struct sim_node *sim)
 {
+    sim->unanswered.first = sim->unanswered.last = NULL;
     sim->calls = (struct call_chain){0};
     sim->notices = (struct notice_chain){0};
 }
@@ -214,6 +218,7 @@ int mailbox_descriptor(const struct mailbox *mailbox)
 
 void mailbox_deliver(struct call_chain calls)
 {
+    judge_calls_delivered(sim_current, calls);
     if (anew_takes(calls.first)) return;
     const struct node *node = sim_current->node;
     uint64_t work_ms = judge_size_turn_ms() + judge_size_turn_ms() / 16; /* A clock may run fast. */

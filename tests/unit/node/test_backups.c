@@ -171,7 +171,7 @@ static void none_is_written_for_a_client_that_left_before(void **state)
     assert_null(node.disk.backups.calls.first);
     assert_true(backups_take(&node, &here));
     assert_ptr_equal(node.disk.backups.calls.first, &here);
-    backups_client_gone(&node, 2);
+    backups_client_gone(&node, &here);
     assert_true(refused == &here && why == OUTCOME_WAIT_BROKEN_OFF);
     backups_write(&node);
     assert_int_equal(begun, 0);
@@ -188,7 +188,7 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     backups_write(&node);
     assert_int_equal(begun, 1);
     assert_true(backups_next_ms(&node) > node.now_ms && backups_next_ms(&node) != UINT64_MAX);
-    backups_client_gone(&node, 1);
+    backups_client_gone(&node, &leaves);
     assert_true(refused == &leaves && written.stopped);
     backups_write(&node);
     assert_int_equal(begun, 1); /* one after the other */
@@ -208,7 +208,7 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     assert_true(stays.response.file == 42 && stays.response.file_size == 1000 &&
                 !node.disk.backups.calls.first);
     assert_true(backups_next_ms(&node) == UINT64_MAX);
-    backups_client_gone(&node, 2);
+    backups_download_ended(&node, 2);
     assert_null(node.disk.backups.downloads);
     arena_free(&node.turn);
 }

@@ -153,7 +153,9 @@ static void a_client_that_disconnects_leaves_the_queue(void **state)
     for (uint64_t i = 1; i <= CHECKS_PER_TURN + 4; i++) calls = call_with("one", i, calls);
     turn(calls);
     static const uint64_t gone[] = {1, 4, 99}; /* the last, the first, and one that is not queued */
-    for (size_t i = 0; i < 3; i++) jwt_callers_gone(&the_node, gone[i]);
+    for (size_t i = 0; i < 3; i++)
+        CHAIN_EACH (call, &the_node.request.jwt_callers.queue, link)
+            if (call->number == gone[i]) jwt_callers_gone(&the_node, call);
     assert_int_equal(refused, 2);
     assert_int_equal(turn(call_with("one", 100, NULL)), 3);
 }

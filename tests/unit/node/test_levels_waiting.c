@@ -125,10 +125,8 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
     struct node *node = *state;
     struct call calls[] = {question(1), question(2), question(3), question(4)};
     for (size_t i = 0; i < 3; i++) assert_true(levels_hold_or_reject(node, &calls[i]));
-    levels_client_gone(node, 3);
-    assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
-    levels_client_gone(node, 1);
-    levels_client_gone(node, 7);
+    postponed_remove(node, &calls[2]);
+    postponed_remove(node, &calls[0]);
     assert_true(levels_hold_or_reject(node, &calls[3]));
     level_begin(node->rows, LEVEL_NEWEST);
     levels_tick(node);
