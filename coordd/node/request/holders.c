@@ -63,7 +63,9 @@ static void refuse_all(struct node *node, enum call_wait wait, enum outcome outc
     case CALL_AWAITS_JWT:
         jwt_callers_refuse(node, outcome, "");
         break;
-    case CALL_AWAITS_CHANGE:
+    case CALL_AWAITS_CHANGE: /* A read that was in flight when the shutdown began may have become a long poll. */
+        watches_stop(node->watches);
+        break;
     case CALL_AWAITS_RETRY: /* These would continue in the next turn. Their API threads reject them. */
     case CALL_AWAITS_STREAM:
     case CALL_UNHELD:

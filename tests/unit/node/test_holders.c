@@ -100,11 +100,25 @@ static void a_postponed_call_ends_when_its_client_leaves(void **state)
     assert_ends_when_its_client_leaves(submit_long_poll(), CALL_AWAITS_RETRY);
 }
 
+static void a_long_poll_that_begins_during_the_shutdown_is_rejected(void **state)
+{
+    (void)state;
+    reads_pause = true;
+    const struct call *call = submit_long_poll();
+    assert_int_equal(call->work.wait, CALL_AWAITS_READ_TIME);
+    reads_pause = false;
+    notify(NOTICE_STOP, 0);
+    while (node_turn(node)) continue;
+    assert_int_equal(call->response.outcome, OUTCOME_SHUTTING_DOWN);
+}
+
 int main(void)
 {
     log_configure("error", "text");
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_long_poll_ends_when_its_client_leaves, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_postponed_call_ends_when_its_client_leaves, set_up, tear_down)};
+        cmocka_unit_test_setup_teardown(a_postponed_call_ends_when_its_client_leaves, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_long_poll_that_begins_during_the_shutdown_is_rejected, set_up,
+                                        tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
