@@ -1,5 +1,5 @@
 /* The behavior of old cluster feature levels. A function that ends in _below_N runs only while the cluster's
- * level is less than N, and is defined in below_N.c. */
+ * level is less than N. */
 #ifndef COORDD_COORD_LEGACY_LEGACY_H
 #define COORDD_COORD_LEGACY_LEGACY_H
 
@@ -12,15 +12,7 @@ struct member_past;
 struct queue;
 struct queue_window;
 
-/* --- below_2.c --- */
-
-/* Returns whether the lease that would receive the lock is ending in this entry. Such a waiter blocks the
- * queue until the end of the lease removes it. */
-bool lock_waiter_is_leaving_below_2(struct lock *lock, const struct lock_request *waiter);
-/* Returns the statistics of the last `minutes` minutes, with the share of the oldest minute rounded down. */
-const struct queue_window *queue_window_below_2(struct queue *queue, uint64_t minutes);
-
-/* --- below_3.c --- */
+/* --- old_group.c --- */
 
 /* These two exports list at most 1,000 eligible members, out of the first 10,000 that are alive. */
 void group_nginx_below_3(struct apply *apply, const void *arguments);
@@ -32,9 +24,20 @@ void group_add_days_below_3(const struct member_past *past, uint64_t since_ms, u
 /* Rejects the request and returns true if the group has too many members, including failed and departed
  * ones. */
 bool group_rejects_large_delete_below_3(struct group *group);
+
+/* --- old_lock.c --- */
+
+/* Returns whether the lease that would receive the lock is ending in this entry. Such a waiter blocks the
+ * queue until the end of the lease removes it. */
+bool lock_waiter_is_leaving_below_2(struct lock *lock, const struct lock_request *waiter);
 /* Returns whether all waiters before `place` can hold the lock together with `waiter`. It is always false at
  * level 1. Each comparison increments *pairs, and the function returns false once that exceeds pairs_max. */
 bool lock_fit_together_below_3(struct lock *lock, struct slice place, const struct lock_request *waiter,
                                size_t *pairs, size_t pairs_max);
+
+/* --- old_queue.c --- */
+
+/* Returns the statistics of the last `minutes` minutes, with the share of the oldest minute rounded down. */
+const struct queue_window *queue_window_below_2(struct queue *queue, uint64_t minutes);
 
 #endif

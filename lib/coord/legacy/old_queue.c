@@ -1,15 +1,7 @@
-/* Behavior of cluster feature level 1 that level 2 replaced. See README.md before you change anything. */
+/* The behavior of queues at old cluster feature levels. See README.md before you change anything. */
 #include "coord/legacy/legacy.h"
 
-#include "coord/primitive/lock/lock.h"
 #include "coord/primitive/queue/queue.h"
-
-bool lock_waiter_is_leaving_below_2(struct lock *lock, const struct lock_request *waiter)
-{
-    struct lease_row row;
-    uint64_t lease = waiter->on_session ? waiter->origin : waiter->lease;
-    return lease && !lease_get(lock->apply, lease, &row);
-}
 
 static void add_minute(struct queue_window *sum, const struct queue_minute *minute, uint64_t thousandths)
 {

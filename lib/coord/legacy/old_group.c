@@ -1,10 +1,7 @@
-/* Behavior of cluster feature levels 1 and 2 that level 3 replaced. See README.md before you change
- * anything. */
+/* The behavior of groups at old cluster feature levels. See README.md before you change anything. */
 #include "coord/legacy/legacy.h"
 
-#include "coord/level.h"
 #include "coord/primitive/group/group.h"
-#include "coord/primitive/lock/lock.h"
 
 /* --- the nginx and http_sd exports of a group --- */
 
@@ -113,19 +110,4 @@ bool group_rejects_large_delete_below_3(struct group *group)
     group_refuse(group, NULL, OUTCOME_GROUP_NOT_EMPTY,
                  SLICE("more than 1,000 members: let them leave and be forgotten first"));
     return true;
-}
-
-/* --- deadlock detection --- */
-
-bool lock_fit_together_below_3(struct lock *lock, struct slice place, const struct lock_request *waiter,
-                               size_t *pairs, size_t pairs_max)
-{
-    struct lock_request other;
-    uint64_t permits = waiter->permits;
-    if (!rule_holds(lock->apply, RULE_DEADLOCK_COMPATIBLE) || waiter->mode == LOCK_EXCLUSIVE) return false;
-    for (struct slice at = {0}; lock_next_waiter(lock, &at, &other) && slice_compare(at, place) < 0;) {
-        permits += other.permits;
-        if (other.many || other.mode != waiter->mode || (*pairs)++ >= pairs_max) return false;
-    }
-    return waiter->mode == LOCK_SHARED || permits <= lock->row.limit;
 }
