@@ -4,7 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/event.h"
 #include "coord/offer.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/store/key.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease.h"
@@ -116,8 +116,8 @@ void coord_force_new_cluster(struct apply *apply, uint64_t gap)
                     .path = SLICE("/cluster"),
                     .reason = SLICE("begun_anew"),
                     .detail = slice_text(DETAIL(
-                        apply, "a new cluster was created from a backup or from the data of a surviving node",
-                        "a new cluster began with a backup, or with what a member had"))});
+                        apply, OLD_NEW_CLUSTER,
+                        "a new cluster was created from a backup or from the data of a surviving node"))});
 }
 
 void coord_check(struct rows *rows, struct arena *arena)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "coord/legacy/details.h"
 #include "coord/store/key.h"
 #include "coord/journal/journal.h"
 
@@ -84,7 +85,7 @@ void level_raise(struct apply *apply, const void *arguments)
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     if (args->level <= apply->level) return;
     level_begin(apply->rows, args->level);
-    const char *verb = holds_at(args->level, RULE_DETAILS_REWORDED) ? "support" : "can do";
+    const char *verb = holds_at(args->level, RULE_DETAILS_REWORDED) ? "support" : OLD_SUPPORT;
     journal_add(apply,
                 &(struct journal_entry){.kind = JOURNAL_LEVEL,
                                         .path = SLICE("/cluster"),

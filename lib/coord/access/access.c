@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access/access_admins.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coord/issuer/issuer.h"
@@ -332,9 +332,9 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
             apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
             identity->unknown
                 ? SLICE("the token is unknown, has expired, or was revoked")
-                : slice_text(DETAIL(
-                      apply, "the request has no credential; send the header Authorization: Bearer TOKEN",
-                      "no credential was given, such as Authorization: Bearer TOKEN")));
+                : slice_text(
+                      DETAIL(apply, OLD_NO_CREDENTIAL,
+                             "the request has no credential; send the header Authorization: Bearer TOKEN")));
         return;
     }
     struct access_refusal *refusal = arena_alloc(apply->arena, sizeof *refusal);
@@ -462,9 +462,8 @@ bool access_is_own(struct apply *apply, struct slice by, uint64_t taken)
     if (!own)
         apply_answer_detail(
             apply, OUTCOME_FORBIDDEN, NULL, NULL,
-            slice_text(DETAIL(apply,
-                              "the object belongs to another identity; use the credential that created it",
-                              "it belongs to another identity")));
+            slice_text(DETAIL(apply, OLD_OTHER_IDENTITY,
+                              "the object belongs to another identity; use the credential that created it")));
     return own;
 }
 

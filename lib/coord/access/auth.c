@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "coord/access/access_admins.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/access/auth_delegation.h"
 #include "coord/access/auth_secrets.h"
 #include "coord/journal/journal.h"
@@ -236,18 +236,16 @@ static bool may_create(struct apply *apply, const struct token *args)
     struct slice value;
     if (args->token.size != ACCESS_DIGEST_SIZE) {
         reject_invalid(
-            apply,
-            slice_text(DETAIL(apply, "a token cannot be created in a transaction; send a separate request",
-                              "a token is made by a request of its own, in no transaction")));
+            apply, slice_text(DETAIL(apply, OLD_TOKEN_IN_TXN,
+                                     "a token cannot be created in a transaction; send a separate request")));
         return false;
     }
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
         reject_invalid(apply,
-                       slice_text(DETAIL(apply,
-                                         "name must not be admin or anonymous or start with cert:, "
-                                         "because these names are reserved; choose a different name",
-                                         "admin, anonymous and cert:... are names of others than tokens")));
+                       slice_text(DETAIL(apply, OLD_RESERVED_NAME,
+                                         "name must not be admin or anonymous or start with cert:, because "
+                                         "these names are reserved; choose a different name")));
         return false;
     }
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
@@ -266,9 +264,8 @@ static bool may_create(struct apply *apply, const struct token *args)
             apply_answer_detail(
                 apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL,
                 arena_printf(apply->arena,
-                             DETAIL(apply,
-                                    "there is no policy %.*s; create it first, or remove it from policies",
-                                    "there is no policy %.*s"),
+                             DETAIL(apply, OLD_NO_POLICY,
+                                    "there is no policy %.*s; create it first, or remove it from policies"),
                              SLICE_ARGS(policies[i])));
             return false;
         }

@@ -5,7 +5,7 @@
 #include "coord/access/access.h"
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/codec/number_text.h"
 #include "coord/journal/journal_rows.h"
 #include "coord/watch/watch.h"
@@ -208,10 +208,9 @@ static void list(struct apply *apply, const void *arguments)
     struct journal_entry *events = arena_alloc(apply->arena, args->limit * sizeof *events), next;
     uint64_t number = UINT64_MAX, last = 0;
     if (args->cursor.size && !number_from_text(args->cursor, &number)) {
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
-            slice_text(DETAIL(apply, "cursor is invalid; use the cursor from the previous page",
-                              "cursor is none of a page before")));
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            slice_text(DETAIL(apply, OLD_JOURNAL_CURSOR,
+                                              "cursor is invalid; use the cursor from the previous page")));
         return;
     }
     *journal = (struct journal){{events, 0}, {0}, apply->index};

@@ -24,7 +24,7 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/txn/retry_scope.h"
 #include "coord/wait_abort.h"
 
@@ -167,8 +167,8 @@ static void truncate_answer(struct apply *apply, struct operation_result *answer
     if (!rule_holds(apply, RULE_RETRY_KEEPS_SMALL_FIELDS)) answer->shape = NULL;
     answer->data = answer->shape ? small_fields(apply->arena, answer->shape, answer->data) : NULL;
     answer->detail =
-        slice_text(DETAIL(apply, "the request succeeded, but its response was too large to store for retries",
-                          "done; the answer was too large to be kept"));
+        slice_text(DETAIL(apply, OLD_RESPONSE_SIZE,
+                          "the request succeeded, but its response was too large to store for retries"));
 }
 
 /* Stores the response unless it is an error. */
@@ -253,12 +253,9 @@ static void answer_again(struct apply *apply, const struct operation_result *ans
     if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
         apply_answer_detail(
             apply, OUTCOME_LEASE_OVER, NULL, NULL,
-            slice_text(
-                DETAIL(apply,
-                       "the grant that this Idempotency-Key received has ended, but the other effects of "
-                       "the request remain; use a new key to request a new grant",
-                       "this Idempotency-Key was granted something that is over by now; what else was "
-                       "done stays done: ask anew with another key")));
+            slice_text(DETAIL(apply, OLD_GRANT_ENDED,
+                              "the grant that this Idempotency-Key received has ended, but the other effects "
+                              "of the request remain; use a new key to request a new grant")));
     else
         answer_as(apply, answer, true);
 }

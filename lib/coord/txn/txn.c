@@ -13,7 +13,7 @@
 #include "coord/budget.h"
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/journal/journal.h"
 
 static const struct field txn_fields[] = {
@@ -167,8 +167,7 @@ static bool is_txn(const struct operation_item *item)
 
 static struct slice does_not_wait(const struct apply *apply)
 {
-    return slice_text(DETAIL(apply, "wait is not allowed in a transaction; remove it",
-                             "a transaction does not wait: leave wait out"));
+    return slice_text(DETAIL(apply, OLD_TXN_WAIT, "wait is not allowed in a transaction; remove it"));
 }
 
 static struct slice senseless(const struct apply *apply, const struct txn_args *args, unsigned depth,
@@ -187,8 +186,8 @@ static struct slice senseless_branch(const struct apply *apply, struct list bran
     for (size_t i = 0; i < branch.count && !why.size; i++) {
         if (!operation_in_txn(items[i].operation))
             why = slice_text(DETAIL(
-                apply, "one of the operations is not allowed in a transaction; send it as a separate request",
-                "an operation cannot stand in a transaction"));
+                apply, OLD_NOT_IN_TXN,
+                "one of the operations is not allowed in a transaction; send it as a separate request"));
         else if (would_wait(&items[i]))
             why = does_not_wait(apply);
         else if (is_txn(&items[i]))
@@ -204,13 +203,12 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
 {
     const struct operation_item *conditions = args->conditions.items;
     if (depth > TXN_DEPTH_MAX)
-        return slice_text(DETAIL(apply, "transactions can be nested at most 4 deep",
-                                 "transactions are nested more than 4 deep"));
+        return slice_text(DETAIL(apply, OLD_TXN_DEPTH, "transactions can be nested at most 4 deep"));
     for (size_t i = 0; i < args->conditions.count; i++) {
         if (conditions[i].operation->kind != OPERATION_QUERY || !operation_in_txn(conditions[i].operation))
-            return slice_text(DETAIL(
-                apply, "each condition in if must be a read operation, such as lock.check or kv.compare",
-                "a condition must be a query, such as lock.check or kv.compare"));
+            return slice_text(
+                DETAIL(apply, OLD_TXN_CONDITION,
+                       "each condition in if must be a read operation, such as lock.check or kv.compare"));
         if (would_wait(&conditions[i])) return does_not_wait(apply);
     }
     *count += args->conditions.count;
@@ -218,8 +216,8 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
     if (!why.size) why = senseless_branch(apply, args->otherwise, depth, count);
     if (!why.size && *count > (rule_holds(apply, RULE_LARGER_TXNS) ? TXN_TOTAL_MAX : TXN_OPERATIONS_MAX))
         why = slice_text(
-            DETAIL(apply, "a transaction can have at most 384 conditions and operations in total; split it",
-                   "a transaction has at most 128 conditions and operations"));
+            DETAIL(apply, OLD_TXN_SIZE,
+                   "a transaction can have at most 384 conditions and operations in total; split it"));
     return why;
 }
 
@@ -302,9 +300,9 @@ static struct operation_result waits(const struct apply *apply, const struct ope
     return (struct operation_result){
         .operation = item->operation,
         .outcome = OUTCOME_SENSELESS,
-        .detail = slice_text(
-            DETAIL(apply, "this operation would have to wait, which is not allowed in a transaction",
-                   "a transaction does not wait"))};
+        .detail =
+            slice_text(DETAIL(apply, OLD_TXN_BLOCKS,
+                              "this operation would have to wait, which is not allowed in a transaction"))};
 }
 
 static size_t results_max(const struct apply *apply)
@@ -381,17 +379,13 @@ static void refuse(struct apply *apply, const struct txn_refusal *refusal)
         apply_answer_detail(
             apply, OUTCOME_SENSELESS, NULL, NULL,
             slice_text(DETAIL(
-                apply,
-                "the results exceed 4 MiB in total, so nothing was changed; read less in one transaction",
-                "the results are larger than 1.5 MiB together: read less")));
+                apply, OLD_TXN_RESULTS,
+                "the results exceed 4 MiB in total, so nothing was changed; read less in one transaction")));
     else if (refusal == &too_much)
-        apply_answer_detail(
-            apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
-            slice_text(DETAIL(apply,
-                              "the transaction reads or changes too much data, so nothing was "
-                              "changed; split it, or move lists and counts out of it",
-                              "the transaction looks at or changes too much, and nothing was "
-                              "changed: split it, or count and list outside of it")));
+        apply_answer_detail(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
+                            slice_text(DETAIL(apply, OLD_TXN_BUDGET,
+                                              "the transaction reads or changes too much data, so nothing "
+                                              "was changed; split it, or move lists and counts out of it")));
     else
         apply_answer(apply, OUTCOME_TXN_REFUSED, &refused_record, refusal);
 }

@@ -7,7 +7,7 @@
 #include "coord/history_trim.h"
 #include "coord/apply.h"
 #include "coord/event.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/watch/watch_keys.h"
 
 /* --- scopes --- */
@@ -344,8 +344,8 @@ static void refuse(struct apply *apply, struct slice text)
     const struct condition_kind *kind;
     struct buffer why = {0};
     buffer_add_slice(&why, text);
-    buffer_add_slice(
-        &why, slice_text(DETAIL(apply, " is not a valid condition; until accepts ", " is no condition: ")));
+    buffer_add_slice(&why,
+                     slice_text(DETAIL(apply, OLD_BAD_UNTIL, " is not a valid condition; until accepts ")));
     for (size_t i = 0; (kind = kind_at(i, apply->level)); i++)
         buffer_printf(&why, "%s:NAME:%s%s, ", kind->type, kind->what, behind[kind->takes]);
     buffer_add_text(&why, "revision:N");

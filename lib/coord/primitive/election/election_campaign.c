@@ -3,7 +3,7 @@
 #include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/election/election.h"
 #include "coord/watch/watch.h"
 
@@ -78,9 +78,9 @@ static bool can_wait(struct election *election, const struct candidacy *candidac
     if (apply->in_txn)
         election_senseless(
             apply,
-            DETAIL(apply,
-                   "another candidate leads, and a transaction does not wait; campaign in a separate request",
-                   "a transaction does not wait, and somebody else leads"));
+            DETAIL(
+                apply, OLD_CAMPAIGN_WAITS,
+                "another candidate leads, and a transaction does not wait; campaign in a separate request"));
     else if (!waiter_has_session(apply, election_waiter(candidacy)))
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
     else if (election->row.candidates >= ELECTION_CANDIDATES_MAX)
@@ -136,9 +136,8 @@ static void campaign_as_new(struct election *election, struct candidacy *candida
     if (next && election_has_elected(election)) {
         election_senseless(
             election->apply,
-            DETAIL(election->apply,
-                   "a transaction can elect only one leader in each election; split it into two requests",
-                   "one transaction elects at most one leader of an election"));
+            DETAIL(election->apply, OLD_ELECTED_TWICE,
+                   "a transaction can elect only one leader in each election; split it into two requests"));
     } else if (next) {
         if (displaced) end_displaced_term(election, candidacy);
         election_elect(election, candidacy);
@@ -235,11 +234,9 @@ static void campaign_by_lease(struct election *election, struct candidacy *candi
     }
     if ((leads && !slice_equal(leader->candidate, candidacy->candidate)) ||
         (waits && !slice_equal(before.candidate, candidacy->candidate)))
-        election_senseless(election->apply,
-                           DETAIL(election->apply,
-                                  "lease already campaigns in this election under another candidate "
-                                  "name; use that name or a different lease",
-                                  "the lease is that of another candidate of this election"));
+        election_senseless(election->apply, DETAIL(election->apply, OLD_LEASE_CAMPAIGNS,
+                                                   "lease already campaigns in this election under another "
+                                                   "candidate name; use that name or a different lease"));
     else if (leads)
         campaign_of_leader(election, candidacy);
     else if (waits && displaces(election, candidacy))
@@ -258,11 +255,9 @@ void election_campaign(struct apply *apply, const void *arguments)
     struct election election;
     struct candidacy candidacy = candidacy_of(apply, args);
     if (args->lease && args->ttl_ms) {
-        election_senseless(apply,
-                           DETAIL(apply,
-                                  "lease and ttl cannot be combined, because the grant lasts as long as the "
-                                  "lease; omit one of them",
-                                  "a term of office lives as long as its lease: give either lease or ttl"));
+        election_senseless(apply, DETAIL(apply, OLD_CAMPAIGN_TTL,
+                                         "lease and ttl cannot be combined, because the grant lasts as long "
+                                         "as the lease; omit one of them"));
         return;
     }
     if (args->lease && !object_lease_usable(apply, args->lease)) return;

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/offer.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 
 /* Loads the election. If the token is not that of the current term, it rejects the request and returns false. */
 static bool leads(struct election *election, struct apply *apply, struct slice name, uint64_t token)
@@ -241,9 +241,8 @@ void election_transfer(struct apply *apply, const void *arguments)
     } else if (election_has_elected(&election)) {
         election_senseless(
             apply,
-            DETAIL(apply,
-                   "a transaction can elect only one leader in each election; split it into two requests",
-                   "one transaction elects at most one leader of an election"));
+            DETAIL(apply, OLD_ELECTED_TWICE,
+                   "a transaction can elect only one leader in each election; split it into two requests"));
     } else {
         election_end_term(&election, END_TRANSFERRED, slice_of(NULL, 0));
         election_elect(&election, &heir);

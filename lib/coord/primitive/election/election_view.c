@@ -1,7 +1,7 @@
 /* What is said of elections: terms, refusals, views, lists, events. */
 #include "base/check.h"
 #include "base/json_read.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/election/election.h"
 #include "coord/object/page.h"
 
@@ -100,9 +100,9 @@ void election_check_token(struct apply *apply, const void *arguments)
     else
         apply_answer_detail(
             apply, OUTCOME_FENCED, &election_held_record, election_facts_of_token(&election, args->token),
-            slice_text(DETAIL(
-                apply, "token does not belong to the election's current term; stop acting as the leader",
-                "the token is not of the election's present term of office")));
+            slice_text(
+                DETAIL(apply, OLD_STALE_TERM,
+                       "token does not belong to the election's current term; stop acting as the leader")));
 }
 
 /* --- the leader's value alone --- */

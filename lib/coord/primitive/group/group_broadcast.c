@@ -7,7 +7,7 @@
  * time. 2. one that is open has its timer. 3. the group's row counts the broadcasts and the targets of all.
  */
 #include "base/check.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_broadcast.h"
 
@@ -310,16 +310,14 @@ void group_broadcast(struct apply *apply, const void *arguments)
     else if (group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT] > TARGETS_MAX)
         group_refuse(
             &group, NULL, OUTCOME_SENSELESS,
-            slice_text(DETAIL(apply,
+            slice_text(DETAIL(apply, OLD_BROADCAST_SIZE,
                               "broadcasts are limited to groups with at most 10,000 alive or suspect "
-                              "members; for a larger group, write a key that the members watch",
-                              "broadcasts are for groups with up to 10,000 members that are up")));
+                              "members; for a larger group, write a key that the members watch")));
     else if (broadcast_get(&group, apply->index, &other))
-        group_refuse(
-            &group, NULL, OUTCOME_SENSELESS,
-            slice_text(DETAIL(
-                apply, "a transaction can send only one broadcast per group; send the others separately",
-                "a transaction sends one broadcast to a group")));
+        group_refuse(&group, NULL, OUTCOME_SENSELESS,
+                     slice_text(DETAIL(
+                         apply, OLD_BROADCAST_TWICE,
+                         "a transaction can send only one broadcast per group; send the others separately")));
     else
         send(&group, args);
     group_save(&group);

@@ -1,7 +1,7 @@
 /* Groups as operators see to them: their settings, delete, force. */
 #include "base/check.h"
 #include "coord/legacy/legacy.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -126,12 +126,10 @@ void group_put(struct apply *apply, const void *arguments)
     bool made = !group.exists, deals_anew = args->config.shards != group.config.shards;
     if (!object_settings_match(apply, args->if_match, group.row.set_revision, group.row.revision)) return;
     if (deals_anew && group.row.shards != group.row.shards_free) {
-        group_refuse(
-            &group, NULL, OUTCOME_GROUP_NOT_EMPTY,
-            slice_text(DETAIL(apply,
-                              "shards cannot be changed while members own shards; keep the current number, "
-                              "or have all members leave first",
-                              "its shards have owners: their number changes when the members have left")));
+        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY,
+                     slice_text(DETAIL(apply, OLD_SHARDS_OWNED,
+                                       "shards cannot be changed while members own shards; keep the current "
+                                       "number, or have all members leave first")));
         return;
     }
     if (deals_anew) group_shards_forget(&group);

@@ -1,7 +1,7 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
 #include "coord/access/access_later.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -192,9 +192,8 @@ static void update(struct group *group, struct member *member, const struct join
         group_refuse(
             group, member, OUTCOME_SENSELESS,
             slice_text(DETAIL(
-                group->apply,
-                "ttl cannot be changed after joining; to use a different ttl, join again without token",
-                "the ttl of a membership is for good: join anew, without a token")));
+                group->apply, OLD_MEMBER_TTL,
+                "ttl cannot be changed after joining; to use a different ttl, join again without token")));
         return;
     }
     if (!lease_touch(group->apply, member->lease)) {
@@ -232,11 +231,10 @@ static void join_anew(struct group *group, struct member *member, bool known, co
     } else if (alive && !lease_is_own(group->apply, member->lease)) {
         return;
     } else if (known && member->token == group->apply->index) {
-        group_refuse(
-            group, member, OUTCOME_SENSELESS,
-            slice_text(DETAIL(group->apply,
-                              "a member can join only once per transaction; remove the repeated group.join",
-                              "a transaction lets a member join at most once")));
+        group_refuse(group, member, OUTCOME_SENSELESS,
+                     slice_text(DETAIL(
+                         group->apply, OLD_JOINED_TWICE,
+                         "a member can join only once per transaction; remove the repeated group.join")));
     } else if (!known && !make_room(group)) {
         group_refuse(group, NULL, OUTCOME_GROUP_FULL, slice_of(NULL, 0));
     } else {

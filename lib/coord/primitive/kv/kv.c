@@ -5,7 +5,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/object/object.h"
 #include "coord/txn/txn.h"
 
@@ -66,25 +66,20 @@ bool kv_refuse_second_change(struct apply *apply)
     return refuse(
         apply,
         slice_text(DETAIL(
-            apply, "duplicate key: a transaction can change each key only once; combine the changes into one",
-            "duplicate key: a transaction changes a key once")));
+            apply, OLD_DUPLICATE_KEY,
+            "duplicate key: a transaction can change each key only once; combine the changes into one")));
 }
 
 static bool sensible(struct apply *apply, const struct kv_put_args *args)
 {
     if (args->ttl_ms && args->lease)
-        return refuse(apply,
-                      slice_text(DETAIL(apply,
-                                        "lease and ttl cannot be combined, because a key expires with its "
-                                        "lease; set only one of them",
-                                        "a key lives as long as its lease: give either lease or ttl")));
+        return refuse(apply, slice_text(DETAIL(apply, OLD_KEY_TTL,
+                                               "lease and ttl cannot be combined, because a key expires with "
+                                               "its lease; set only one of them")));
     if ((args->if_match || args->if_exists) && args->if_none_match)
-        return refuse(apply,
-                      slice_text(DETAIL(
-                          apply,
-                          "if_none_match requires a missing key, but if_match and if_exists require an "
-                          "existing one; set only one of them",
-                          "if_match and if_exists need the key to be there, if_none_match that it is not")));
+        return refuse(apply, slice_text(DETAIL(apply, OLD_KEY_CONDITIONS,
+                                               "if_none_match requires a missing key, but if_match and "
+                                               "if_exists require an existing one; set only one of them")));
     if (args->ignore_value && args->value.size)
         return refuse(apply, SLICE("ignore_value keeps the current value; send no value with it"));
     if (args->ignore_lease && (args->lease || args->ttl_ms))

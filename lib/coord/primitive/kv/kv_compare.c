@@ -6,7 +6,7 @@
 #include "coord/budget.h"
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 
 enum { KEYS_MAX = 10000 };
 
@@ -89,17 +89,15 @@ static struct slice senseless(const struct apply *apply, const struct kv_compare
 {
     bool range = args->prefix.size || args->from.size || args->to.size;
     if (range == (args->key.size != 0))
-        return slice_text(DETAIL(apply, "set either key, or a range with prefix, from and to, but not both",
-                                 "give either a key, or a prefix, from and to"));
+        return slice_text(DETAIL(apply, OLD_KEY_OR_RANGE,
+                                 "set either key, or a range with prefix, from and to, but not both"));
     if (given > 1)
-        return slice_text(
-            DETAIL(apply,
-                   "set only one of revision, version, value, exists, create_revision and lease; "
-                   "use a separate condition for each",
-                   "compare one of revision, version, value, exists, create_revision and lease"));
+        return slice_text(DETAIL(apply, OLD_ONE_TARGET,
+                                 "set only one of revision, version, value, exists, create_revision and "
+                                 "lease; use a separate condition for each"));
     if (target == KV_TARGET_EXISTS && args->result > KV_NOT_EQUAL)
-        return slice_text(DETAIL(apply, "result must be equal or not_equal when exists is compared",
-                                 "exists can only be equal or not_equal"));
+        return slice_text(
+            DETAIL(apply, OLD_EXISTS_RESULT, "result must be equal or not_equal when exists is compared"));
     return (struct slice){0};
 }
 
@@ -206,10 +204,9 @@ static void compare_range(struct apply *apply, const struct kv_compare_args *arg
     if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
     else if (!looks)
-        kv_refuse_limit(
-            apply, KEYS_MAX,
-            slice_text(DETAIL(apply, "the range has more than 10,000 keys; compare a smaller range",
-                              "compare fewer keys at once")));
+        kv_refuse_limit(apply, KEYS_MAX,
+                        slice_text(DETAIL(apply, OLD_COMPARE_SIZE,
+                                          "the range has more than 10,000 keys; compare a smaller range")));
     else if (found || fits(apply, args, target, key, &none))
         answer_fits(apply, (struct slice){0}, found, &none);
     else

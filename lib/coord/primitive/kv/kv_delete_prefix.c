@@ -3,7 +3,7 @@
 
 #include "coord/access/access.h"
 #include "coord/budget.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 
 static const struct field delete_prefix_fields[] = {
     FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
@@ -109,9 +109,9 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
     const struct kv_delete_prefix_args *args = arguments;
     struct kv_delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
     if (!args->prefix.size && !args->from.size && !args->to.size) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply, "no keys are selected; set prefix, from or to",
-                                              "say which keys: a prefix, or from and to")));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            slice_text(DETAIL(apply, OLD_NO_KEYS, "no keys are selected; set prefix, from or to")));
         return;
     }
     if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))
@@ -132,14 +132,13 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
     if (result->more && !limited) {
         kv_refuse_limit(
             apply, KV_DELETE_MAX,
-            before ? slice_text(DETAIL(apply,
-                                       "a transaction can delete at most 10,000 keys in total; set limit, or "
-                                       "split the transaction",
-                                       "a transaction deletes no more than one request may"))
-                   : slice_text(DETAIL(
-                         apply,
-                         "more than 10,000 keys match; set limit, and repeat the request while more is true",
-                         "give a limit, and repeat while there are more")));
+            before
+                ? slice_text(DETAIL(apply, OLD_TXN_DELETES,
+                                    "a transaction can delete at most 10,000 keys in total; set limit, or "
+                                    "split the transaction"))
+                : slice_text(DETAIL(
+                      apply, OLD_DELETE_SIZE,
+                      "more than 10,000 keys match; set limit, and repeat the request while more is true")));
         return;
     }
     if (bulk && !keys_fit(apply, found)) return;

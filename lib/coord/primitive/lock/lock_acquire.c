@@ -1,5 +1,5 @@
 /* Acquiring one lock. */
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
@@ -79,19 +79,17 @@ static bool sensible(struct apply *apply, const struct acquire_args *args)
     const char *why = NULL;
     bool semaphore = args->mode == LOCK_SEMAPHORE;
     if (args->lease && args->ttl_ms)
-        why = DETAIL(apply,
-                     "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
-                     "omit one of them",
-                     "a lock lives as long as its lease: give either lease or ttl");
+        why = DETAIL(apply, OLD_LOCK_TTL,
+                     "lease and ttl cannot be combined, because the grant lasts as long as the lease; omit "
+                     "one of them");
     else if (semaphore && !args->limit)
-        why = DETAIL(apply, "limit is required with mode=semaphore; set it to the total number of permits",
-                     "a semaphore needs a limit");
+        why = DETAIL(apply, OLD_NO_LIMIT,
+                     "limit is required with mode=semaphore; set it to the total number of permits");
     else if (!semaphore && (args->limit || args->permits))
-        why = DETAIL(apply, "permits and limit apply only to a semaphore; omit them or set mode=semaphore",
-                     "only a semaphore has permits and a limit");
+        why = DETAIL(apply, OLD_NO_SEMAPHORE,
+                     "permits and limit apply only to a semaphore; omit them or set mode=semaphore");
     else if (args->reentrant && !args->lease)
-        why = DETAIL(apply, "reentrant requires lease; create a lease and pass its ID",
-                     "only a lease that is named can take a lock again");
+        why = DETAIL(apply, OLD_REENTRANT, "reentrant requires lease; create a lease and pass its ID");
     if (why)
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
     else if (semaphore && args->permits > args->limit)
@@ -158,10 +156,9 @@ static bool granted_now(struct lock *lock, const struct lock_request *request,
         lock_refuse_second_grant(lock);
     else
         apply_answer_detail(lock->apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(lock, 0),
-                            slice_text(DETAIL(lock->apply,
-                                              "the lock is not available, and a transaction does not "
-                                              "wait; acquire the lock in a separate request",
-                                              "a transaction does not wait")));
+                            slice_text(DETAIL(lock->apply, OLD_LOCK_WAITS,
+                                              "the lock is not available, and a transaction does not wait; "
+                                              "acquire the lock in a separate request")));
     return false;
 }
 
@@ -246,11 +243,9 @@ static void refuse_second_upgrade(struct lock *lock, const struct lock_request *
         (struct lock_cycle_step){first->lease, request->lease, first->attributes.owner, lock->name, false};
     apply_answer_detail(lock->apply, OUTCOME_DEADLOCK, &lock_held_record,
                         lock_facts_of_cycle(lock, (struct list){steps, 2}),
-                        slice_text(DETAIL(lock->apply,
-                                          "another holder is already waiting to upgrade, so each would "
-                                          "wait for the other; release the lock and acquire it again",
-                                          "another holder waits for its upgrade already; each would "
-                                          "wait for the other: release and take it anew")));
+                        slice_text(DETAIL(lock->apply, OLD_TWO_UPGRADES,
+                                          "another holder is already waiting to upgrade, so each would wait "
+                                          "for the other; release the lock and acquire it again")));
 }
 
 static void upgrade(struct lock *lock, struct lock_request *request, const struct holder_row *holder,
@@ -425,9 +420,8 @@ void lock_acquire(struct apply *apply, const void *arguments)
     if (request.takes_over && !request.attributes.owner.size) {
         apply_answer_detail(
             apply, OUTCOME_SENSELESS, NULL, NULL,
-            slice_text(DETAIL(apply,
-                              "on_conflict=takeover requires owner; pass the owner of the hold to replace",
-                              "on_conflict=takeover needs an owner: the one that the dead holder gave")));
+            slice_text(DETAIL(apply, OLD_TAKEOVER,
+                              "on_conflict=takeover requires owner; pass the owner of the hold to replace")));
         return;
     }
     if (args->lease) lease_touch(apply, args->lease);

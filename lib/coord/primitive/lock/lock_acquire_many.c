@@ -1,5 +1,5 @@
 /* Several locks in one request: the commands. */
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/lock/lock_many.h"
 
 #include "base/check.h"
@@ -43,18 +43,16 @@ static const char *senseless(const struct apply *apply, const struct acquire_arg
 {
     const struct slice *names = args->names.items;
     if (args->lease && args->ttl_ms)
-        return DETAIL(apply,
-                      "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
-                      "omit one of them",
-                      "a lock lives as long as its lease: give either lease or ttl");
-    if (!args->names.count) return DETAIL(apply, "names is empty; list at least one lock", "names is empty");
+        return DETAIL(apply, OLD_LOCK_TTL,
+                      "lease and ttl cannot be combined, because the grant lasts as long as the lease; omit "
+                      "one of them");
+    if (!args->names.count) return DETAIL(apply, OLD_NO_NAMES, "names is empty; list at least one lock");
     for (size_t i = 0; i < args->names.count; i++) {
         if (!names[i].size || names[i].size > 255)
-            return DETAIL(apply, "each item of names must have 1 to 255 bytes", "a name has 1 to 255 bytes");
+            return DETAIL(apply, OLD_NAME_SIZE, "each item of names must have 1 to 255 bytes");
         for (size_t k = 0; k < i; k++)
             if (slice_equal(names[i], names[k]))
-                return DETAIL(apply, "names contains a duplicate; list each lock once",
-                              "a name stands twice in names");
+                return DETAIL(apply, OLD_NAME_TWICE, "names contains a duplicate; list each lock once");
     }
     return NULL;
 }
@@ -131,12 +129,10 @@ static bool served_from_holds(struct apply *apply, struct lock *locks, const str
     struct lock_granted_item *items = arena_alloc(apply->arena, holds->wanted * sizeof *items);
     if (!holds->count) return false;
     if (holds->enough < holds->wanted) {
-        apply_answer_detail(
-            apply, OUTCOME_PARTLY_HELD, &lock_held_record, lock_facts(holds->last, 0),
-            slice_text(DETAIL(apply,
-                              "the lease already holds some of the locks in names; request only the "
-                              "others, or release those first",
-                              "ask for the others only, or release what it holds first")));
+        apply_answer_detail(apply, OUTCOME_PARTLY_HELD, &lock_held_record, lock_facts(holds->last, 0),
+                            slice_text(DETAIL(apply, OLD_SOME_HELD,
+                                              "the lease already holds some of the locks in names; request "
+                                              "only the others, or release those first")));
         return true;
     }
     uint64_t timer;

@@ -1,5 +1,5 @@
 /* Locks out of their course: handed over, and taken away by an operator. */
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
@@ -85,10 +85,9 @@ void lock_transfer(struct apply *apply, const void *arguments)
                (request.lease && lock_held_by(&lock, request.lease, &other))) {
         apply_answer_detail(
             apply, OUTCOME_MODE_CONFLICT, &lock_held_record, lock_facts(&lock, 0),
-            slice_text(DETAIL(apply,
-                              "the recipient in to already holds the lock, or its request is "
-                              "incompatible with the other holders; choose a different recipient",
-                              "the one it should go to does not fit beside the other holders")));
+            slice_text(DETAIL(apply, OLD_RECIPIENT,
+                              "the recipient in to already holds the lock, or its request is incompatible "
+                              "with the other holders; choose a different recipient")));
     } else if (lock_closes_cycle(apply, &request, &(struct loaded_locks){&lock, 1, &request}, &cycle)) {
         apply_answer(apply, OUTCOME_DEADLOCK, &lock_held_record, lock_facts_of_cycle(&lock, cycle));
     } else if (!lock_may_grant(&lock)) {

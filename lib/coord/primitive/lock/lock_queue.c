@@ -1,5 +1,5 @@
 /* Grants, ends and waits: how a lock goes from one to the next. */
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
@@ -32,9 +32,8 @@ void lock_refuse_second_grant(struct lock *lock)
 {
     apply_answer_detail(
         lock->apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(lock, 0),
-        slice_text(DETAIL(lock->apply,
-                          "a transaction can grant each lock only once; split it into two requests",
-                          "a transaction grants a lock at most once")));
+        slice_text(DETAIL(lock->apply, OLD_GRANTED_TWICE,
+                          "a transaction can grant each lock only once; split it into two requests")));
 }
 
 /* Nobody waits whose place is before that of the request. */

@@ -1,7 +1,7 @@
 /* Claims: queue.claim, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
 #include "coord/primitive/queue/queue_claim.h"
 
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/queue/queue_operations.h"
@@ -195,12 +195,10 @@ const struct operation_result *queue_finished_only(struct apply *apply, const st
 static bool usable(struct apply *apply, const struct claim_ask *request)
 {
     if (request->lease && request->ttl_ms)
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
-            slice_text(DETAIL(apply,
-                              "lease and ttl cannot be combined, because a claim lasts as long as its lease; "
-                              "specify only one of them",
-                              "claims live as long as their lease: give either lease or ttl")));
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            slice_text(DETAIL(apply, OLD_CLAIM_TTL,
+                                              "lease and ttl cannot be combined, because a claim lasts as "
+                                              "long as its lease; specify only one of them")));
     else if (!request->lease)
         return true;
     else if (object_lease_usable(apply, request->lease)) {

@@ -1,7 +1,7 @@
 /* Queues as operators see to them: their settings; pause, resume, drain, delete. */
 #include "base/check.h"
 #include "coord/access/access_later.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
 
@@ -146,12 +146,11 @@ static struct slice senseless(const struct apply *apply, const struct put_args *
 {
     const struct queue_config *config = &args->config;
     if (config->backoff_ms > config->backoff_max_ms)
-        return slice_text(DETAIL(apply,
-                                 "backoff is longer than backoff_max; lower backoff or raise backoff_max",
-                                 "backoff is longer than backoff_max"));
+        return slice_text(DETAIL(apply, OLD_BACKOFF,
+                                 "backoff is longer than backoff_max; lower backoff or raise backoff_max"));
     if (slice_equal(config->dead_letter, args->queue))
-        return slice_text(DETAIL(apply, "a queue cannot be its own dead_letter; name a different queue",
-                                 "a queue cannot be its own dead_letter"));
+        return slice_text(DETAIL(apply, OLD_OWN_DEAD_LETTER,
+                                 "a queue cannot be its own dead_letter; name a different queue"));
     return (struct slice){0};
 }
 
@@ -220,10 +219,9 @@ static void put(struct apply *apply, const struct put_args *args, bool names_dea
     } else if (ages && queue.row.counts[TASK_READY] > AGAIN_MAX) {
         refuse(apply, OUTCOME_QUEUE_NOT_EMPTY,
                arena_printf(apply->arena,
-                            DETAIL(apply,
+                            DETAIL(apply, OLD_AGING,
                                    "aging can only be changed while at most %d tasks are ready; retry when "
-                                   "the backlog is smaller",
-                                   "aging can be changed while at most %d tasks are ready"),
+                                   "the backlog is smaller"),
                             AGAIN_MAX));
     } else {
         if (names_dead_letter) take_dead_letter_caller(&queue, args->config.dead_letter);
@@ -332,11 +330,11 @@ static struct slice tied(struct queue *queue)
         if (task.letter_due)
             return SLICE("dead tasks are still being copied to the dead-letter queue; try again");
         else if (task.dependants || task.parents)
-            return arena_printf(queue->apply->arena,
-                                DETAIL(queue->apply,
-                                       "task %llu has dependencies or dependent tasks; purge the queue first",
-                                       "task %llu depends on others, or they on it: purge the queue first"),
-                                (unsigned long long)task.id);
+            return arena_printf(
+                queue->apply->arena,
+                DETAIL(queue->apply, OLD_DEPENDENCIES,
+                       "task %llu has dependencies or dependent tasks; purge the queue first"),
+                (unsigned long long)task.id);
     return (struct slice){0};
 }
 
@@ -377,9 +375,8 @@ void queue_delete(struct apply *apply, const void *arguments)
         count > QUEUE_MANY_MAX
             ? arena_printf(
                   apply->arena,
-                  DETAIL(apply,
-                         "the queue has %llu tasks, but at most %d can be deleted with it; purge it first",
-                         "it has %llu tasks, and at most %d can go with it: purge it first"),
+                  DETAIL(apply, OLD_QUEUE_SIZE,
+                         "the queue has %llu tasks, but at most %d can be deleted with it; purge it first"),
                   (unsigned long long)count, QUEUE_MANY_MAX)
             : tied(&queue);
     if (why.size) {

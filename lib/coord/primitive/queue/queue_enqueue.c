@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/budget.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
 
@@ -223,9 +223,8 @@ static bool read_parents(struct apply *apply, struct list after, struct list *pa
             *detail = arena_printf(
                 apply->arena,
                 DETAIL(
-                    apply,
-                    "after: there is no task \"%.*s\"; it may have been deleted after its retention period",
-                    "after: there is no task \"%.*s\""),
+                    apply, OLD_NO_DEPENDENCY,
+                    "after: there is no task \"%.*s\"; it may have been deleted after its retention period"),
                 SLICE_ARGS(texts[i]));
             return false;
         }
@@ -403,22 +402,18 @@ static const char *senseless(const struct apply *apply, const struct task_spec *
     uint64_t wait_ms = spec->delay_ms;
     if (spec->not_before_ms > wall_time_ms(apply)) wait_ms = spec->not_before_ms - wall_time_ms(apply);
     if (spec->delay_ms && spec->not_before_ms)
-        return DETAIL(apply, "delay and not_before cannot be combined; specify only one of them",
-                      "give either delay or not_before");
+        return DETAIL(apply, OLD_TWO_STARTS,
+                      "delay and not_before cannot be combined; specify only one of them");
     if (wait_ms > QUEUE_DURATION_MAX_MS)
-        return DETAIL(apply, "not_before must be at most 366 days in the future",
-                      "not_before is more than 366 days away");
+        return DETAIL(apply, OLD_LATE_START, "not_before must be at most 366 days in the future");
     if (spec->deadline_ms && wait_ms >= spec->deadline_ms)
         return DETAIL(
-            apply,
-            "deadline would pass before the task can be claimed; use a longer deadline or an earlier start",
-            "its deadline is over before it may be claimed");
+            apply, OLD_EARLY_DEADLINE,
+            "deadline would pass before the task can be claimed; use a longer deadline or an earlier start");
     if (!spec->key.size && (spec->dedup || spec->duplicate))
-        return DETAIL(apply, "dedup and duplicate require a key; set key, or omit them",
-                      "dedup and duplicate are about a key: give one");
+        return DETAIL(apply, OLD_DEDUP_KEY, "dedup and duplicate require a key; set key, or omit them");
     if (spec->dedup == DEDUP_OFF && spec->duplicate)
-        return DETAIL(apply, "duplicate has no effect with dedup=off; omit one of them",
-                      "with dedup off there are no duplicates");
+        return DETAIL(apply, OLD_DEDUP_OFF, "duplicate has no effect with dedup=off; omit one of them");
     return NULL;
 }
 
@@ -495,9 +490,8 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
 
 static struct slice naming(struct apply *apply, size_t which, struct slice detail)
 {
-    return arena_printf(apply->arena,
-                        DETAIL(apply, "task #%zu of the batch: %.*s", "#%zu of the tasks: %.*s"), which + 1,
-                        SLICE_ARGS(detail));
+    return arena_printf(apply->arena, DETAIL(apply, OLD_BATCH_TASK, "task #%zu of the batch: %.*s"),
+                        which + 1, SLICE_ARGS(detail));
 }
 
 static const char *rejection_text(const struct apply *apply, enum outcome outcome)
@@ -507,9 +501,9 @@ static const char *rejection_text(const struct apply *apply, enum outcome outcom
         return "the tasks that the batch replaces or depends on are too large in total, so nothing was "
                "enqueued; split the batch";
     if (outcome == OUTCOME_QUEUE_DRAINING)
-        return DETAIL(apply, "the queue is draining and accepts no new tasks until it is resumed",
-                      "the queue drains: it takes no more tasks");
-    return DETAIL(apply, "an unfinished task already has this key", "a live task has that key");
+        return DETAIL(apply, OLD_DRAINING,
+                      "the queue is draining and accepts no new tasks until it is resumed");
+    return DETAIL(apply, OLD_TASK_KEY, "an unfinished task already has this key");
 }
 
 static void refuse_all(struct apply *apply, const struct enqueue_many_args *args, enum outcome outcome,
@@ -528,14 +522,13 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
     size_t needed = 0;
     if (!args->tasks.count)
         refuse_senseless(
-            apply, slice_text(DETAIL(apply, "tasks is empty; specify at least one task", "tasks is empty")));
+            apply, slice_text(DETAIL(apply, OLD_NO_TASKS, "tasks is empty; specify at least one task")));
     for (size_t i = 0; i < args->tasks.count; i++) {
         const char *why = senseless(apply, &items[i].spec);
         needed += items[i].spec.after.count;
         if (needed > AFTER_TOGETHER_MAX)
-            why = DETAIL(apply,
-                         "the after lists of the batch have more than 10,000 IDs in total; split the batch",
-                         "after has more than 10,000 ids, of all tasks together");
+            why = DETAIL(apply, OLD_AFTER_SIZE,
+                         "the after lists of the batch have more than 10,000 IDs in total; split the batch");
         if (!why) continue;
         refuse_senseless(apply, naming(apply, i, slice_text(why)));
         return false;

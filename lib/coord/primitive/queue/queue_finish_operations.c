@@ -2,7 +2,7 @@
  * it.
  */
 #include "base/check.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/queue/queue_operations.h"
 
 /* --- what is answered --- */
@@ -187,12 +187,10 @@ void queue_fail(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     if (args->failing.permanent && args->failing.retry_after_ms) {
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
-            slice_text(DETAIL(apply,
-                              "permanent and retry_after cannot be combined, because a permanent failure is "
-                              "not retried; specify only one of them",
-                              "what failed for good is not tried again: give permanent or retry_after")));
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            slice_text(DETAIL(apply, OLD_PERMANENT,
+                                              "permanent and retry_after cannot be combined, because a "
+                                              "permanent failure is not retried; specify only one of them")));
         return;
     }
     if (!claim_load(apply, &args->claim, &queue, &task)) return;

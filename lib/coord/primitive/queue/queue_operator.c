@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/access/access_later.h"
 #include "coord/budget.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/queue_redrive.h"
@@ -165,10 +165,9 @@ void queue_purge(struct apply *apply, const void *arguments)
     }
     if (!task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
         refuse(apply, OUTCOME_SENSELESS,
-               DETAIL(apply,
+               DETAIL(apply, OLD_PURGE_CURSOR,
                       "cursor is not valid for this purge; pass the cursor of the previous response, with "
-                      "the same state",
-                      "the cursor is not of such a purge"));
+                      "the same state"));
         return;
     }
     struct many_result *result = result_of(apply, args);
@@ -279,10 +278,9 @@ static bool redrive_one(struct redrive *redrive, const struct many_args *args, s
     }
     if (task_is_terminal(task.state) && task.state != TASK_DEAD) {
         refuse(apply, OUTCOME_TASK_OVER,
-               DETAIL(apply,
+               DETAIL(apply, OLD_NOT_DEAD,
                       "the task is done, cancelled or expired, and only dead tasks can be redriven; enqueue "
-                      "a new task instead",
-                      "only tasks that are dead can be redriven"));
+                      "a new task instead"));
         return false;
     }
     if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) source = dead_letter_source(redrive, &task);
@@ -378,10 +376,9 @@ void queue_redrive(struct apply *apply, const void *arguments)
     enum task_state state = args->which == REDRIVE_SCHEDULED ? TASK_SCHEDULED : TASK_DEAD;
     if (!task_scan_begin(&scan, apply, args->queue, with_copies ? 0 : state, args->cursor)) {
         refuse(apply, OUTCOME_SENSELESS,
-               DETAIL(apply,
+               DETAIL(apply, OLD_REDRIVE_CURSOR,
                       "cursor is not valid for this redrive; pass the cursor of the previous response, with "
-                      "the same state",
-                      "the cursor is not of such a redrive"));
+                      "the same state"));
         return;
     }
     if (args->id.size) {

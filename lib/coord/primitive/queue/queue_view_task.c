@@ -1,7 +1,7 @@
 /* What is shown of tasks. */
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/object/page.h"
 #include "coord/primitive/queue/queue_operations.h"
@@ -517,10 +517,9 @@ void queue_list_tasks(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
     } else if (!fill_page(page, &queue, args)) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply,
+                            slice_text(DETAIL(apply, OLD_TASKS_CURSOR,
                                               "cursor is not valid for this list; pass the cursor of the "
-                                              "previous page, with the same state",
-                                              "the cursor is not of such a list")));
+                                              "previous page, with the same state")));
     } else {
         apply_answer(apply, OUTCOME_OK, &task_list_record, page);
     }

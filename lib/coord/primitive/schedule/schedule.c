@@ -2,7 +2,7 @@
 #include "coord/primitive/schedule/schedule.h"
 
 #include "coord/access/access_later.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -71,17 +71,16 @@ static const char *nonsense(const struct apply *apply, const struct schedule_con
     struct zone zone;
     const char *why;
     if (!config->cron.size == !config->every_ms)
-        return DETAIL(apply, "specify exactly one of cron and every", "give either cron or every");
+        return DETAIL(apply, OLD_CRON_OR_EVERY, "specify exactly one of cron and every");
     if (config->cron.size && !cron_parse(config->cron, &cron, &why))
-        return DETAIL(apply, "cron is not a valid pattern; use five fields, such as 30 2 * * *",
-                      "cron is malformed");
+        return DETAIL(apply, OLD_BAD_CRON,
+                      "cron is not a valid pattern; use five fields, such as 30 2 * * *");
     if (!zone_of(config->time_zone, &zone))
-        return DETAIL(apply, "time_zone is not a valid time zone; use a name such as Europe/Berlin",
-                      "time_zone is malformed");
+        return DETAIL(apply, OLD_BAD_ZONE,
+                      "time_zone is not a valid time zone; use a name such as Europe/Berlin");
     if (config->every_ms && config->jitter_ms >= config->every_ms) return "jitter must be less than every";
     if (config->end_ms && config->end_ms < config->start_ms)
-        return DETAIL(apply, "end is before start; set a later end or an earlier start",
-                      "end is before start");
+        return DETAIL(apply, OLD_EARLY_END, "end is before start; set a later end or an earlier start");
     return NULL;
 }
 

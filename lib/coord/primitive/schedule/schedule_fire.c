@@ -3,7 +3,7 @@
 #include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/level.h"
-#include "coord/old_detail.h"
+#include "coord/legacy/details.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/schedule/schedule.h"
 
@@ -130,8 +130,8 @@ static struct slice rejection_text(const struct schedule *schedule, enum outcome
 {
     if (outcome == OUTCOME_QUEUE_FULL) return SLICE("the queue is full");
     if (outcome != OUTCOME_QUEUE_DRAINING) return slice_text(outcome_facts(outcome)->code);
-    return slice_text(DETAIL(schedule->apply, "the queue is draining and accepts no new tasks",
-                             "the queue drains: it takes no more tasks"));
+    return slice_text(
+        DETAIL(schedule->apply, OLD_DRAINING, "the queue is draining and accepts no new tasks"));
 }
 
 /* Records what the queue said. */
