@@ -91,9 +91,9 @@ static MDB_val mark_key(void)
 int state_put_mark(struct state *state, bool staged)
 {
     struct state_mark mark = state->frozen.mark;
-    uint64_t format = staged                                ? FORMAT_STAGED
-                      : state->frozen.level == LEVEL_OLDEST ? FORMAT_OF_LEVEL_1
-                                                            : FORMAT;
+    uint64_t format = staged                                     ? FORMAT_STAGED
+                      : state->frozen.level < STATE_FORMAT_LEVEL ? FORMAT_OF_LEVEL_1
+                                                                 : FORMAT;
     const uint64_t numbers[MARK_NUMBERS] = {format,    state->cluster, state->node, mark.applied,
                                             mark.term, mark.time_ms,   mark.digest};
     struct buffer bytes = {0};

@@ -18,6 +18,7 @@
 #ifndef COORDD_COORD_BUDGET_H
 #define COORDD_COORD_BUDGET_H
 
+#include "coord/apply.h"
 #include "coord/level.h"
 
 enum {

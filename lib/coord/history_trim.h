@@ -7,7 +7,6 @@
 
 enum {
     HISTORY_TRIM_CODE = 122,
-    HISTORY_TRIM_LEVEL = 6,
     HISTORY_TRIM_BYTES = 1024 * 1024 /* One entry removes at most this much, plus one row. */
 };
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "coord/apply.h"
 #include "coord/legacy/details.h"
 #include "coord/store/key.h"
 #include "coord/journal/journal.h"

@@ -11,6 +11,7 @@
  *   - For a behavior, add a line to LEVEL_RULES, keep both branches in the code, and choose between them with
  *     rule_holds. Each rule names one behavior, so never reuse a rule because it has the right level. If the
  *     old branch is more than a guard, it goes into legacy/.
+ *   - For code that runs outside an entry, add a *_LEVEL constant below, and compare the level with it.
  *   - For a wider range of values, set `.max_first` and `.max_level` in the field's table, or extend
  *     cron_level or zone_level.
  *   - For an operation or a field of any record, set `.level` in its table. Below that level, requests that
@@ -22,12 +23,32 @@
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 
-#include "coord/apply.h"
+#include "coord/codec/record.h"
+
+struct apply;
+struct rows;
 
 #ifndef COORDD_LEVEL /* Tests override this to build a version with one more level. */
 #define COORDD_LEVEL 6
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
+
+/* The first level of each feature that has no rule, because the codec, a table or the node decides on it. */
+enum {
+    STATE_FORMAT_LEVEL = 2,       /* The state file has a format that the first release cannot open. */
+    ACCESS_LEVEL = 3,             /* Access control is available. */
+    CRON_SYNTAX_LEVEL = 3,        /* A cron pattern can use the extended syntax (cron_level). */
+    ZONE_LISTED_LEVEL = 3,        /* A stored time zone can list its transitions. */
+    JSON_AS_SENT_LEVEL = 3,       /* JSON fields are no longer reduced to their shortest form. */
+    CANONICAL_DEFAULTS_LEVEL = 3, /* RECORD_CANONICAL omits the defaults of fields added since this level. */
+    TOKEN_IN_GET_LEVEL = 3,       /* Grants added since this level use `get` if they have no `check`. */
+    ACCESS_ADMINS_LEVEL = 5,      /* Nodes report which admin tokens they accept. */
+    FRACTION_LEVEL = 5,           /* Fractions are stored without being rounded up. */
+    ISSUER_LEVEL = 5,             /* JWT issuers are available. */
+    ISSUER_REVISION_LEVEL = 6,    /* An issuer has a revision. */
+    HISTORY_TRIM_LEVEL = 6,       /* The leader can trim the event history to free disk space. */
+    WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
+};
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */
 #define LEVEL_RULES(X)                                                                                       \

@@ -190,7 +190,7 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
     if (lease && !lease_get(apply, lease, &row)) return true;
     if (for_retry && is_lost(apply, granted)) return true;
     const struct operation *check = sibling_operation(apply, granted->operation, "check");
-    if (!check && granted->operation->undo && granted->operation->level >= 3)
+    if (!check && granted->operation->undo && granted->operation->level >= TOKEN_IN_GET_LEVEL)
         return !still_has_token(apply, sibling_operation(apply, granted->operation, "get"), shape,
                                 granted->data);
     return check && is_stale(apply, check, shape, granted->data);

@@ -12,9 +12,9 @@
 #define COORDD_COORD_WAIT_ABORT_H
 
 #include "coord/apply.h"
+#include "coord/level.h"
 
 enum {
-    WAIT_ABORT_LEVEL = 6,
     WAIT_ABORT_ID_SIZE = 16,
     WAIT_ABORT_KEPT_MS = 2 * 60 * 1000, /* A request with an abort ID must wait for less than this. */
 };

@@ -20,10 +20,10 @@
 #define COORDD_COORD_ACCESS_H
 
 #include "coord/apply.h"
+#include "coord/level.h"
 #include "coord/store/key.h"
 
 enum {
-    ACCESS_LEVEL = 3,          /* The cluster feature level that access control requires. */
     ACCESS_RULES_MAX = 1000,   /* Per policy. */
     ACCESS_POLICIES_MAX = 100, /* Per token. */
     ACCESS_PATH_MAX = 500,     /* The size of a rule's path in bytes. */

@@ -14,7 +14,7 @@
 
 #include "coord/access/access.h"
 
-enum { ACCESS_ADMINS_LEVEL = 5, ADMIN_ID_SIZE = 8, ADMIN_IDS_SIZE = 2 * ADMIN_ID_SIZE };
+enum { ADMIN_ID_SIZE = 8, ADMIN_IDS_SIZE = 2 * ADMIN_ID_SIZE };
 
 /* The ids of the admin tokens of one node, concatenated. */
 struct admin_ids {

@@ -1,6 +1,7 @@
 #include "coord/calendar/cron.h"
 
 #include "coord/codec/time_text.h"
+#include "coord/level.h"
 
 enum {
     DAY_S = 24 * 3600,
@@ -242,7 +243,7 @@ uint64_t cron_level(struct slice text)
 {
     struct cron cron;
     const char *why;
-    return cron_parse(text, &cron, &why) && cron.newer ? 3 : 0;
+    return cron_parse(text, &cron, &why) && cron.newer ? CRON_SYNTAX_LEVEL : 0;
 }
 
 /* --- the next firing --- */

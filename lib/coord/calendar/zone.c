@@ -1,6 +1,7 @@
 #include "coord/calendar/zone.h"
 
 #include "base/check.h"
+#include "coord/level.h"
 
 enum {
     DAY_S = 24 * 3600,

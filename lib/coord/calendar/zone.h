@@ -22,7 +22,6 @@
 
 enum {
     ZONE_TEXT_MAX = 255,
-    ZONE_LISTED_LEVEL = 3,
     ZONE_LISTED_MAX = 40,                /* 10 years for a zone with four transitions per year */
     ZONE_LISTED_APART_S = 2 * 24 * 3600, /* minimum gap; at least the difference of any two offsets */
 };

@@ -1,6 +1,7 @@
 /* Parses the time zones that users enter, and looks up names in the built-in table. */
 #include "coord/codec/time_text.h"
 #include "coord/calendar/zone.h"
+#include "coord/level.h"
 
 #include <stdio.h>
 

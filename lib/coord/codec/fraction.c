@@ -1,6 +1,7 @@
 #include "coord/codec/fraction.h"
 
 #include "coord/codec/time_text.h"
+#include "coord/level.h"
 
 #include <stdio.h>
 

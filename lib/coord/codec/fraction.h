@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 
-enum { FRACTION_ONE = 1000000, FRACTION_LEVEL = 5 };
+enum { FRACTION_ONE = 1000000 };
 #define FRACTION_MARK ((uint64_t)1 << 52)
 
 static inline uint64_t fraction_millionths(uint64_t stored)

@@ -6,6 +6,7 @@
 #include "base/json_read.h"
 #include "coord/calendar/cron.h"
 #include "coord/codec/fraction.h"
+#include "coord/level.h"
 #include "coord/operation.h"
 
 size_t record_item_size(const struct field *field)
@@ -118,7 +119,7 @@ static void encode_bytes(const struct field *field, struct slice bytes, uint64_t
     if ((field->flags & FIELD_SECRET) && level == RECORD_CANONICAL)
         return; /* made anew for each request: it says nothing of what was asked */
     if (field->type == FIELD_ZONE) bytes = zone_stored_at(bytes, level);
-    if (field->type == FIELD_JSON && (level < 3 || level == RECORD_CANONICAL))
+    if (field->type == FIELD_JSON && (level < JSON_AS_SENT_LEVEL || level == RECORD_CANONICAL))
         bytes = json_shortest(bytes, &shortest);
     tag(field, true, out);
     encode_sized(out, bytes);
@@ -149,7 +150,8 @@ void record_encode_at(const struct record *record, const void *data, uint64_t le
             encode_sized_field(field, data, level, out);
             continue;
         }
-        if (level == RECORD_CANONICAL && field->level >= 3 && number == field->initial) continue;
+        if (level == RECORD_CANONICAL && field->level >= CANONICAL_DEFAULTS_LEVEL && number == field->initial)
+            continue;
         if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
         tag(field, false, out);
         buffer_add_varint(out, number);

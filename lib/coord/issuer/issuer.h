@@ -17,13 +17,7 @@
 /* The identity of a JWT is "jwt:NAME:SUBJECT". The name of an issuer has no colon. */
 #define ISSUER_IDENTITY_PREFIX "jwt:"
 
-enum {
-    ISSUER_CODE = 15,
-    ISSUER_LEVEL = 5,
-    ISSUER_REVISION_LEVEL = 6,
-    ISSUER_NAME_MAX = 64,
-    ISSUER_BINDINGS_MAX = 1000
-};
+enum { ISSUER_CODE = 15, ISSUER_NAME_MAX = 64, ISSUER_BINDINGS_MAX = 1000 };
 
 extern const struct primitive issuer_primitive;
 

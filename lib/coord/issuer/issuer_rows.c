@@ -6,6 +6,7 @@
 #include "base/json_read.h"
 #include "coord/access/access.h"
 #include "coord/budget.h"
+#include "coord/level.h"
 
 enum { CLAIMS_MAX = 4096, BUDGET_INDEX_ROW = 10 };
 
