@@ -16,6 +16,7 @@
 #include "coord/level.h"
 #include "coord/lease/lease.h"
 #include "coord/codec/time_text.h"
+#include "tests/script/output.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
 
@@ -49,7 +50,7 @@ static void print_answer(struct script *script, const struct answer *answer)
     if (answer->shape) {
         const void *data = record_copy(answer->shape, answer->data, &script->arena, remaining, script);
         buffer_add_byte(&script->out, ' ');
-        record_json(answer->shape, data, &(struct json){&script->out, false});
+        output_record(answer->shape, data, &script->out);
     }
     if (answer->detail.size) buffer_printf(&script->out, " (%.*s)", SLICE_ARGS(answer->detail));
     buffer_add_byte(&script->out, '\n');
@@ -219,7 +220,7 @@ static void print_events(struct script *script, uint64_t after)
         for (; event; event = event->next) {
             buffer_printf(&script->out, "%llu %s %.*s ", (unsigned long long)event->revision,
                           event->kind->name, SLICE_ARGS(event->path));
-            record_json(event->shape, event->data, &(struct json){&script->out, false});
+            output_record(event->shape, event->data, &script->out);
             buffer_add_byte(&script->out, '\n');
         }
     }
@@ -309,6 +310,7 @@ static unsigned run_file(struct script *script, struct slice text, struct buffer
         script->out.size = 0;
         run(script, slice_skip(line, 2));
         arena_reset(&script->arena);
+        output_select(expected, &script->out);
         buffer_add_slice(anew, buffer_slice(&script->out));
         if (slice_equal(expected, buffer_slice(&script->out))) continue;
         wrong++;
