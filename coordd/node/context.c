@@ -1,13 +1,9 @@
 /* See context.h. */
 #include "coordd/node/context.h"
 
-#include "coord/coord.h"
-#include "coord/level.h"
 #include "coord/wall_time.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/presence.h"
-#include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
@@ -66,21 +62,17 @@ void node_ignore_cluster_flags(struct node *node)
     node->settings.join = node->settings.initial_cluster = NULL;
 }
 
+bool node_misconfigured(const struct node *node)
+{
+    if (node->settings.misconfigured) *node->settings.misconfigured = true;
+    return false;
+}
+
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     node->payload.size = 0;
     wire_encode(kind, data, &node->payload);
     return peers_send(node->peers, to, buffer_slice(&node->payload));
-}
-
-uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
-                      uint64_t request)
-{
-    struct command command = {entry_time_next(node),          operation, origin, request, args,
-                              presence_sessions(node, origin)};
-    node->payload.size = 0;
-    command_encode_at(&command, level_of(node->rows), &node->payload);
-    return raft_propose(node->raft, RAFT_COMMAND, buffer_slice(&node->payload));
 }
 
 uint64_t node_hold_ms(const struct node *node)

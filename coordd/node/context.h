@@ -1,5 +1,4 @@
-/* struct node, and the services that all of its modules use: the time, the Raft status, sending and
- * proposing.
+/* struct node, and the services that all of its modules use: the time, the Raft status and sending.
  *
  * Any file may read any field. A struct is changed only by the source file that belongs to the header which
  * defines it; tests/tidy/rules.py checks this. The context itself is filled by startup.c and afterwards
@@ -68,9 +67,6 @@ struct node {
 /* --- services for all modules --- */
 
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data);
-/* Appends a command to the leader's log and returns its index, or 0 if this node cannot append. */
-uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
-                      uint64_t request);
 /* Returns the term in which this node can have commands proposed, by itself or by a known leader, or 0. */
 uint64_t node_open_term(const struct node *node);
 /* Returns how long a request may wait for a leader. */
@@ -80,6 +76,8 @@ uint64_t node_hold_ms(const struct node *node);
 uint64_t node_read_time_ms(const struct node *node);
 /* Returns "" if the configuration has no such member. */
 const char *node_member_name(const struct node *node, uint64_t id);
+/* Records that the node fails to start because of its settings. Always returns false. */
+bool node_misconfigured(const struct node *node);
 
 /* Makes the next turn start without waiting for input. */
 static inline void node_run_again(struct node *node)

@@ -12,6 +12,7 @@
 #include "coord/level.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/wire.h"
 #include "storage/disk.h"
 

@@ -42,12 +42,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-bool node_misconfigured(const struct node *node)
-{
-    if (node->settings.misconfigured) *node->settings.misconfigured = true;
-    return false;
-}
-
 /* The log returns its entries without payloads, but Raft needs the payloads of those that are not applied
  * yet. Returns false if these entries or the state need a newer version of coordd. */
 static bool load_payloads(struct node *node, struct raftlog_found *found, uint64_t applied,

@@ -11,7 +11,4 @@ struct node;
  * Returns false with a message for the operator in `error`. */
 bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size);
 
-/* Records that the node fails to start because of its settings. Always returns false. */
-bool node_misconfigured(const struct node *node);
-
 #endif

@@ -8,6 +8,7 @@
 #include "coord/lease/lease.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 
 enum {
     /* The history is trimmed to the first size when it exceeds the second. */

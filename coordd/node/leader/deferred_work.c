@@ -4,6 +4,7 @@
 #include "coord/coord.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/time/entry_time.h"
 
 enum {

@@ -6,6 +6,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
+#include "coordd/node/propose.h"
 
 enum {
     /* Ending this many leases without attachments in one entry takes about a millisecond. */

@@ -5,6 +5,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"
+#include "coordd/node/propose.h"
 
 enum { LOAD_BATCH = 2048 /* The number of group members that a new leader loads per turn. */ };
 

@@ -5,6 +5,7 @@
 #include "coord/level.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/time/entry_time.h"
 
 void zone_updates_propose(struct node *node)

@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "coord/journal/journal.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/request/proposals.h"
 
 enum { EVENTS_PER_SECOND = 4 };

@@ -25,6 +25,7 @@
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/disk/space.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/request/batching.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/presence.h"

@@ -19,6 +19,7 @@
 #include "coord/wall_time.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/time/wall_clocks.h"
 
 enum { STEP_MS = 1000, SET_RETRY_MS = 1000, SLEW_DIVISOR = 8, FORWARD_SLEW_DIVISOR = 1000 };

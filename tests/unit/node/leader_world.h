@@ -17,6 +17,7 @@
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/zone_updates.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"

@@ -4,6 +4,7 @@
 
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"

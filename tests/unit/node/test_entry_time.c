@@ -1,6 +1,7 @@
 // links: daemon support
 /* The time of entries, as nodes keep it whose wall clocks differ. */
 #include "coordd/node/context.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/time/wall_clocks.h"
 

@@ -4,6 +4,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/wire.h"
 #include "tests/support/rows_memory.c" // NOLINT(bugprone-suspicious-include): the library has a core of its own
 #include "tests/unit/cmocka_all.h"

@@ -5,6 +5,7 @@
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/disk/disk_health.h"
+#include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/time/wall_clocks.h"

@@ -3,6 +3,7 @@
 #include "api/call/release.h"
 #include "coord/txn/txn.h"
 #include "coordd/process/clock.h"
+#include "coordd/node/propose.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { AMPLE_MS = 20 * TURN_MS, MANY = 400, EXPENSIVE_US = 20000 };

@@ -1,6 +1,7 @@
 // links: daemon support -Wl,--allow-multiple-definition
 /* A leader serves a read, renews a lease or expires a lease only after a quorum has confirmed a read round
  * that began later than the request or the deadline. The tests assert these promises, not exact times. */
+#include "coordd/node/propose.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { TTL_MS = 2000, AMPLE_MS = 20 * TURN_MS /* enough for any number of round trips that a test needs */ };

@@ -1,0 +1,18 @@
+/* See propose.h. */
+#include "coordd/node/propose.h"
+
+#include "coord/coord.h"
+#include "coord/level.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/presence.h"
+#include "coordd/node/time/entry_time.h"
+
+uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
+                      uint64_t request)
+{
+    struct command command = {entry_time_next(node),          operation, origin, request, args,
+                              presence_sessions(node, origin)};
+    node->payload.size = 0;
+    command_encode_at(&command, level_of(node->rows), &node->payload);
+    return raft_propose(node->raft, RAFT_COMMAND, buffer_slice(&node->payload));
+}
