@@ -18,6 +18,7 @@
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/batching.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
@@ -67,7 +68,7 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         proposals_refused(node, data);
         break;
     case WIRE_SESSION:
-        proposals_session(node, from, data);
+        follower_streams_open_session(node, from, data);
         break;
     case WIRE_READ_INDEX:
         read_index_receive(node, from, data);

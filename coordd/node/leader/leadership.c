@@ -13,6 +13,7 @@
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/succession.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
@@ -58,7 +59,7 @@ static void start_leading(struct node *node, uint64_t term)
     heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
     observations_reset(node);
     read_index_restart(node);
-    proposals_leadership(node);
+    follower_streams_start_leading(node);
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->apply.index)},
         {"leases", log_number(lease_clock_count(node->leases))},
         {"last_renewals", known ? "known" : "unknown"});

@@ -3,6 +3,7 @@
 
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 
@@ -49,7 +50,7 @@ static void close_batch(struct node *node)
 {
     struct batching *batching = &node->request.batching;
     for (size_t i = 0; i < batching->frame_count; i++)
-        proposals_receive(node, batching->frames[i].from, batching->frames[i].propose);
+        follower_streams_receive(node, batching->frames[i].from, batching->frames[i].propose);
     arena_reset(&batching->arena);
     batching->frame_count = batching->command_count = 0;
     batching->since_ms = 0;
@@ -98,7 +99,7 @@ void batching_receive(struct node *node, uint64_t from, const struct wire_propos
     struct batching *batching = &node->request.batching;
     if (may_postpone(node) && is_candidate(batching, propose) && keep_frame(batching, from, propose)) return;
     close_batch(node);
-    proposals_receive(node, from, propose);
+    follower_streams_receive(node, from, propose);
 }
 
 /* --- deciding --- */

@@ -36,7 +36,7 @@ struct batching {
 
 struct node;
 
-/* Passes a follower's frame to proposals_receive, either now or in a later call of this module. */
+/* Passes a follower's frame to follower_streams_receive, either now or in a later call of this module. */
 void batching_receive(struct node *node, uint64_t from, const struct wire_propose *propose);
 /* Call this once in each turn, after the frames and calls. Returns true if the node's own commands must
  * stay queued. Otherwise the postponed frames have been passed on too. */

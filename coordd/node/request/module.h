@@ -7,6 +7,7 @@
 #include "coordd/node/request/batching.h"
 #include "coordd/node/request/costs.h"
 #include "coordd/node/request/denied_waits.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
@@ -21,6 +22,7 @@
 struct request_module {
     struct session session;
     struct proposals proposals;
+    struct follower_streams follower_streams;
     struct batching batching;
     struct presence presence;
     struct read_index read_index;

@@ -35,12 +35,6 @@ struct proposal {
     struct arena arena;
 };
 
-struct follower_stream { /* The leader's view of the command stream of another node. */
-    uint64_t node, session, next;
-    /* The nonce of the last session request, and the entry that opens that session. */
-    uint64_t nonce, opens_at;
-};
-
 struct proposals {
     CHAIN(, proposal) queued, sent; /* Both are in sending order. */
     struct map by_number;           /* The proposals in `sent`. */
@@ -50,8 +44,6 @@ struct proposals {
     size_t stream_bytes;            /* What the proposals in `sent` took on the link. */
     uint64_t activity_ms;           /* When the stream last made progress, was sent or was probed. */
     uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
-    struct follower_stream streams[RAFT_MEMBERS_MAX];
-    size_t stream_count;
 };
 
 void proposals_open(struct node *node);
@@ -63,16 +55,12 @@ void proposals_send(struct node *node);
 void proposals_measured(struct node *node, uint64_t origin, uint64_t number, uint64_t took_us);
 void proposals_applied(struct node *node, uint64_t origin, uint64_t number);
 void proposals_term_applied(struct node *node, uint64_t term);
-/* Called when this node has become the leader. Requests that the other members resend their commands. */
-void proposals_leadership(struct node *node);
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all);
 /* Fails all sent commands, because their outcome can no longer be observed. */
 void proposals_forget_sent(struct node *node);
 /* Whether there is nothing to send, or sending is not possible now. */
 bool proposals_idle(const struct node *node);
 uint64_t proposals_next_ms(const struct node *node);
-void proposals_session(struct node *node, uint64_t from, const struct wire_session *session);
-void proposals_receive(struct node *node, uint64_t from, const struct wire_propose *propose);
 void proposals_expected(struct node *node, const struct wire_expect *expect);
 void proposals_refused(struct node *node, const struct wire_refuse *refuse);
 void proposals_free(struct node *node);

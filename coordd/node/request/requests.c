@@ -10,6 +10,7 @@
 #include "coord/issuer/issuer.h"
 #include "coord/journal/journal.h"
 #include "coord/txn/txn.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/holders.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_admin.h"
@@ -139,7 +140,7 @@ static void request_session(struct node *node)
 {
     struct wire_session request = {node->request.session.nonce};
     if (node->leader.term)
-        proposals_session(node, node->identity.node, &request);
+        follower_streams_open_session(node, node->identity.node, &request);
     else
         node_send(node, node->status.leader, WIRE_SESSION, &request);
 }

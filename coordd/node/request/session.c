@@ -11,11 +11,12 @@
  *    that still holds a grant lives until it expires even after its successor was opened (open_session in
  *    lease_operations.c).
  * 3. The nonce of a request names the session that the new one succeeds. A request that arrives late,
- *    twice or at the next leader therefore ends no session that was opened since (proposals_session). */
+ *    twice or at the next leader therefore ends no session that was opened since (follower_streams_open_session). */
 #include "coordd/node/request/session.h"
 
 #include "coordd/process/clock.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/follower_streams.h"
 #include "coordd/watch/watch.h"
 
 enum {

@@ -178,8 +178,8 @@ static void take(struct world *world, const struct frame *frame)
     const struct record *record = wire_record(frame->kind);
     void *data = arena_alloc(&node->turn, record->size);
     assert_true(record_decode(record, data, frame->body, &node->turn));
-    if (frame->kind == WIRE_PROPOSE) proposals_receive(node, FOLLOWER, data);
-    if (frame->kind == WIRE_SESSION) proposals_session(node, FOLLOWER, data);
+    if (frame->kind == WIRE_PROPOSE) follower_streams_receive(node, FOLLOWER, data);
+    if (frame->kind == WIRE_SESSION) follower_streams_open_session(node, FOLLOWER, data);
     if (frame->kind == WIRE_EXPECT) proposals_expected(node, data);
     if (frame->kind == WIRE_REFUSE) proposals_refused(node, data);
 }

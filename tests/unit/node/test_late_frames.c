@@ -50,7 +50,7 @@ static const struct wire_propose *forward(void)
 static uint64_t deliver(const struct wire_propose *frame)
 {
     uint64_t before = raft_status(world.leader.raft).last_index;
-    proposals_receive(&world.leader, follower.identity.node, frame);
+    follower_streams_receive(&world.leader, follower.identity.node, frame);
     return raft_status(world.leader.raft).last_index - before;
 }
 
@@ -105,7 +105,7 @@ static const struct wire_refuse *reject_in_previous_term(void)
     world.disk_full = false;
     const struct wire_refuse *rejection = take_frame(WIRE_REFUSE);
     world.leader.leader.term++;
-    proposals_leadership(&world.leader);
+    follower_streams_start_leading(&world.leader);
     assert_non_null(rejection);
     return rejection;
 }

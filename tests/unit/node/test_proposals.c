@@ -292,7 +292,7 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     uint64_t session = follower->request.session.id;
     assert_true(session);
     take(world, &late);
-    leader->request.proposals.stream_count = 0; /* another leader, or a later leadership */
+    leader->request.follower_streams.count = 0; /* another leader, or a later leadership */
     take(world, &late);
     assert_int_equal(last, 1);
     follower->request.session.id = follower->request.session.requested_ms = 0; /* as at a snapshot */
@@ -332,13 +332,13 @@ static void at_level_1_only_what_was_asked_in_this_office_is_known(void **state)
     struct world *world = *state;
     level_begin(world->leader.rows, 1);
     struct wire_session question = {.nonce = 4711};
-    proposals_session(&world->leader, FOLLOWER, &question);
-    proposals_session(&world->leader, FOLLOWER, &question);
+    follower_streams_open_session(&world->leader, FOLLOWER, &question);
+    follower_streams_open_session(&world->leader, FOLLOWER, &question);
     apply_all(&world->leader);
-    proposals_session(&world->leader, FOLLOWER, &question);
+    follower_streams_open_session(&world->leader, FOLLOWER, &question);
     assert_int_equal(last, 1);
     question.nonce = 4712; /* its next process */
-    proposals_session(&world->leader, FOLLOWER, &question);
+    follower_streams_open_session(&world->leader, FOLLOWER, &question);
     assert_int_equal(last, 2);
 }
 

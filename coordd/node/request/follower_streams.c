@@ -1,0 +1,116 @@
+/* See follower_streams.h. */
+#include "coordd/node/request/follower_streams.h"
+
+#include "coord/coord.h"
+#include "coord/lease/lease.h"
+#include "coord/level.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/space.h"
+#include "coordd/node/disk/space_recovery.h"
+#include "coordd/node/propose.h"
+#include "coordd/node/request/session.h"
+
+static struct follower_stream *stream_of(struct node *node, uint64_t from)
+{
+    struct follower_streams *streams = &node->request.follower_streams;
+    for (size_t i = 0; i < streams->count; i++)
+        if (streams->slots[i].node == from) return &streams->slots[i];
+    if (!raft_config_member(raft_config_in_force(node->raft), from)) return NULL;
+    /* The table is full, so one stream belongs to a former member. */
+    if (streams->count == RAFT_MEMBERS_MAX) {
+        size_t gone = 0;
+        while (raft_config_member(raft_config_in_force(node->raft), streams->slots[gone].node)) gone++;
+        streams->slots[gone] = streams->slots[--streams->count];
+    }
+    struct follower_stream *stream = &streams->slots[streams->count++];
+    *stream = (struct follower_stream){.node = from};
+    return stream;
+}
+
+static void expect(struct node *node, const struct follower_stream *stream)
+{
+    struct wire_expect expect = {node->leader.term, stream->session, stream->next};
+    node_send(node, stream->node, WIRE_EXPECT, &expect);
+}
+
+static bool session_is_alive(struct node *node, uint64_t opened_at)
+{
+    struct lease_row row;
+    uint64_t session = opened_at << LEASE_ENTRY_BITS;
+    bool lives = lease_next(node->rows, &node->arena, session - 1, &row) && row.id == session;
+    arena_reset(&node->arena);
+    return lives;
+}
+
+/* Whether a session request is a duplicate or arrived late, because this or another leader has already
+ * served it. At cluster feature level 1, the nonce does not name the previous session, so only the
+ * requests from the current leadership term are recognized. */
+static bool is_duplicate_request(struct node *node, const struct follower_stream *stream, uint64_t nonce)
+{
+    if (level_of(node->rows) < SESSION_ORDER_LEVEL)
+        return stream->nonce == nonce && session_is_alive(node, stream->opens_at);
+    return !session_follows(nonce, lease_session_of(node->rows, stream->node));
+}
+
+/* A process repeats its session request if the entry that opens the session is slow to reach it. The
+ * repetition must not open a second session, because that would end the first one, which may already hold
+ * grants. */
+void follower_streams_open_session(struct node *node, uint64_t from, const struct wire_session *session)
+{
+    struct follower_stream *stream = node->leader.term ? stream_of(node, from) : NULL;
+    if (!stream || is_duplicate_request(node, stream, session->nonce)) return;
+    /* An entry that opens a session is in flight. */
+    if (stream->opens_at > node->apply.index) return;
+    struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
+    stream->nonce = session->nonce;
+    stream->opens_at = node_propose(node, operation_lease_session, &args, 0, 0);
+}
+
+static bool propose_for(struct node *node, const struct follower_stream *stream,
+                        const struct wire_proposal *item)
+{
+    const struct operation *operation = operation_by_code(item->code);
+    if (!operation || operation->kind != OPERATION_COMMAND) return false;
+    void *args = arena_alloc(&node->turn, operation->args->size);
+    bool too_large = item->args.size > COMMAND_ARGS_MAX;
+    if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
+    /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
+    if (too_large || space_refusal(node, operation, args)) {
+        struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};
+        node_send(node, stream->node, WIRE_REFUSE, &refuse);
+        return true;
+    }
+    if (!space_admits(node, operation, args)) return false;
+    return node_propose(node, operation, args, stream->session, item->number) != 0;
+}
+
+void follower_streams_receive(struct node *node, uint64_t from, const struct wire_propose *propose)
+{
+    if (!node->leader.term || propose->term != node->leader.term) return;
+    struct follower_stream *stream = stream_of(node, from);
+    bool current = lease_session_of(node->rows, from) == propose->session;
+    if (!stream || !current || propose->session < stream->session) return;
+    if (propose->session > stream->session) {
+        stream->session = propose->session;
+        stream->next = 1;
+    }
+    uint64_t last = propose->first + propose->proposals.count;
+    if (propose->first > stream->next || propose->proposals.count == 0) {
+        expect(node, stream);
+        return;
+    }
+    const struct wire_proposal *items = propose->proposals.items;
+    while (stream->next < last && propose_for(node, stream, &items[stream->next - propose->first]))
+        stream->next++;
+}
+
+/* Commands that were sent before this node became the leader were dropped, so it requests them again. */
+void follower_streams_start_leading(struct node *node)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    struct wire_expect expect = {.term = node->leader.term, .next = 1};
+    node->request.follower_streams.count = 0;
+    for (size_t i = 0; i < config->member_count; i++)
+        if (config->members[i].node != node->identity.node)
+            node_send(node, config->members[i].node, WIRE_EXPECT, &expect);
+}
