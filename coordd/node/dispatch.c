@@ -9,6 +9,7 @@
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/cluster/reports.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/disk/snapshot_receiver.h"
@@ -172,7 +173,7 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
     } else if (kind == WIRE_FOUNDING) {
         members_send_configuration(node, frame->from);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */
-        levels_receive(node, frame->from, data);
+        reports_receive(node, frame->from, data);
         /* A removed learner or observer requests no votes, but it repeats this frame. */
         if (frame->cluster && node->leader.term) members_notify_if_removed(node, frame->from);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {
@@ -185,7 +186,7 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
 static void dispatch_greeting(struct node *node, const struct peer_frame *frame)
 {
     if (frame->cluster) incarnation_greeted(node, frame);
-    levels_greeted(node, frame->from);
+    reports_greeted(node, frame->from);
     members_greeted(node, frame);
 }
 

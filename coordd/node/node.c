@@ -7,9 +7,11 @@
 #include "coordd/node/applying.h"
 #include "coordd/node/cluster/bootstrap.h"
 #include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/reports.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/committing.h"
@@ -108,7 +110,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     if (node->disk.saving.blocked) {
         snapshot_sender_cancel(node); /* Its file may be what has filled the disk. */
         dispatch_greetings(node, frames);
-        levels_broadcast(node);
+        reports_broadcast(node);
         requests_calls(node, mail.calls);
         requests_gone(node, gone);
         return;
@@ -130,7 +132,9 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     members_tick(node);
     cluster_admin_tick(node);
     levels_tick(node);
+    reports_broadcast(node);
     requests_retry_postponed(node);
+    foreign_peers_tick(node);
     authorize_tick(node);
     incarnation_tick(node);
     snapshot_sender_send(node);

@@ -38,7 +38,8 @@ set(programs ${CMAKE_SOURCE_DIR}/coordd/main.c)
 add_executable(coordd_next ${programs} next.c ${CMAKE_CURRENT_BINARY_DIR}/primitives_with_next.c
   ${CMAKE_CURRENT_BINARY_DIR}/lock_acquire_with_next.c
   ${CMAKE_SOURCE_DIR}/lib/coord/level.c ${CMAKE_SOURCE_DIR}/coordd/node/cluster/levels.c
-  ${CMAKE_SOURCE_DIR}/coordd/node/cluster/peer_info.c ${CMAKE_SOURCE_DIR}/coordd/node/startup.c)
+  ${CMAKE_SOURCE_DIR}/coordd/node/cluster/peer_info.c ${CMAKE_SOURCE_DIR}/coordd/node/startup.c
+  ${CMAKE_SOURCE_DIR}/coordd/node/cluster/reports.c)
 target_compile_options(coordd_next PRIVATE -DCOORDD_LEVEL=${next_level} -UCOORDD_VERSION -DCOORDD_VERSION="next")
 target_link_libraries(coordd_next PRIVATE daemon)
 

@@ -30,6 +30,7 @@
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/reports.h"
 #include "coordd/node/cluster/restored.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/authorize.h"
@@ -550,7 +551,7 @@ static void request_join(struct node *node)
     bootstrap->join_sent_ms = node->now_ms;
     struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
     /* The member checks this node's feature level before it accepts the request. */
-    levels_send(node, member);
+    reports_send(node, member);
     node_send(node, member, node->settings.observer ? WIRE_JOIN_OBSERVER : WIRE_JOIN, &join);
 }
 

@@ -1,8 +1,6 @@
 /* The nodes negotiate the cluster feature level, which coord/level.h defines.
  *
- * Each node reports its highest supported level to all members. It does so after each greeting, and again
- * periodically because frames may be lost. A greeting makes the receiver forget everything about the
- * sender except its clock, because the sender may now run a different version. A node that reports nothing
+ * Each node reports its highest supported level to all members (reports.h). A node that reports nothing
  * supports only level 1. When all members are connected and have reported, the leader raises the cluster's
  * level to the lowest level among their reports. */
 #include "coordd/node/cluster/levels.h"
@@ -14,95 +12,13 @@
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
-#include "coordd/node/digests.h"
-#include "coordd/node/disk/disk_health.h"
 #include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
-#include "coordd/node/time/wall_clocks.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
 #include <stdio.h>
 #include <unistd.h>
-
-enum { BROADCAST_MS = 1000 };
-
-#define INSTALL_ADVICE "install the version that the others run"
-
-/* --- reports between nodes --- */
-
-void levels_send(struct node *node, uint64_t to)
-{
-    const struct peer_info *peer = peer_info_find(node, to);
-    struct wire_about about = {.level = node->settings.level,
-                               .cluster = node->cluster.levels.cluster,
-                               .tables = node->cluster.levels.tables,
-                               .version = SLICE(COORDD_VERSION),
-                               .wants_reply = !peer || !peer->level,
-                               .flush_ms = disk_health_flush_ms(node),
-                               .full = node->disk.health.full};
-    struct wire_clock clock = {0};
-    wall_clocks_report(peer, &clock);
-    about.wall_ms = clock.wall_ms;
-    struct wire_etcd_url etcd = {slice_text(peer_info_etcd_url(node, node->identity.node))};
-    if (etcd.url.size) node_send(node, to, WIRE_ETCD_URL, &etcd);
-    /* The clock goes first, so that the reply to WIRE_ABOUT can report when it arrived. */
-    node_send(node, to, WIRE_CLOCK, &clock);
-    node_send(node, to, WIRE_ABOUT, &about);
-}
-
-void levels_greeted(struct node *node, uint64_t from)
-{
-    peer_info_greeted(node, from);
-    levels_send(node, from);
-}
-
-/* Exits if a majority of the voters has different operations or fields at the same level. A build that
- * changed them without raising its level would crash the others with the first entry that they cannot
- * read. */
-static void check_build(const struct node *node)
-{
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    size_t voters = 0, differ = 0;
-    for (size_t i = 0; i < config->member_count; i++) {
-        if (config->members[i].membership != RAFT_VOTER) continue;
-        const struct peer_info *peer = peer_info_find(node, config->members[i].node);
-        voters++;
-        differ += peer && peer->differs;
-    }
-    if (differ < voters / 2 + 1) return;
-    LOG(ERROR, "this node stops: its build has different operations or fields than the other members",
-        {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)},
-        {"do", INSTALL_ADVICE});
-    _exit(1);
-}
-
-void levels_receive(struct node *node, uint64_t from, const struct wire_about *about)
-{
-    const struct levels *levels = &node->cluster.levels;
-    bool differs = about->cluster == levels->cluster && about->tables != levels->tables;
-    peer_info_update(node, from, about, differs);
-    if (about->wants_reply) levels_send(node, from);
-    if (differs) check_build(node);
-}
-
-void levels_broadcast(struct node *node)
-{
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    struct levels *levels = &node->cluster.levels;
-    const char *etcd_url = node->cluster.peer_infos.own_etcd_url;
-    bool due = !levels->broadcast_ms || node->now_ms >= levels->broadcast_ms + BROADCAST_MS;
-    bool changed = etcd_url != levels->broadcast_etcd_url || node->disk.health.full != levels->broadcast_full;
-    if (!due && !changed) return;
-    levels->broadcast_ms = node->now_ms;
-    levels->broadcast_etcd_url = etcd_url;
-    levels->broadcast_full = node->disk.health.full;
-    if (!levels->began_ms) levels->began_ms = node->now_ms;
-    for (size_t i = 0; i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
-    digests_send(node); /* An earlier frame may have been lost. */
-}
 
 /* --- the cluster's level --- */
 
@@ -215,7 +131,7 @@ static uint64_t highest_known_level(const struct node *node)
 static bool is_unknown(const struct node *node, uint64_t id)
 {
     const struct peer_info *peer = peer_info_find(node, id);
-    uint64_t since_ms = peer ? peer->greeted_ms : node->cluster.levels.began_ms;
+    uint64_t since_ms = peer ? peer->greeted_ms : node->cluster.reports.began_ms;
     return (!peer || !peer->level) && node->now_ms < since_ms + PEER_INFO_SILENT_MS;
 }
 
@@ -308,6 +224,5 @@ void levels_tick(struct node *node)
     uint64_t cluster = level_of(node->rows);
 
     adopt_level(node, cluster);
-    levels_broadcast(node);
     if (is_settled(node) && node->leader.term) propose_raise(node, cluster);
 }

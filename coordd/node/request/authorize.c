@@ -181,7 +181,6 @@ void authorize_refresh(struct node *node)
 
 void authorize_tick(struct node *node)
 {
-    foreign_peers_tick(node);
     authorize_refresh(node);
     denied_waits_tick(node);
     report_admins(node);

@@ -1,6 +1,6 @@
 /* Determines the correct time from the members' wall clocks.
  *
- * Once a second, the members report their wall clocks to each other (cluster/levels.c). Each report echoes
+ * Once a second, the members report their wall clocks to each other (cluster/reports.c). Each report echoes
  * the newest report of its receiver, which can thus compute the round-trip time and ignore reports that
  * were delayed. The correct time is the median of the voters' clocks. Of two middle values, the one closer
  * to the cluster's current wall time wins. A voter without a recent report counts as a vote for the

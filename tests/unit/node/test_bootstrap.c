@@ -61,7 +61,7 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
 DISABLE_TASK(view_publish_without_cluster)
 DISABLE_TASK(leadership_refresh)
 
-void levels_send(struct node *node, uint64_t to)
+void reports_send(struct node *node, uint64_t to)
 {
     (void)node, (void)to;
 }

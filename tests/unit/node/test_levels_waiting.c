@@ -63,7 +63,7 @@ static int open_node(void **state)
     node->raft = raft_new(&settings, &(struct raft_restored){.config = members}, node->now_ms);
     node->rows = rows_memory_new();
     levels_begin(node);
-    levels_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
+    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
 
     answered = (enum outcome)0;
     *state = node;
@@ -107,15 +107,15 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
     struct node *node = *state;
     struct call early = question(1), late = question(2);
     memset(node->cluster.peer_infos.slots, 0, sizeof node->cluster.peer_infos.slots);
-    node->cluster.levels.began_ms = node->now_ms - 2999;
+    node->cluster.reports.began_ms = node->now_ms - 2999;
     assert_true(levels_hold_or_reject(node, &early));
     assert_int_equal(answered, 0);
-    node->cluster.levels.began_ms--;
+    node->cluster.reports.began_ms--;
     assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
     answered = (enum outcome)0;
-    node->cluster.levels.began_ms++;
-    levels_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
+    node->cluster.reports.began_ms++;
+    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
     assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
 }
@@ -142,7 +142,7 @@ static void a_new_link_makes_no_clock_right(void **state)
     struct node *node = *state;
     struct peer_clock *clock = &node->cluster.peer_infos.slots[0].clock;
     *clock = (struct peer_clock){.steady_ms = 5, .received_ms = 9000, .ahead_ms = 7000, .wrong = true};
-    levels_greeted(node, 2);
+    reports_greeted(node, 2);
     assert_true(clock->wrong && clock->ahead_ms == 7000 && !clock->steady_ms);
     assert_int_equal(node->cluster.peer_infos.slots[0].level, 0);
 }
