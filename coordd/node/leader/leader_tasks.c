@@ -9,7 +9,7 @@
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/zone_updates.h"
 #include "coordd/node/request/renewals.h"
-#include "coordd/node/time/entry_time.h"
+#include "coordd/node/time/clock_steps.h"
 
 void leader_tasks_propose(struct node *node)
 {
@@ -19,7 +19,7 @@ void leader_tasks_propose(struct node *node)
     expiry_propose_silences(node);
     observations_tick(node);
     deferred_work_propose(node);
-    entry_time_propose_wall_time(node);
+    clock_steps_propose(node);
     deferred_work_propose_timers(node);
     digests_propose(node);
     zone_updates_propose(node);

@@ -17,12 +17,10 @@
 
 #include "coord/level.h"
 #include "coord/wall_time.h"
-#include "coordd/process/log.h"
 #include "coordd/node/context.h"
-#include "coordd/node/propose.h"
 #include "coordd/node/time/wall_clocks.h"
 
-enum { STEP_MS = 1000, SET_RETRY_MS = 1000, SLEW_DIVISOR = 8, FORWARD_SLEW_DIVISOR = 1000 };
+enum { STEP_MS = 1000, SLEW_DIVISOR = 8, FORWARD_SLEW_DIVISOR = 1000 };
 
 static void set_paced_time(struct node *node, uint64_t time_ms)
 {
@@ -122,16 +120,10 @@ void entry_time_limit(struct node *node, uint64_t max_ms)
     if (node->time.entries.paced_at_ms && paced_now_ms(node) > max_ms) set_paced_time(node, max_ms);
 }
 
-void entry_time_propose_wall_time(struct node *node)
+int64_t entry_time_step_ms(struct node *node)
 {
-    uint64_t time_ms = entry_time_now_ms(node), error_ms = distance_ms(target_ms(node), time_ms);
-    if (!node->time.clock.known || error_ms < STEP_MS || !can_set_wall_time(node)) return;
-    if (node->time.entries.wall_time_set_ms &&
-        node->now_ms < node->time.entries.wall_time_set_ms + SET_RETRY_MS)
-        return;
-    struct clock_set_args args = {wall_clocks_correct_ms(node)};
-    if (!node_propose(node, operation_clock_set, &args, 0, 0)) return;
-    node->time.entries.wall_time_set_ms = node->now_ms;
-    LOG(INFO, "adjusted the cluster's time of day to the median of the voters' clocks",
-        {target_ms(node) > time_ms ? "forward_ms" : "back_ms", log_number(error_ms)});
+    uint64_t time_ms = entry_time_now_ms(node), correct_ms = target_ms(node);
+    bool is_due =
+        node->time.clock.known && distance_ms(correct_ms, time_ms) >= STEP_MS && can_set_wall_time(node);
+    return is_due ? (int64_t)(correct_ms - time_ms) : 0;
 }

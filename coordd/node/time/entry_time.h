@@ -9,11 +9,10 @@
 struct node;
 
 struct entry_time {
-    uint64_t stamped_ms;       /* On the leader, the timestamp of the newest entry. */
-    uint64_t paced_ms;         /* The entry time at paced_at_ms. */
-    uint64_t paced_at_ms;      /* A time on the monotonic clock; 0 while the entry time is unknown. */
-    bool paced_by_wall;        /* paced_ms came from the wall clock, not from another leader's entry. */
-    uint64_t wall_time_set_ms; /* When this node last proposed to set the cluster's wall time, or 0. */
+    uint64_t stamped_ms;  /* On the leader, the timestamp of the newest entry. */
+    uint64_t paced_ms;    /* The entry time at paced_at_ms. */
+    uint64_t paced_at_ms; /* A time on the monotonic clock; 0 while the entry time is unknown. */
+    bool paced_by_wall;   /* paced_ms came from the wall clock, not from another leader's entry. */
 };
 
 /* On the leader, returns the current entry time. */
@@ -28,8 +27,8 @@ void entry_time_start_leading(struct node *node, uint64_t committed_ms);
 void entry_time_follow(struct node *node, uint64_t stamp_ms);
 /* On a follower, lowers the time to `max_ms`, which the leader's time is known not to exceed. */
 void entry_time_limit(struct node *node, uint64_t max_ms);
-/* On the leader, sets the cluster's wall time if it is a second or more away from the correct time. */
-void entry_time_propose_wall_time(struct node *node);
+/* On the leader, returns how far the cluster's wall time must be set forward, or 0 if it is to be slewed. */
+int64_t entry_time_step_ms(struct node *node);
 /* Returns the cluster's wall time, as far as this node knows it. */
 uint64_t entry_time_wall_ms(const struct node *node);
 

@@ -18,7 +18,6 @@
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
-#include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 
 enum {
@@ -72,12 +71,11 @@ static uint64_t distance(int64_t one_ms, int64_t other_ms)
 
 /* Returns how far the correct time is ahead of this node's clock, or 0 if the two differ by less than
  * WRONG_MS. `clocks_ms` has the offsets of `reported` voters from this node's clock. Another `unreported`
- * voters count for the cluster's current wall time. */
-static int64_t correct_offset(const struct node *node, const int64_t *clocks_ms, size_t reported,
-                              size_t unreported, uint64_t wall_ms)
+ * voters count for the cluster's current wall time, whose offset is `cluster_ms`. */
+static int64_t correct_offset(const int64_t *clocks_ms, size_t reported, size_t unreported,
+                              int64_t cluster_ms)
 {
     int64_t sorted[RAFT_MEMBERS_MAX + 1] = {0};
-    int64_t cluster_ms = (int64_t)(entry_time_wall_ms(node) - wall_ms);
     size_t count = reported + unreported;
     for (size_t i = 0; i < count; i++) {
         int64_t clock_ms = i < reported ? clocks_ms[i] : cluster_ms;
@@ -130,7 +128,7 @@ static size_t unreported_voters(const struct node *node, size_t voters, size_t r
     return node->time.entries.paced_at_ms && node->time.clock.had_majority ? voters - reported : 0;
 }
 
-void wall_clocks_refresh(struct node *node)
+void wall_clocks_refresh(struct node *node, uint64_t cluster_wall_ms)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct own_clock *clock = &node->time.clock;
@@ -152,8 +150,9 @@ void wall_clocks_refresh(struct node *node)
     clock->known = is_known(node, voters, reported);
     size_t unreported = unreported_voters(node, voters, reported);
     if (!reported) reported = 1; /* Without any voter's clock, use this node's own, whose offset is 0. */
-    int64_t correct_ms = clock->known ? correct_offset(node, voter_clocks_ms, reported, unreported, wall_ms)
-                                      : -clock->ahead_ms;
+    int64_t cluster_ms = (int64_t)(cluster_wall_ms - wall_ms);
+    int64_t correct_ms =
+        clock->known ? correct_offset(voter_clocks_ms, reported, unreported, cluster_ms) : -clock->ahead_ms;
     for (size_t i = 0; clock->known && i < count; i++) {
         const struct peer_info *other = &node->cluster.peer_infos.slots[slots[i]];
         struct peer_clock updated = other->clock;

@@ -19,8 +19,8 @@ struct own_clock {
 /* Fills in a report for a peer. `other` is NULL if nothing is known about the peer. */
 void wall_clocks_report(const struct peer_info *other, struct wire_clock *report);
 void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *report);
-/* Call this once in each turn. */
-void wall_clocks_refresh(struct node *node);
+/* Call this once in each turn, with the cluster's current wall time. */
+void wall_clocks_refresh(struct node *node, uint64_t cluster_wall_ms);
 /* Returns the correct Unix time at the start of this turn. */
 uint64_t wall_clocks_correct_ms(const struct node *node);
 

@@ -100,7 +100,7 @@ size_t mailbox_barrier_count(const struct mailbox *mailbox)
     {                                                                                                        \
         (void)node;                                                                                          \
     }
-DISABLE_TASK(entry_time_propose_wall_time)
+DISABLE_TASK(clock_steps_propose)
 DISABLE_TASK(digests_propose)
 DISABLE_TASK(zone_updates_propose)
 

@@ -173,14 +173,14 @@ static void the_time_of_day_is_set_and_spans_go_on(void **state)
         wrong_ms = (uint64_t)(leap % 2 ? -1 : 1) * 1440 * MINUTE;
         pass(&node, 10 * SECOND);
         proposed_ms = 0;
-        entry_time_propose_wall_time(&node);
+        clock_steps_propose(&node);
         assert_true(proposed_ms == wallclock_ms());
         apply_set(node.rows, entry_time_next(&node), proposed_ms);
         assert_true(entry_time_next(&node) == stamp_ms + now_ms - begun_ms);
         assert_true(entry_time_wall_ms(&node) == wallclock_ms());
         pass(&node, 10 * SECOND);
         proposed_ms = 0;
-        entry_time_propose_wall_time(&node);
+        clock_steps_propose(&node);
         assert_true(!proposed_ms);
     }
     rows_memory_free(node.rows);

@@ -27,12 +27,6 @@ uint64_t wallclock_ms(void)
     return NOON + now_ms + ahead_ms;
 }
 
-uint64_t entry_time_wall_ms(const struct node *node)
-{
-    (void)node;
-    return NOON + now_ms + set_ms;
-}
-
 const char *node_member_name(const struct node *node, uint64_t id)
 {
     (void)node, (void)id;
@@ -88,7 +82,7 @@ static void look(struct node *node, uint64_t after_ms)
 {
     now_ms += after_ms;
     node->now_ms = now_ms;
-    wall_clocks_refresh(node);
+    wall_clocks_refresh(node, NOON + now_ms + set_ms);
 }
 
 static void the_clock_in_the_middle_is_right(void **state)
