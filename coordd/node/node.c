@@ -198,7 +198,7 @@ static void serve_read_rounds(struct node *node)
         pending_deliver(node->pending);
         peers_flush(node->peers);
     }
-    reads_serve(node);
+    read_index_add_calls(node, reads_serve(node));
 }
 
 /* On the leader, entries that are already committed and persisted do not wait for the flush of newer
@@ -246,7 +246,7 @@ bool node_turn(struct node *node)
     watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
     requests_rerun_reads(node, watches_due(node->watches));
-    reads_serve(node);
+    read_index_add_calls(node, reads_serve(node));
     backups_write(node);
     pending_deliver(node->pending);
     watches_post(node->watches);

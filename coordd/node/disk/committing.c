@@ -5,9 +5,9 @@
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
-#include "coordd/node/disk/compacting.h"
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/disk/space_recovery.h"
+#include "storage/state_copy.h"
 
 enum {
     COMMIT_MS = 200,
@@ -53,7 +53,10 @@ static void trim_log(struct node *node)
     uint64_t index = raftlog_before_last(log, kept + 1);
     uint64_t synced = state_synced(node->contents.state).applied;
     if (synced < index) index = synced;
-    uint64_t base = raftlog_trim(log, compacting_keep(node, snapshot_sender_keep(node, index)));
+    index = snapshot_sender_keep(node, index);
+    const struct state_copy *copy = node->disk.compacting.copy; /* It catches up from the log. */
+    if (copy && state_copy_from(copy) < index) index = state_copy_from(copy);
+    uint64_t base = raftlog_trim(log, index);
     raft_trimmed(node->raft, base);
     node_set_first_index(node, base + 1);
 }

@@ -130,12 +130,6 @@ bool compacting_stop(struct node *node)
     return true;
 }
 
-uint64_t compacting_keep(const struct node *node, uint64_t index)
-{
-    uint64_t from = node->disk.compacting.copy ? state_copy_from(node->disk.compacting.copy) : UINT64_MAX;
-    return from < index ? from : index;
-}
-
 void compacting_close(struct node *node)
 {
     if (node->disk.compacting.copy) end(node);

@@ -14,8 +14,6 @@ struct compacting {
 void compacting_turn(struct node *node);
 /* Aborts the compaction. Returns true once its thread no longer reads the state. */
 bool compacting_stop(struct node *node);
-/* Lowers `index`, up to which the log is to be trimmed, so that the copy can still catch up. */
-uint64_t compacting_keep(const struct node *node, uint64_t index);
 void compacting_close(struct node *node);
 
 #endif

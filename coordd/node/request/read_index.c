@@ -75,6 +75,11 @@ void read_index_add_call(struct node *node, struct call *call)
     request->arrived_ms = call->work.arrived_ms;
 }
 
+void read_index_add_calls(struct node *node, struct call_chain calls)
+{
+    CHAIN_EACH (call, &calls, link) read_index_add_call(node, call);
+}
+
 void read_index_renew_session(struct node *node)
 {
     add(node, READ_SESSION);

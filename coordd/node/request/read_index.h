@@ -61,6 +61,7 @@ void read_index_open(struct node *node, uint64_t last_number);
 void read_index_free(struct node *node);
 
 void read_index_add_call(struct node *node, struct call *call);
+void read_index_add_calls(struct node *node, struct call_chain calls);
 void read_index_renew_session(struct node *node);
 /* Opens read rounds, or sends requests to the leader. Call it before the Raft output is taken. */
 void read_index_send(struct node *node);

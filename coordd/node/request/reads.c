@@ -12,7 +12,6 @@
 #include "coordd/node/request/costs.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/watch/watch.h"
 
 #include <stdlib.h>
@@ -162,11 +161,11 @@ bool reads_drop_abandoned(struct node *node, struct call *call)
 
 /* Returns true if the read was passed on or dropped, so that it must not run. A query that needs the leader
  * starts again after a change of leadership, and a follower repeats its own. */
-static bool is_diverted(struct node *node, const struct queued_read *read)
+static bool is_diverted(struct node *node, const struct queued_read *read, struct call_chain *again)
 {
     struct call *call = read->call;
     if (read->term && read->term != node->leader.term) {
-        if (call) read_index_add_call(node, call);
+        if (call) CHAIN_APPEND(again, call, link);
         node_run_again(node);
         return true;
     }
@@ -202,15 +201,16 @@ static void reject_excess(struct node *node)
     }
 }
 
-void reads_serve(struct node *node)
+struct call_chain reads_serve(struct node *node)
 {
     struct reads *reads = &node->request.reads;
-    if (!reads->queue.count || node->request.renewals.pause_until_ms) return;
+    struct call_chain again = {0};
+    if (!reads->queue.count || node->request.renewals.pause_until_ms) return again;
     uint64_t began_us = steady_us();
     while (reads->queue.count && reads->spent_us < READS_BUDGET_US && reads->served < READS_PER_TURN &&
            !node_is_crowded(node)) {
         struct queued_read *read = read_of(fair_take(&reads->queue));
-        if (!is_diverted(node, read)) {
+        if (!is_diverted(node, read, &again)) {
             if (read->call)
                 serve_call(node, read);
             else
@@ -226,6 +226,7 @@ void reads_serve(struct node *node)
         discard(node, read);
     }
     reject_excess(node);
+    return again;
 }
 
 void reads_reject_all(struct node *node, enum outcome outcome, const char *detail)

@@ -32,8 +32,9 @@ bool reads_has_remote(const struct node *node, uint64_t from, uint64_t number);
 void reads_begin_turn(struct node *node);
 /* Whether the queued reads will probably take long enough that finished responses should be sent first. */
 bool reads_are_slow(const struct node *node);
-/* Runs reads until the turn's budget is spent, and rejects the excess. Call it after node_publish_state. */
-void reads_serve(struct node *node);
+/* Runs reads until the turn's budget is spent, and rejects the excess. Call it after node_publish_state.
+ * Returns the calls that need a new read round, because the leadership has changed. */
+struct call_chain reads_serve(struct node *node);
 /* Responds to a read whose client has gone, without running it. Returns false if the client still waits. */
 bool reads_drop_abandoned(struct node *node, struct call *call);
 void reads_reject_all(struct node *node, enum outcome outcome, const char *detail);

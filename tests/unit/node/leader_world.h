@@ -177,7 +177,7 @@ static inline void turn(void)
     read_index_respond(node);
     leader_tasks_confirmed(node);
     reads_begin_turn(node);
-    reads_serve(node);
+    read_index_add_calls(node, reads_serve(node));
     pending_deliver(node->pending);
     arena_reset(&node->turn);
 }

@@ -148,10 +148,10 @@ bool space_history_is_short(const struct node *node)
     return !disk.long_history;
 }
 
-uint64_t compacting_keep(const struct node *node, uint64_t index)
+uint64_t state_copy_from(const struct state_copy *copy)
 {
-    (void)node;
-    return index;
+    (void)copy;
+    return UINT64_MAX;
 }
 
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index)
