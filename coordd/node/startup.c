@@ -1,4 +1,4 @@
-/* Builds a node from the contents of its data directory, and frees it again. */
+/* See startup.h. */
 #include "coordd/node/startup.h"
 
 #include "base/check.h"
@@ -11,36 +11,26 @@
 #include "coordd/process/log.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/cluster/addresses.h"
-#include "coordd/node/cluster/bootstrap.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
-#include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/committing.h"
-#include "coordd/node/disk/compacting.h"
 #include "coordd/node/disk/oversized.h"
 #include "coordd/node/disk/saving.h"
-#include "coordd/node/disk/snapshot_receiver.h"
-#include "coordd/node/disk/snapshot_sender.h"
-#include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/leadership.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/client_names.h"
-#include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
-#include "coordd/node/request/requests.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
 #include "storage/force_new_cluster.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 /* The log returns its entries without payloads, but Raft needs the payloads of those that are not applied
  * yet. Returns false if these entries or the state need a newer version of coordd. */
@@ -87,8 +77,7 @@ static bool names_other_nodes(const struct node *node)
 }
 
 /* The node stays without a cluster until it knows which backups the other nodes hold (cluster/restored.h). */
-static bool postpone_restored(struct node *node, const struct restore_origin *origin, char *error,
-                              size_t error_size)
+static bool postpone_restored(struct node *node, char *error, size_t error_size)
 {
     bool fits = levels_fit(node, NULL, error, error_size);
     memcpy(node->identity.name, node->contents.found.identity.name, sizeof node->identity.name);
@@ -96,13 +85,13 @@ static bool postpone_restored(struct node *node, const struct restore_origin *or
     raftlog_close(node->contents.log);
     node->contents = (struct datadir_contents){0};
     node->rows = NULL;
-    return fits && bootstrap_open(node, origin, error, error_size);
+    return fits;
 }
 
-bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size)
+bool startup_enter(struct node *node, const struct datadir_bootstrap *bootstrap,
+                   struct restore_origin *origin, char *error, size_t error_size)
 {
     struct arena arena = {0};
-    struct restore_origin origin;
     struct datadir_settings directory_settings = {
         .name = bootstrap ? node->identity.name : node->settings.name, .bootstrap = bootstrap};
     if (!datadir_open(node->directory, &directory_settings, &arena, &node->contents, error, error_size)) {
@@ -116,9 +105,9 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     struct raftlog_found *found = &node->contents.found;
     struct state_mark mark = state_mark(node->contents.state);
     node->rows = state_rows(node->contents.state);
-    if (!bootstrap && names_other_nodes(node) && is_unused_restore(&node->contents, &origin)) {
+    if (!bootstrap && names_other_nodes(node) && is_unused_restore(&node->contents, origin)) {
         arena_free(&arena);
-        return postpone_restored(node, &origin, error, error_size);
+        return postpone_restored(node, error, error_size);
     }
     node->identity.cluster = found->identity.cluster;
     node->identity.node = found->identity.node;
@@ -151,7 +140,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
  * For a node that has data, --peer-listen takes precedence over --initial-cluster, unless it is a wildcard
  * address. The release at cluster feature level 1 ignored --initial-cluster on such a node, so an outdated
  * list may still be on the command line of a node that has moved. */
-static bool open_peers(struct node *node, char *error, size_t error_size)
+bool startup_open_peers(struct node *node, char *error, size_t error_size)
 {
     const struct node_settings *settings = &node->settings;
     const struct raft_config *config = node->raft ? raft_config_in_force(node->raft) : NULL;
@@ -184,10 +173,15 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
         .wake = mailbox_descriptor(settings->mailbox),
         .heartbeat_ms = settings->heartbeat_ms};
     node->peers = peers_open(&peers, error, error_size);
-    return node->peers != NULL;
+    if (!node->peers) return false;
+    foreign_peers_begin(node);
+    if (settings->level < LEVEL_NEWEST)
+        LOG(INFO, "--max-level limits the cluster level: newer features stay off until it is lifted",
+            {"max_level", log_number(settings->level)}, {"newest_level", log_number(LEVEL_NEWEST)});
+    return true;
 }
 
-static bool open_all(struct node *node, char *error, size_t error_size)
+bool startup_take_directory(struct node *node, char *error, size_t error_size)
 {
     const struct node_settings *settings = &node->settings;
     node->directory = datadir_take(settings->data_dir, error, error_size);
@@ -201,20 +195,10 @@ static bool open_all(struct node *node, char *error, size_t error_size)
     if (!node->identity.node) return false;
     if (!addresses_read(node, error, error_size)) return node_misconfigured(node);
     snprintf(node->identity.name, sizeof node->identity.name, "%s", settings->name ? settings->name : "n1");
-    if (datadir_fresh(node->directory) && bootstrap_wanted(settings)) {
-        if (!bootstrap_open(node, NULL, error, error_size)) return false;
-    } else if (!node_enter(node, NULL, error, error_size)) {
-        return false;
-    }
-    if (!open_peers(node, error, error_size)) return false;
-    foreign_peers_begin(node);
-    if (settings->level < LEVEL_NEWEST)
-        LOG(INFO, "--max-level limits the cluster level: newer features stay off until it is lifted",
-            {"max_level", log_number(settings->level)}, {"newest_level", log_number(LEVEL_NEWEST)});
     return true;
 }
 
-struct node *node_open(const struct node_settings *settings, char *error, size_t error_size)
+struct node *startup_new(const struct node_settings *settings)
 {
     struct node *node = memory_new(sizeof *node);
     node->settings = *settings;
@@ -236,42 +220,5 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     cluster_admin_open(node, last_number);
     pending_clock(node->pending, node->leases, node->now_ms);
     deferred_work_reset(node);
-    if (open_all(node, error, error_size)) return node;
-    node_close(node);
-    return NULL;
-}
-
-bool node_serves_at_once(const struct node *node)
-{
-    return node_is_alone(node) && foreign_peers_allow_serving(node);
-}
-
-/* This also handles a node that was only partly opened. */
-void node_close(struct node *node)
-{
-    snapshot_sender_close(node);
-    snapshot_receiver_close(node);
-    backups_close(node);
-    compacting_close(node);
-    proposals_free(node);
-    if (node->peers) peers_close(node->peers);
-    bootstrap_close(node);
-    watches_free(node->watches);
-    pending_free(node->pending);
-    lease_clock_free(node->leases);
-    if (node->heartbeats) heartbeats_free(node->heartbeats);
-    if (node->raft) raft_free(node->raft);
-    if (node->contents.state) state_close(node->contents.state);
-    if (node->contents.log) raftlog_close(node->contents.log);
-    incarnation_close(node);
-    if (node->directory) datadir_close(node->directory);
-    read_index_free(node);
-    reads_free(node);
-    jwt_callers_free(node);
-    arena_free(&node->arena);
-    arena_free(&node->turn);
-    buffer_free(&node->payload);
-    lease_handoff_free(node);
-    contacts_discard(node);
-    free(node);
+    return node;
 }

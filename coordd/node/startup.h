@@ -1,14 +1,20 @@
-/* The part of startup that bootstrap.c needs. node_open and node_close are declared in node.h. */
+/* The steps that fill in the context of a node, in their order. Those that can fail return false with a message for the operator in `error`. */
 #ifndef COORDD_NODE_STARTUP_H
 #define COORDD_NODE_STARTUP_H
 
+#include "coordd/node/node.h"
 #include "storage/datadir.h"
 
-struct node;
+struct restore_origin;
 
+struct node *startup_new(const struct node_settings *settings);
+/* Locks the data directory, and determines the node's ID and name. */
+bool startup_take_directory(struct node *node, char *error, size_t error_size);
 /* Opens the log and the state and starts Raft. `bootstrap` describes the cluster that an empty data directory
- * enters, or is NULL. A restored backup may leave the node without a cluster for now (cluster/restored.h).
- * Returns false with a message for the operator in `error`. */
-bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size);
+ * enters. If it is NULL, a restored backup may leave the node without a cluster for now (cluster/restored.h).
+ * In that case node->raft stays NULL, and `origin` describes the backup. */
+bool startup_enter(struct node *node, const struct datadir_bootstrap *bootstrap,
+                   struct restore_origin *origin, char *error, size_t error_size);
+bool startup_open_peers(struct node *node, char *error, size_t error_size);
 
 #endif

@@ -384,7 +384,7 @@ static void enter_cluster(struct node *node, uint64_t cluster, const struct raft
     char error[512] = "";
     struct datadir_bootstrap initial = {.cluster = cluster};
     if (config) initial.config = *config;
-    if (!node_enter(node, &initial, error, sizeof error)) {
+    if (!startup_enter(node, &initial, NULL, error, sizeof error)) {
         LOG(ERROR, "refused to start", {"why", error});
         _exit(1);
     }

@@ -1,0 +1,65 @@
+/* Opens a node, with or without a cluster, and closes it again. */
+#include "coord/lease/lease_clock.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/startup.h"
+#include "coordd/peers/peers.h"
+#include "coordd/watch/watch.h"
+#include "storage/force_new_cluster.h"
+
+#include <stdlib.h>
+
+static bool enter_or_bootstrap(struct node *node, char *error, size_t error_size)
+{
+    struct restore_origin origin;
+    if (datadir_fresh(node->directory) && bootstrap_wanted(&node->settings))
+        return bootstrap_open(node, NULL, error, error_size);
+    if (!startup_enter(node, NULL, &origin, error, error_size)) return false;
+    return node->raft || bootstrap_open(node, &origin, error, error_size);
+}
+
+struct node *node_open(const struct node_settings *settings, char *error, size_t error_size)
+{
+    struct node *node = startup_new(settings);
+    if (startup_take_directory(node, error, error_size) && enter_or_bootstrap(node, error, error_size) &&
+        startup_open_peers(node, error, error_size))
+        return node;
+    node_close(node);
+    return NULL;
+}
+
+bool node_serves_at_once(const struct node *node)
+{
+    return node_is_alone(node) && foreign_peers_allow_serving(node);
+}
+
+/* This also handles a node that was only partly opened. */
+void node_close(struct node *node)
+{
+    snapshot_sender_close(node);
+    snapshot_receiver_close(node);
+    backups_close(node);
+    compacting_close(node);
+    proposals_free(node);
+    if (node->peers) peers_close(node->peers);
+    bootstrap_close(node);
+    watches_free(node->watches);
+    pending_free(node->pending);
+    lease_clock_free(node->leases);
+    if (node->heartbeats) heartbeats_free(node->heartbeats);
+    if (node->raft) raft_free(node->raft);
+    if (node->contents.state) state_close(node->contents.state);
+    if (node->contents.log) raftlog_close(node->contents.log);
+    incarnation_close(node);
+    if (node->directory) datadir_close(node->directory);
+    read_index_free(node);
+    reads_free(node);
+    jwt_callers_free(node);
+    arena_free(&node->arena);
+    arena_free(&node->turn);
+    buffer_free(&node->payload);
+    lease_handoff_free(node);
+    contacts_discard(node);
+    free(node);
+}
