@@ -1,0 +1,66 @@
+"""The product has no dependency cycles, and the check finds those of samples."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import cycles
+
+TOP = Path(__file__).resolve().parents[2]
+
+
+@pytest.mark.parametrize("folder, rule", [("coordd/node", cycles.between_files), ("api", cycles.between_folders)])
+def test_the_product_has_no_cycles(folder, rule):
+    objects = cycles.objects_of(TOP / folder, Path(os.environ["TEST_BUILD"]))
+    assert {TOP / folder / source for source in objects} >= set((TOP / folder).glob("*/*.c"))
+    assert any(cycles.dependencies(objects, str).values()), "no symbols were read"
+    complaints = rule(objects)
+    if complaints:
+        pytest.fail("\n".join(complaints), pytrace=False)
+
+
+def compiled(directory, sources):
+    objects = {Path(name): directory / f"{number}.o" for number, name in enumerate(sources)}
+    for name, output in objects.items():
+        subprocess.run(["gcc", "-w", "-c", "-xc", "-", "-o", output], input=sources[str(name)], text=True, check=True)
+    return objects
+
+
+def calls(function, *others):
+    return f"void {function}(void) {{ {''.join(f'void {other}(void); {other}();' for other in others)} }}"
+
+
+def test_layers_and_recursion_pass(tmp_path):
+    objects = compiled(tmp_path, {"a.c": calls("a", "a", "b", "c"), "b.c": calls("b", "c"), "c.c": calls("c", "abort")})
+    assert cycles.between_files(objects) == []
+
+
+def test_a_private_function_of_the_same_name_is_no_dependency(tmp_path):
+    objects = compiled(tmp_path, {"a.c": "static " + calls("a", "b"), "b.c": calls("b", "a")})
+    assert cycles.between_files(objects) == []
+
+
+def test_each_cycle_is_found_once(tmp_path):
+    uses = {"a": "b", "b": "c", "c": "d", "d": "b", "x": "y", "y": "x"}
+    objects = compiled(tmp_path, {f"{user}.c": calls(user, used) for user, used in uses.items()})
+    assert cycles.between_files(objects) == ["b.c uses c.c (c); c.c uses d.c (d); d.c uses b.c (b)",
+                                             "x.c uses y.c (y); y.c uses x.c (x)"]
+
+
+def test_a_cycle_through_a_table_is_found(tmp_path):
+    objects = compiled(tmp_path, {"a.c": "void b(void); void (*table)(void) = b;",
+                                  "b.c": "extern void (*table)(void); void b(void) { table(); }"})
+    assert cycles.between_files(objects) == ["a.c uses b.c (b); b.c uses a.c (table)"]
+
+
+def test_folders_can_form_a_cycle_although_their_files_do_not(tmp_path):
+    objects = compiled(tmp_path, {"one/a.c": calls("a", "b"), "two/a.c": calls("b", "c"), "one/sub/c.c": calls("c")})
+    assert cycles.between_files(objects) == []
+    assert cycles.between_folders(objects) == ["one uses two (b); two uses one (c)"]
+
+
+def test_a_cycle_inside_a_folder_is_not_between_folders(tmp_path):
+    objects = compiled(tmp_path, {"one/a.c": calls("a", "b"), "one/b.c": calls("b", "a")})
+    assert cycles.between_folders(objects) == []
