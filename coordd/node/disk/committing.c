@@ -139,11 +139,6 @@ static uint64_t due_ms(const struct node *node)
     return committing->due_ms + (repeats ? PAUSE_MAX_MS - COMMIT_MS : 0);
 }
 
-uint64_t committing_bytes_max(void)
-{
-    return memory_limit() / 2;
-}
-
 /* A large delete adds much history, which the following entries remove again (space_recovery.h). Its changes
  * fit on a full disk only after those entries. A node that has a backlog must stop there for a commit, or it
  * could apply the next large delete first, each time, until its memory is used up. */
@@ -159,14 +154,14 @@ static bool must_commit_here(const struct node *node)
 bool committing_pauses_applying(const struct node *node)
 {
     return node->disk.committing.blocked &&
-           (state_buffer_bytes(node->contents.state) >= committing_bytes_max() || must_commit_here(node));
+           (state_buffer_bytes(node->contents.state) >= space_buffer_bytes_max() || must_commit_here(node));
 }
 
 static void report_limit(struct node *node)
 {
     struct committing *committing = &node->disk.committing;
     bool at_limit =
-        committing->failed_index && state_buffer_bytes(node->contents.state) >= committing_bytes_max();
+        committing->failed_index && state_buffer_bytes(node->contents.state) >= space_buffer_bytes_max();
     if (at_limit && !committing->at_limit)
         LOG(ERROR, "the disk is full and the write buffer has reached its limit: applying no more entries",
             {"do", "enlarge the disk, or restart the node with a higher memory limit"});

@@ -19,7 +19,7 @@ struct committing {
     bool has_short_history; /* The newest commit is a retry of all changes, and the history was short. */
     size_t
         failed_bytes;   /* The buffer's memory at the last failure with a short history; 0 after a success. */
-    bool at_limit;      /* The buffer has reached committing_bytes_max, and that has been logged. */
+    bool at_limit;      /* The buffer has reached space_buffer_bytes_max, and that has been logged. */
     uint64_t due_ms;    /* When the next commit begins, unless much changes before. */
     size_t pages;       /* The size of the newest commit, in the pages of state_pages; 0 for a retry. */
     size_t limit_pages; /* The limit of the write buffer. Writes are slowed down from half of it. */
@@ -34,8 +34,6 @@ void committing_poll(struct node *node);
 void committing_tick(struct node *node);
 /* Whether so much has changed during the current commit that new writes must be slowed down. */
 bool committing_is_behind(const struct node *node);
-/* The memory at which the write buffer of a blocked node stops growing. */
-uint64_t committing_bytes_max(void);
 /* Whether the node must not apply another entry before a commit has ended. That happens only on a full disk. */
 bool committing_pauses_applying(const struct node *node);
 uint64_t committing_next_ms(const struct node *node);

@@ -28,6 +28,11 @@ bool space_history_is_short(const struct node *node)
     return history_bytes(node->rows) <= HISTORY_SHORT_BYTES;
 }
 
+uint64_t space_buffer_bytes_max(void)
+{
+    return memory_limit() / 2;
+}
+
 /* A member that receives no entries would gain nothing from a shorter history. */
 static bool any_disk_is_full(const struct node *node)
 {
@@ -155,7 +160,7 @@ bool space_delays_commands(const struct node *node)
 static bool buffer_is_large(const struct node *node)
 {
     uint64_t bytes = state_buffer_bytes(node->contents.state);
-    return bytes >= committing_bytes_max() / 2 || bytes >= EXHAUSTED_BYTES_MAX;
+    return bytes >= space_buffer_bytes_max() / 2 || bytes >= EXHAUSTED_BYTES_MAX;
 }
 
 bool space_delays_work(const struct node *node)

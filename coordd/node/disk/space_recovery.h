@@ -33,5 +33,7 @@ bool space_delays_work(const struct node *node);
 bool space_is_exhausted(const struct node *node);
 /* Whether the history is so short that the leader would not trim it. */
 bool space_history_is_short(const struct node *node);
+/* The memory at which the write buffer of a blocked node stops growing. */
+uint64_t space_buffer_bytes_max(void);
 
 #endif

@@ -1,4 +1,4 @@
-// links: daemon
+// links: daemon -Wl,--allow-multiple-definition
 /* When the node begins a commit of the state, slows down writes, and blocks. */
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"
