@@ -154,13 +154,15 @@ static bool is_alone(const struct watches *watches)
 
 static void end_all(struct watches *watches, const char *why)
 {
-    struct chunk *ends[STREAM_FORMS];
-    for (size_t i = 0; i < STREAM_FORMS; i++)
-        ends[i] = watch_control("end", watches->view.applied, false, why, (enum stream_form)i);
+    struct chunk *ends[STREAM_FORMS] = {0};
     for (size_t i = 0; i < WATCHER_STATES; i++)
-        CHAIN_EACH (watcher, &watches->states[i], of_state)
-            watcher_end(watches, watcher, ends[watcher->form]);
-    for (size_t i = 0; i < STREAM_FORMS; i++) chunk_release(ends[i]);
+        CHAIN_EACH (watcher, &watches->states[i], of_state) {
+            struct chunk **end = &ends[watcher->form];
+            if (!*end) *end = watch_control("end", watches->view.applied, false, why, watcher->form);
+            watcher_end(watches, watcher, *end);
+        }
+    for (size_t i = 0; i < STREAM_FORMS; i++)
+        if (ends[i]) chunk_release(ends[i]);
 }
 
 /* --- opening --- */
@@ -376,11 +378,12 @@ static void give_sign(struct watches *watches, struct watcher *watcher, struct c
 
 static void give_signs(struct watches *watches)
 {
-    struct chunk *pings[STREAM_FORMS];
-    for (size_t i = 0; i < STREAM_FORMS; i++)
-        pings[i] = stream_encoders[i].ping ? chunk_new(slice_text(stream_encoders[i].ping)) : NULL;
-    CHAIN_EACH (watcher, &watches->slots[watches->slot], of_slot)
+    struct chunk *pings[STREAM_FORMS] = {0};
+    CHAIN_EACH (watcher, &watches->slots[watches->slot], of_slot) {
+        const char *ping = stream_encoders[watcher->form].ping;
+        if (ping && !pings[watcher->form]) pings[watcher->form] = chunk_new(slice_text(ping));
         give_sign(watches, watcher, pings[watcher->form]);
+    }
     for (size_t i = 0; i < STREAM_FORMS; i++)
         if (pings[i]) chunk_release(pings[i]);
     watches->slot = (watches->slot + 1) % WATCH_SLOTS;
