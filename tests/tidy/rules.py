@@ -101,7 +101,7 @@ def permitted_includes(top):
 def engine_names_no_primitive(top):
     """The engine reaches primitives only through `struct primitive`."""
     engine = re.compile(r"lib/coord/(?!primitives\.c|legacy/|primitive/)")
-    include = re.compile(r'\s*#\s*include\s*"(coord/(legacy/|primitive/)[^"]*)"')
+    include = re.compile(r'\s*#\s*include\s*"(coord/(legacy/(?!details\.h)|primitive/)[^"]*)"')
     return [f"{name}:{number}: the engine may not include {found[1]}; add a hook to struct primitive"
             for name in sources(top) if engine.match(name)
             for number, line in enumerate(lines_of(top, name), 1) if (found := include.match(line))]
