@@ -193,7 +193,8 @@ void digests_take(struct node *node, uint64_t index)
 void digests_propose(struct node *node)
 {
     const struct digest *newest = &node->apply.digests.own[slot(node->apply.index)];
-    if (level_of(node->rows) == LEVEL_OLDEST || newest->index <= node->apply.digests.logged_last) return;
+    if (level_of(node->rows) < LOGGED_DIGEST_LEVEL || newest->index <= node->apply.digests.logged_last)
+        return;
     struct digest_args args = {newest->index, newest->digest};
     if (node_propose(node, operation_digest, &args, 0, 0)) node->apply.digests.logged_last = newest->index;
 }

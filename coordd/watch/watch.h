@@ -16,8 +16,7 @@
 
 enum {
     WATCH_HEARTBEAT_MS = 5000,
-    WATCH_KEEPALIVE_LEVEL = 5, /* Hold streams carry keepalive events from this cluster feature level. */
-    WATCH_WINDOW = 256 * 1024, /* A watcher with this many unsent bytes is paused. */
+    WATCH_WINDOW = 256 * 1024,       /* A watcher with this many unsent bytes is paused. */
     WATCH_NARROW_WINDOW = 16 * 1024, /* the window while all chunks together exceed their budget */
     WATCH_NO_LEADER_MS =
         10000,            /* Streams end after this long without a leader, because they would be stale. */

@@ -36,6 +36,9 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 /* The first level of each feature that has no rule, because the codec, a table or the node decides on it. */
 enum {
     STATE_FORMAT_LEVEL = 2,       /* The state file has a format that the first release cannot open. */
+    FOUNDING_LEVEL = 2,           /* New nodes announce which of them should bootstrap the cluster. */
+    SESSION_ORDER_LEVEL = 2,      /* The nonce of a node's session names its previous session. */
+    LOGGED_DIGEST_LEVEL = 2,      /* The leader writes digests of its state to the log. */
     ACCESS_LEVEL = 3,             /* Access control is available. */
     CRON_SYNTAX_LEVEL = 3,        /* A cron pattern can use the extended syntax (cron_level). */
     ZONE_LISTED_LEVEL = 3,        /* A stored time zone can list its transitions. */
@@ -45,6 +48,9 @@ enum {
     ACCESS_ADMINS_LEVEL = 5,      /* Nodes report which admin tokens they accept. */
     FRACTION_LEVEL = 5,           /* Fractions are stored without being rounded up. */
     ISSUER_LEVEL = 5,             /* JWT issuers are available. */
+    RELAY_LEVEL = 5,              /* A node relays the incarnation reports of other nodes. */
+    RENEWAL_REPLY_LEVEL = 5,      /* The leader's reply to a forwarded renewal includes timing. */
+    WATCH_KEEPALIVE_LEVEL = 5,    /* Hold streams carry keepalive events. */
     ISSUER_REVISION_LEVEL = 6,    /* An issuer has a revision. */
     HISTORY_TRIM_LEVEL = 6,       /* The leader can trim the event history to free disk space. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */

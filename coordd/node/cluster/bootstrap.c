@@ -52,7 +52,6 @@ enum {
     LISTEN_MS = 2000,
     RESEND_MS = 1000,
     LOG_MS = 10000,
-    FOUNDING_LEVEL = 2,
     NAMES_SIZE = 512
 };
 

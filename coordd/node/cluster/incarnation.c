@@ -51,7 +51,7 @@
 
 #include <unistd.h>
 
-enum { BROADCAST_MS = 1000, DUPLICATE_MS = 4000, RELAY_LEVEL = 5 };
+enum { BROADCAST_MS = 1000, DUPLICATE_MS = 4000 };
 
 static const struct incarnation_report *report_of(const struct node *node, uint64_t id)
 {

@@ -14,8 +14,6 @@
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 
-enum { RENEWAL_REPLY_LEVEL = 5 };
-
 bool renewals_is_batch(const struct read_request *request)
 {
     return request->kind == READ_CALL && request->call->work.operation->kind == OPERATION_RENEWAL &&

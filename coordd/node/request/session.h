@@ -9,10 +9,7 @@
 
 struct node;
 
-enum {
-    SESSION_TTL_MS = 10000,
-    SESSION_ORDER_LEVEL = 2 /* From this cluster feature level on, every nonce names the previous session. */
-};
+enum { SESSION_TTL_MS = 10000 };
 #define NO_SESSION_DETAIL "it has not caught up with the cluster yet: ask another node"
 
 struct session {
