@@ -6,6 +6,19 @@ add_library(support OBJECT ${support_sources})
 target_include_directories(support PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(support PRIVATE lib)
 
+# The fake node (unit/README.md). The linker redirects each function that one of its files defines with FAKE.
+file(GLOB fake_sources CONFIGURE_DEPENDS unit/node/fake/*.c)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${fake_sources})
+add_library(node_fake OBJECT ${fake_sources})
+target_link_libraries(node_fake PUBLIC daemon PkgConfig::CMOCKA)
+# The rows in memory of "support" take precedence over those of storage.
+target_link_options(node_fake INTERFACE -Wl,--allow-multiple-definition)
+foreach(source ${fake_sources})
+  file(STRINGS ${source} wraps REGEX "^FAKE\\(")
+  list(TRANSFORM wraps REPLACE "^FAKE\\([^,]+, ([a-z0-9_]+),.*" "-Wl,--wrap=\\1")
+  target_link_options(node_fake INTERFACE ${wraps})
+endforeach()
+
 # tests/unit/AREA/test_NAME.c is one program of cmocka tests; it links the libraries its first line names:
 # "// links: lib storage". "support" stands for tests/support.
 find_program(gold ld.gold) # of binutils; links them in half the time

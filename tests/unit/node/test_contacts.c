@@ -1,61 +1,18 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* A new leader shortens a lease only if a quorum knows every renewal that an earlier leader may have
  * confirmed. Node 1 leads term 1, and node 2 is elected for term 2 with the vote of node 3. */
 #include "coord/lease/lease_clock.h"
-#include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
-#include "coordd/node/wire.h"
 #include "tests/support/rows_memory.h"
-#include "tests/unit/cmocka_all.h"
+#include "tests/unit/node/fake/node.h"
 
-enum { NODES = 3, TTL_MS = 60000, CREATED_INDEX = 5, FRAME_KINDS = 256 };
+enum { NODES = 3, TTL_MS = 60000, CREATED_INDEX = 5 };
 
 static struct node nodes[NODES + 1];
 static struct node *const old_leader = &nodes[1], *const candidate = &nodes[2], *const voter = &nodes[3];
-static struct raft_config config;
-static uint64_t term, lease;
+static uint64_t lease;
 static struct rows *rows;
 static struct arena arena;
-static struct slice frames[NODES + 1][FRAME_KINDS]; /* The newest frame of each kind for each receiver. */
-
-/* --- replacements for the Raft core and the network --- */
-
-struct raft_status raft_status(const struct raft *raft)
-{
-    (void)raft;
-    return (struct raft_status){.term = term};
-}
-
-const struct raft_config *raft_config_in_force(const struct raft *raft)
-{
-    (void)raft;
-    return &config;
-}
-
-bool node_is_alone(const struct node *node)
-{
-    (void)node;
-    return false;
-}
-
-bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
-{
-    node->payload.size = 0;
-    record_encode(wire_record(kind), data, &node->payload);
-    frames[to][kind] = arena_copy(&arena, buffer_slice(&node->payload));
-    return true;
-}
-
-/* Returns NULL if no such frame was sent to the node. */
-static const void *take_frame(const struct node *node, enum wire_kind kind)
-{
-    struct slice *frame = &frames[node->identity.node][kind];
-    if (!frame->data) return NULL;
-    void *data = arena_alloc(&arena, wire_record(kind)->size);
-    assert_true(record_decode(wire_record(kind), data, *frame, &arena));
-    *frame = slice_of(NULL, 0);
-    return data;
-}
 
 /* --- steps of the protocol --- */
 
@@ -68,7 +25,7 @@ static void receive_append(struct node *node, const struct node *leader)
 {
     struct raft_message append = {.kind = RAFT_APPEND,
                                   .from = leader->identity.node,
-                                  .term = term,
+                                  .term = fake.raft.status.term,
                                   .round = leader->leader.contacts.round};
     contacts_receive_message(node, &append);
 }
@@ -77,10 +34,11 @@ static void receive_append(struct node *node, const struct node *leader)
 static const struct wire_contacts *request_copy(struct node *node, struct node *leader)
 {
     receive_append(node, leader);
-    const struct wire_contacts_request *request = take_frame(leader, WIRE_CONTACTS_REQUEST);
+    const struct wire_contacts_request *request =
+        fake_take_frame(leader->identity.node, WIRE_CONTACTS_REQUEST);
     assert_non_null(request);
     contacts_receive_request(leader, node->identity.node, request);
-    return take_frame(node, WIRE_CONTACTS);
+    return fake_take_frame(node->identity.node, WIRE_CONTACTS);
 }
 
 static void synchronize(struct node *node, struct node *leader)
@@ -93,20 +51,20 @@ static void open_renewal_round(void)
 {
     assert_true(contacts_add_renewal(old_leader, lease));
     struct raft_message append = {
-        .kind = RAFT_APPEND, .term = term, .round = old_leader->leader.contacts.round + 1};
+        .kind = RAFT_APPEND, .term = fake.raft.status.term, .round = old_leader->leader.contacts.round + 1};
     contacts_send_message(old_leader, &append);
 }
 
 static void receive_round(struct node *node)
 {
-    contacts_receive_renewals(node, take_frame(node, WIRE_RENEWALS));
+    contacts_receive_renewals(node, fake_take_frame(node->identity.node, WIRE_RENEWALS));
     receive_append(node, old_leader);
 }
 
 static void receive_heartbeats(void)
 {
     struct raft_message append = {
-        .kind = RAFT_APPEND, .term = term, .round = old_leader->leader.contacts.round};
+        .kind = RAFT_APPEND, .term = fake.raft.status.term, .round = old_leader->leader.contacts.round};
     contacts_send_message(old_leader, &append);
     receive_round(candidate);
     receive_round(voter);
@@ -114,10 +72,12 @@ static void receive_heartbeats(void)
 
 static void reply_to_candidate(struct node *node, struct node *winner, bool reject)
 {
-    struct raft_message reply = {
-        .kind = RAFT_VOTE_REPLY, .to = winner->identity.node, .term = term, .reject = reject};
+    struct raft_message reply = {.kind = RAFT_VOTE_REPLY,
+                                 .to = winner->identity.node,
+                                 .term = fake.raft.status.term,
+                                 .reject = reject};
     contacts_send_message(node, &reply);
-    const struct wire_contacts *copy = take_frame(winner, WIRE_CONTACTS);
+    const struct wire_contacts *copy = fake_take_frame(winner->identity.node, WIRE_CONTACTS);
     if (copy) contacts_receive_copy(winner, node->identity.node, copy);
 }
 
@@ -129,8 +89,8 @@ static void vote(struct node *node, struct node *winner)
 /* Returns the time that the new leader gives to the lease. */
 static uint64_t lead(struct node *node)
 {
-    node->leader.term = term;
-    lease_clock_start_leading(node->leases, rows, &node->arena, term, node->now_ms);
+    node->leader.term = fake.raft.status.term;
+    lease_clock_start_leading(node->leases, rows, &node->arena, fake.raft.status.term, node->now_ms);
     contacts_start_leading(node);
     lease_clock_check(node->leases);
     return lease_clock_remaining(node->leases, lease, node->now_ms);
@@ -138,7 +98,7 @@ static uint64_t lead(struct node *node)
 
 static uint64_t elect(struct node *winner, struct node *other)
 {
-    term++;
+    fake.raft.status.term++;
     for (size_t n = 1; n <= NODES; n++) {
         nodes[n].leader.term = 0;
         lease_clock_stop_leading(nodes[n].leases);
@@ -159,20 +119,18 @@ static int set_up(void **state)
     static const uint64_t clocks_ms[] = {0, 7000000, 10, 90000};
     struct apply apply;
     (void)state;
-    memset(frames, 0, sizeof frames);
-    config = (struct raft_config){.member_count = NODES};
+    fake_reset();
+    fake.raft.config = (struct raft_config){.member_count = NODES};
     rows = rows_memory_begun();
     apply_begin(&apply, rows, &arena, CREATED_INDEX, 1, 0);
     lease = lease_start(&apply, LEASE_NAMED, TTL_MS, slice_of(NULL, 0), slice_of(NULL, 0));
     for (size_t n = 1; n <= NODES; n++) {
-        config.members[n - 1] = (struct raft_member){.node = n, .membership = RAFT_VOTER};
-        nodes[n] = (struct node){.identity.node = n,
-                                 .settings.heartbeat_ms = 100,
-                                 .now_ms = clocks_ms[n],
-                                 .apply.index = CREATED_INDEX,
-                                 .leases = lease_clock_new(100)};
+        fake.raft.config.members[n - 1] = (struct raft_member){.node = n, .membership = RAFT_VOTER};
+        fake_node_open(&nodes[n], n);
+        nodes[n].now_ms = clocks_ms[n];
+        nodes[n].apply.index = CREATED_INDEX;
     }
-    term = 1;
+    fake.raft.status.term = 1;
     lead(old_leader);
     old_leader->leader.contacts.heard_ms = old_leader->status.heard_ms = old_leader->now_ms += 5000;
     synchronize(candidate, old_leader);
@@ -183,13 +141,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    for (size_t n = 1; n <= NODES; n++) {
-        contacts_discard(&nodes[n]);
-        lease_clock_free(nodes[n].leases);
-        arena_free(&nodes[n].arena);
-        arena_free(&nodes[n].turn);
-        buffer_free(&nodes[n].payload);
-    }
+    for (size_t n = 1; n <= NODES; n++) fake_node_close(&nodes[n]);
     rows_memory_free(rows);
     arena_free(&arena);
     return 0;
@@ -207,8 +159,9 @@ static void a_lease_keeps_the_time_that_it_had_when_the_leader_failed(void **sta
     synchronize(old_leader, candidate);
     synchronize(voter, candidate);
     pass(1000);
-    contacts_send_message(candidate, &(struct raft_message){.kind = RAFT_APPEND, .term = term});
-    contacts_receive_renewals(voter, take_frame(voter, WIRE_RENEWALS));
+    contacts_send_message(candidate,
+                          &(struct raft_message){.kind = RAFT_APPEND, .term = fake.raft.status.term});
+    contacts_receive_renewals(voter, fake_take_frame(voter->identity.node, WIRE_RENEWALS));
     pass(300);
     assert_int_equal(elect(old_leader, voter), TTL_MS - 16000);
 }
@@ -219,7 +172,8 @@ static void a_renewal_counts_if_only_a_voter_witnessed_it(void **state)
     open_renewal_round();
     receive_round(voter);
     pass(1000);
-    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 1});
+    contacts_send_message(
+        old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = fake.raft.status.term, .round = 1});
     receive_round(voter);
     assert_int_equal(elect(candidate, voter), TTL_MS - 1000);
 }
@@ -246,7 +200,8 @@ static void a_later_announcement_does_not_hide_a_missed_one(void **state)
 {
     (void)state;
     open_renewal_round();
-    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 2});
+    contacts_send_message(
+        old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = fake.raft.status.term, .round = 2});
     receive_round(voter);
     assert_int_equal(elect(candidate, voter), TTL_MS);
 }
@@ -255,7 +210,7 @@ static void a_later_announcement_does_not_hide_a_missed_one(void **state)
 static void an_append_of_a_new_leader_invalidates_the_copy(void **state)
 {
     (void)state;
-    term++;
+    fake.raft.status.term++;
     receive_append(voter, old_leader);
     assert_int_equal(elect(candidate, voter), TTL_MS);
 }
@@ -294,8 +249,9 @@ static void two_copies_are_no_quorum_of_five_voters(void **state)
 {
     (void)state;
     for (uint64_t id = NODES + 1; id <= 5; id++)
-        config.members[config.member_count++] = (struct raft_member){.node = id, .membership = RAFT_VOTER};
-    term++;
+        fake.raft.config.members[fake.raft.config.member_count++] =
+            (struct raft_member){.node = id, .membership = RAFT_VOTER};
+    fake.raft.status.term++;
     vote(voter, candidate);
     vote(voter, candidate);
     assert_int_equal(lead(candidate), TTL_MS);
@@ -304,16 +260,16 @@ static void two_copies_are_no_quorum_of_five_voters(void **state)
 static void the_copy_of_a_learner_does_not_count(void **state)
 {
     (void)state;
-    config.members[2].membership = RAFT_LEARNER;
+    fake.raft.config.members[2].membership = RAFT_LEARNER;
     assert_int_equal(elect(candidate, voter), TTL_MS);
 }
 
 static void the_copy_of_an_earlier_election_does_not_count(void **state)
 {
     (void)state;
-    term++;
+    fake.raft.status.term++;
     vote(voter, candidate);
-    term++;
+    fake.raft.status.term++;
     assert_int_equal(lead(candidate), TTL_MS);
 }
 
@@ -363,7 +319,7 @@ static void restart_old_leader(void)
     lease_clock_stop_leading(old_leader->leases);
     old_leader->leader.term = 0;
     restart(old_leader);
-    term++;
+    fake.raft.status.term++;
 }
 
 static void a_node_that_rejects_the_candidate_sends_its_copy(void **state)
@@ -393,7 +349,8 @@ static void a_restarted_winner_uses_the_copies_of_a_quorum(void **state)
     open_renewal_round();
     receive_round(voter);
     pass(500);
-    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 1});
+    contacts_send_message(
+        old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = fake.raft.status.term, .round = 1});
     receive_round(voter);
     restart_old_leader();
     vote(voter, old_leader);

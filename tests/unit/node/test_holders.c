@@ -1,50 +1,24 @@
-// links: daemon -Wl,--allow-multiple-definition
+// links: node_fake
 /* A whole single-node cluster ends the calls of departed clients, and all calls when it stops. */
-#include "api/call/boottime.h"
-#include "api/call/inbox.h"
 #include "base/memory.h"
-#include "coordd/node/context.h"
-#include "coordd/peers/peers.h"
 #include "coordd/process/log.h"
 #include "tests/support/calls.h"
 #include "tests/unit/storage/storage_test.h"
+#include "tests/unit/node/fake/node.h"
 
 static struct node *node;
-static struct mailbox *mailbox;
-static struct api_loop inbox;
-static bool reads_pause;
-
-bool response_backlog_is_full(void)
-{
-    return reads_pause;
-}
-
-/* The node does not sleep between its turns. */
-void peers_wait(struct peers *peers, uint64_t until_ms)
-{
-    (void)peers, (void)until_ms;
-}
 
 static int set_up(void **state)
 {
-    char error[256] = "";
-    mailbox = mailbox_new();
-    inbox = (struct api_loop){0};
-    inbox_open(&inbox, mailbox);
-    struct node_settings settings = {.data_dir = *state = temporary_directory(),
-                                     .heartbeat_ms = 100,
-                                     .election_ms = 60000,
-                                     .mailbox = mailbox};
-    node = node_open(&settings, error, sizeof error);
-    while (node && !mailbox_view(mailbox).ready) node_turn(node);
-    return !node;
+    fake_reset();
+    *state = temporary_directory();
+    node = fake_node_start(*state, 60000);
+    return 0;
 }
 
 static int tear_down(void **state)
 {
-    node_close(node);
-    inbox_close(&inbox);
-    mailbox_free(mailbox);
+    fake_node_stop(node);
     remove_tree(*state);
     free(*state);
     return 0;
@@ -63,8 +37,7 @@ static struct call *submit_long_poll(void)
                                           .wait_ms = 600000,
                                           .since_given = true,
                                           .since = node->apply.index};
-    call->home = &inbox;
-    mailbox_submit(mailbox, one_call(call));
+    mailbox_submit(node->settings.mailbox, one_call(call));
     node_turn(node);
     return call;
 }
@@ -73,7 +46,7 @@ static void notify(enum notice_kind kind, uint64_t number)
 {
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = kind, .number = number};
-    mailbox_notify(mailbox, notice);
+    mailbox_notify(node->settings.mailbox, notice);
 }
 
 static void assert_ends_when_its_client_leaves(const struct call *call, enum call_wait wait)
@@ -82,7 +55,7 @@ static void assert_ends_when_its_client_leaves(const struct call *call, enum cal
     notify(NOTICE_GONE, call->number + 1); /* no call of this node */
     notify(NOTICE_GONE, call->number);
     node_turn(node);
-    assert_ptr_equal(inbox.calls.first, call);
+    assert_ptr_equal(fake.delivered.first, call);
     assert_int_equal(call->response.outcome,
                      wait == CALL_AWAITS_RETRY ? OUTCOME_CLUSTER_LEVEL : OUTCOME_WAIT_BROKEN_OFF);
 }
@@ -103,10 +76,10 @@ static void a_postponed_call_ends_when_its_client_leaves(void **state)
 static void a_long_poll_that_begins_during_the_shutdown_is_rejected(void **state)
 {
     (void)state;
-    reads_pause = true;
+    fake.backlog_is_full = true;
     const struct call *call = submit_long_poll();
     assert_int_equal(call->work.wait, CALL_AWAITS_READ_TIME);
-    reads_pause = false;
+    fake.backlog_is_full = false;
     notify(NOTICE_STOP, 0);
     while (node_turn(node)) continue;
     assert_int_equal(call->response.outcome, OUTCOME_SHUTTING_DOWN);

@@ -1,18 +1,15 @@
-// links: daemon
+// links: node_fake
 /* Members of one cluster that tell each other their runs: whose data went back says nothing, and stops. Each
  * has a directory of its own, of which older copies can be put back. */
 #include "coordd/node/cluster/incarnation.h"
-#include "coordd/node/cluster/peer_info.h"
-#include "coordd/node/context.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 #include "base/memory.h"
 #include "tests/unit/storage/storage_test.h"
+#include "tests/unit/node/fake/node.h"
 
 #include <setjmp.h>
 
-enum { NODES = 7, FRAMES_MAX = 2048, FILE_BYTES = 8192 };
+enum { NODES = 7, FILE_BYTES = 8192 };
 
 struct party {
     struct node *node; /* NULL: down */
@@ -21,61 +18,37 @@ struct party {
     bool previous_version; /* it does not know WIRE_RELAYED_INCARNATION */
     bool stopped;          /* by itself: its data went back */
 };
-struct frame {
-    uint64_t from, to, process;
-    struct slice body;
-    enum wire_kind kind;
-};
 
 static struct party members[NODES + 1];
 static struct raft_config config; /* the newest one */
-static struct frame frames[FRAMES_MAX];
-static size_t frame_count;
-static struct arena kept;
 static bool linked[NODES + 1][NODES + 1];
-static uint64_t now_ms, processes;
+static uint64_t processes;
 static bool twin;
 static jmp_buf end;
 
-/* --- what they see of the world --- */
+/* --- their links --- */
 
-bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
-{
-    struct buffer body = {0};
-    assert_true(kind == WIRE_INCARNATION ||
-                (kind == WIRE_RELAYED_INCARNATION && peer_info_level(node, to) >= 5));
-    if (to > NODES || !linked[node->identity.node][to]) return false;
-    record_encode(wire_record(kind), data, &body);
-    assert_true(frame_count < FRAMES_MAX);
-    frames[frame_count++] = (struct frame){node->identity.node, to, members[node->identity.node].process,
-                                           arena_copy(&kept, buffer_slice(&body)), kind};
-    buffer_free(&body);
-    return true;
-}
-
-struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
+static struct peer_link_state link_state(const struct peers *peers, uint64_t to)
 {
     const struct party *party = (const void *)peers;
-    bool up = node <= NODES && linked[party - members][node];
+    bool up = to <= NODES && linked[party - members][to];
     return (struct peer_link_state){
         .up = up, .twin = twin, .error = "this node is already running at there:1"};
 }
 
-uint64_t peer_info_level(const struct node *node, uint64_t to)
+static bool accepts(const struct node *sender, struct fake_frame *frame)
 {
-    (void)node;
-    return to > NODES || members[to].previous_version ? 4 : 5;
+    assert_true(frame->kind == WIRE_INCARNATION ||
+                (frame->kind == WIRE_RELAYED_INCARNATION && peer_info_level(sender, frame->to) >= 5));
+    frame->process = members[frame->from].process;
+    return link_state(sender->peers, frame->to).up;
 }
 
-const char *node_member_name(const struct node *node, uint64_t id)
+static void report_levels(struct node *node)
 {
-    (void)node, (void)id;
-    return "";
-}
-
-void _exit(int status)
-{
-    longjmp(end, status + 1);
+    for (uint64_t id = 1; id <= NODES; id++)
+        node->cluster.peer_infos.slots[id] =
+            (struct peer_info){.node = id, .level = members[id].previous_version ? 4 : 5};
 }
 
 /* --- their lives --- */
@@ -87,7 +60,7 @@ static void stop(uint64_t number)
     members[number].node = NULL;
     incarnation_file_close(&node->cluster.incarnation.file);
     raft_free(node->raft);
-    arena_free(&node->turn);
+    fake_node_close(node);
     free(node);
 }
 
@@ -96,7 +69,8 @@ static void let(uint64_t number, void (*run)(struct node *node, const void *what
 {
     int how = setjmp(end);
     if (how == 0) {
-        members[number].node->now_ms = now_ms;
+        members[number].node->now_ms = fake.clock.now_ms;
+        report_levels(members[number].node);
         run(members[number].node, what);
         return;
     }
@@ -112,11 +86,9 @@ static void tend(struct node *node, const void *what)
 
 static void hear(struct node *node, const void *what)
 {
-    const struct frame *frame = what;
+    const struct fake_frame *frame = what;
     struct peer_frame from = {.from = frame->from, .process = frame->process, .cluster = 1};
-    const struct record *record = wire_record(frame->kind);
-    void *said = arena_alloc(&node->turn, record->size);
-    assert_true(record_decode(record, said, frame->body, &node->turn));
+    const void *said = fake_decode(frame);
     if (frame->kind == WIRE_INCARNATION)
         incarnation_receive(node, &from, said);
     else
@@ -126,10 +98,11 @@ static void hear(struct node *node, const void *what)
 
 static void deliver(void)
 {
-    for (size_t i = 0; i < frame_count; i++)
-        if (members[frames[i].to].node && members[frames[i].from].process == frames[i].process)
-            let(frames[i].to, hear, &frames[i]);
-    frame_count = 0;
+    for (size_t i = 0; i < fake.network.count; i++)
+        if (members[fake.network.frames[i].to].node &&
+            members[fake.network.frames[i].from].process == fake.network.frames[i].process)
+            let(fake.network.frames[i].to, hear, &fake.network.frames[i]);
+    fake.network.count = 0;
 }
 
 static void greet(struct node *node, const void *what)
@@ -152,15 +125,11 @@ static void begin_with(uint64_t number, const struct raft_config *known)
     char error[400];
     struct party *member = &members[number];
     struct node *node = member->node = memory_new(sizeof *node);
-    struct raft_settings settings = {
-        .self = number, .heartbeat_ms = 100, .election_ms = 1000, .batch_bytes_max = 1, .inflight_max = 1};
     member->process = ++processes;
     member->stopped = false;
-    node->settings.heartbeat_ms = 100;
-    node->identity.node = number;
+    fake_node_open(node, number);
     node->peers = (void *)member;
-    node->now_ms = now_ms;
-    node->raft = raft_new(&settings, &(struct raft_restored){.config = *known}, now_ms);
+    node->raft = fake_node_new_core(node, known);
     assert_true(incarnation_file_open(&node->cluster.incarnation.file, member->directory,
                                       &node->cluster.incarnation.incarnations, error, sizeof error));
     let(number, tend, NULL);
@@ -186,7 +155,7 @@ static void again(uint64_t number)
 
 static void pass(uint64_t time_ms)
 {
-    now_ms += time_ms;
+    fake.clock.now_ms += time_ms;
     for (uint64_t i = 1; i <= NODES; i++)
         if (members[i].node) let(i, tend, NULL);
     deliver();
@@ -253,7 +222,11 @@ static void put_back(uint64_t number, const struct copy *copy)
 static int set_up(void **state)
 {
     (void)state;
-    now_ms = 1000;
+    fake_reset();
+    fake.network.link_state = link_state;
+    fake.network.accepts = accepts;
+    fake.on_exit = &end;
+    fake.clock.now_ms = 1000;
     twin = false;
     for (size_t i = 1; i <= NODES; i++) members[i] = (struct party){.directory = temporary_directory()};
     return 0;
@@ -267,8 +240,7 @@ static int tear_down(void **state)
         remove_tree(members[i].directory);
         free(members[i].directory);
     }
-    arena_free(&kept);
-    frame_count = 0;
+    fake.on_exit = NULL;
     return 0;
 }
 
@@ -571,12 +543,12 @@ static void a_voter_that_is_linked_with_one_process_does_not_vouch_for_another(v
     linked[3][2] = false;
     incarnation_receive_relayed(members[3].node, 1,
                                 &(struct wire_relayed_incarnation){.from = 2, .to = 3, .nonce = 1});
-    assert_int_equal(frame_count, 1);
-    frame_count = 0;
+    assert_int_equal(fake.network.count, 1);
+    fake.network.count = 0;
     linked[3][2] = true;
     incarnation_receive_relayed(members[3].node, 1,
                                 &(struct wire_relayed_incarnation){.from = 2, .to = 3, .nonce = 1});
-    assert_int_equal(frame_count, 0);
+    assert_int_equal(fake.network.count, 0);
 }
 
 #define RULE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -1,9 +1,9 @@
-// links: api lib support
-/* The node's cache and queue of JWTs, with stand-ins for the rest of the node. */
-#include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): linking it would link all of the node
+// links: node_fake support
+/* The node's cache and queue of JWTs. */
+#include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): the test needs its limits
 
-#include "tests/unit/cmocka_all.h"
 #include "tests/unit/access/jwt_world.h"
+#include "tests/unit/node/fake/node.h"
 
 #include <openssl/sha.h>
 
@@ -13,48 +13,30 @@ static struct node the_node;
 static struct coord_world *world;
 static size_t overloaded, refused;
 
-uint64_t steady_us(void)
+static uint64_t work_us(void)
 {
     return signature_checks * CHECK_US;
 }
 
-uint64_t node_read_time_ms(const struct node *node)
+/* Counts and frees the rejected calls. No call may have been postponed instead. */
+static void take_refusals(void)
 {
-    (void)node;
-    return world->time_ms;
-}
-
-void pending_refuse(struct pending *pending, struct call *call, enum outcome outcome, const char *detail)
-{
-    (void)pending, (void)detail;
-    overloaded += outcome == OUTCOME_OVERLOADED;
-    refused++;
-    arena_free(&call->arena);
-    free(call);
-}
-
-void postponed_add(struct node *node, struct call *call)
-{
-    (void)node, (void)call;
-    fail();
-}
-
-struct call *pending_call_at(const struct pending *pending, uint64_t index)
-{
-    (void)pending, (void)index;
-    return NULL;
-}
-
-bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome, const char *detail)
-{
-    (void)pending, (void)number, (void)outcome, (void)detail;
-    return false;
+    struct call_chain calls = fake_take_responses(the_node.pending);
+    CHAIN_EACH (call, &calls, link) {
+        overloaded += call->response.outcome == OUTCOME_OVERLOADED;
+        refused++;
+        call_free(call);
+    }
+    assert_null(postponed_take_all(&the_node).first);
 }
 
 static int set_up(void **state)
 {
     *state = world = coord_world_new();
-    the_node = (struct node){.rows = world->rows};
+    fake_reset();
+    fake.clock.work_us = work_us;
+    fake_node_open(&the_node, 1);
+    the_node.rows = world->rows;
     signature_checks = overloaded = refused = 0;
     return run_as(world, NULL, "issuer.put", ISSUER("ci", "coordd", KEY("one"), )) != OUTCOME_OK;
 }
@@ -62,8 +44,8 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     jwt_callers_refuse(&the_node, OUTCOME_SHUTTING_DOWN, "");
-    jwt_callers_free(&the_node);
-    arena_free(&the_node.arena);
+    take_refusals();
+    fake_node_close(&the_node);
     return coord_world_tear_down(state);
 }
 
@@ -72,12 +54,13 @@ static struct call *call_with(const char *signature, uint64_t number, struct cal
 {
     char claims[200];
     snprintf(claims, sizeof claims, CLAIMS(",'jti':%llu"), (unsigned long long)number);
-    struct call *call = memory_new(sizeof *call);
+    struct call *call = call_new();
     struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
     uint8_t *digest = arena_alloc(&call->arena, ACCESS_DIGEST_SIZE);
     struct slice jwt = arena_copy(&call->arena, make_jwt(HEADER, claims, signature));
     SHA256(jwt.data, jwt.size, digest);
     *caller = (struct caller){.kind = CALLER_TOKEN, .key = {digest, ACCESS_DIGEST_SIZE}, .jwt = jwt};
+    call->request.operation = operation_by_name(SLICE("lock.list"));
     call->request.caller = caller;
     call_begin_work(call);
     call->number = number;
@@ -90,14 +73,15 @@ static size_t turn(struct call *calls)
 {
     size_t valid = 0;
     the_node.now_ms++;
+    fake.state.mark.time_ms = world->time_ms;
     the_node.run_again = false;
     struct call_chain ready = jwt_callers_admit(&the_node, (struct call_chain){.first = calls});
     CHAIN_EACH (call, &ready, link) {
         assert_int_equal(call->work.caller->kind == CALLER_JWT, !call->work.caller->refusal);
         valid += call->work.caller->kind == CALLER_JWT;
-        arena_free(&call->arena);
-        free(call);
+        call_free(call);
     }
+    take_refusals();
     return valid;
 }
 
@@ -156,6 +140,7 @@ static void a_client_that_disconnects_leaves_the_queue(void **state)
     for (size_t i = 0; i < 3; i++)
         CHAIN_EACH (call, &the_node.request.jwt_callers.queue, link)
             if (call->number == gone[i]) jwt_callers_gone(&the_node, call);
+    take_refusals();
     assert_int_equal(refused, 2);
     assert_int_equal(turn(call_with("one", 100, NULL)), 3);
 }

@@ -1,4 +1,4 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* A follower forwards commands to the leader. A frame that arrives after a new session or term has begun
  * must not make the log contradict the response that the client receives. */
 #include "tests/unit/node/leader_world.h"
@@ -41,7 +41,7 @@ static const struct call *submit_command(void)
 static const struct wire_propose *forward(void)
 {
     proposals_send(&follower);
-    const struct wire_propose *frame = take_frame(WIRE_PROPOSE);
+    const struct wire_propose *frame = fake_take_frame(0, WIRE_PROPOSE);
     assert_non_null(frame);
     return frame;
 }
@@ -100,10 +100,10 @@ static const struct wire_refuse *reject_in_previous_term(void)
 {
     world.leader.leader.term--;
     follower.status.term--;
-    world.disk_full = true;
+    fake.log.full = true;
     assert_int_equal(deliver(forward()), 0);
-    world.disk_full = false;
-    const struct wire_refuse *rejection = take_frame(WIRE_REFUSE);
+    fake.log.full = false;
+    const struct wire_refuse *rejection = fake_take_frame(0, WIRE_REFUSE);
     world.leader.leader.term++;
     follower_streams_start_leading(&world.leader);
     assert_non_null(rejection);

@@ -1,66 +1,23 @@
-// links: daemon -Wl,--allow-multiple-definition
+// links: node_fake support
 /* What leases have left, told by a leader that hands over: believed only if nothing can have been promised
  * since. */
 #include "coord/lease/lease_clock.h"
-#include "coordd/node/context.h"
 #include "coordd/node/leader/lease_handoff.h"
-#include "coordd/node/propose.h"
-#include "coordd/node/wire.h"
-#include "tests/support/rows_memory.c" // NOLINT(bugprone-suspicious-include): the library has a core of its own
-#include "tests/unit/cmocka_all.h"
+#include "tests/support/rows_memory.h"
+#include "tests/unit/node/fake/node.h"
 
 enum { TTL_MS = 10000, LAST = 7, TERM = 3 };
 
-static struct raft_status status;
-static bool transfers;
-static struct raft_entry before; /* the leader's own first one */
-static struct raft_config config = {.member_count = 2, .members = {{.node = 1}, {.node = 2}}};
-static size_t told, heard_count, proposed;
-static struct wire_remaining_ttls heard;
-static struct lease_silent_item item;
-
-struct raft_status raft_status(const struct raft *raft)
+/* Returns how many leases the leader has reported to the other member. It must have sent nothing else. */
+static size_t reported_leases(void)
 {
-    (void)raft;
-    return status;
-}
-
-bool raft_transferring(const struct raft *raft)
-{
-    (void)raft;
-    return transfers;
-}
-
-const struct raft_entry *raft_entry_at(const struct raft *raft, uint64_t index)
-{
-    (void)raft, (void)index;
-    return &before;
-}
-
-const struct raft_config *raft_config_in_force(const struct raft *raft)
-{
-    (void)raft;
-    return &config;
-}
-
-bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
-{
-    (void)node;
-    assert_true(to == 2 && kind == WIRE_REMAINING_TTLS);
-    heard = *(const struct wire_remaining_ttls *)data;
-    heard_count += heard.items.count;
-    item = *(const struct lease_silent_item *)heard.items.items;
-    heard.items.items = &item;
-    told++;
-    return true;
-}
-
-uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
-                      uint64_t request)
-{
-    (void)node, (void)operation, (void)args, (void)origin, (void)request;
-    proposed++;
-    return ++status.last_index;
+    size_t count = 0;
+    for (size_t i = 0; i < fake.network.count; i++) {
+        const struct fake_frame *frame = &fake.network.frames[i];
+        assert_true(frame->to == 2 && frame->kind == WIRE_REMAINING_TTLS);
+        count += ((const struct wire_remaining_ttls *)fake_decode(frame))->items.count;
+    }
+    return count;
 }
 
 struct world {
@@ -71,8 +28,13 @@ struct world {
 static void begin(struct world *world, uint64_t now_ms)
 {
     struct apply apply;
-    *world = (struct world){.node = {.now_ms = now_ms, .identity = {.node = 1}, .rows = rows_memory_begun()}};
-    world->node.leases = lease_clock_new(100);
+    fake_reset();
+    fake.clock.now_ms = now_ms;
+    fake.log.last = LAST;
+    fake.raft.status.last_term = TERM;
+    fake.raft.config = (struct raft_config){.member_count = 2, .members = {{.node = 1}, {.node = 2}}};
+    fake_node_open(&world->node, 1);
+    world->node.rows = rows_memory_begun();
     apply_begin(&apply, world->node.rows, &world->node.arena, 5, 1, 0);
     world->lease = lease_start(&apply, LEASE_NAMED, TTL_MS, slice_of(NULL, 0), slice_of(NULL, 0));
 }
@@ -87,11 +49,9 @@ static void lead(struct world *world)
 
 static void end(struct world *world)
 {
-    lease_clock_free(world->node.leases);
+    reported_leases();
+    fake_node_close(&world->node);
     rows_memory_free(world->node.rows);
-    arena_free(&world->node.arena);
-    arena_free(&world->node.turn);
-    lease_handoff_free(&world->node);
 }
 
 static uint64_t left_ms(const struct world *world)
@@ -106,23 +66,23 @@ static void a_leader_that_goes_on_promises_nothing_at_first(void **state)
     struct world world;
     begin(&world, 1000);
     struct node *node = &world.node;
-    status = (struct raft_status){.last_index = LAST, .last_term = TERM};
-    told = heard_count = proposed = 0;
     node->apply.index = LAST;
     lead(&world);
     lease_handoff_tick(node);
-    assert_false(told || lease_handoff_delays_renewal(node, world.lease, 1000));
-    transfers = true;
+    assert_false(fake.network.count || lease_handoff_delays_renewal(node, world.lease, 1000));
+    fake.raft.transferring = true;
     node->now_ms += 4000;
     lease_handoff_tick(node);
     lease_handoff_tick(node);
-    assert_true(told == 1 && heard_count == 1);
-    assert_true(item.lease == world.lease && item.left_ms == TTL_MS - 4000 && heard.last == LAST);
+    assert_true(fake.network.count == 1 && reported_leases() == 1);
+    const struct wire_remaining_ttls *heard = fake_decode(&fake.network.frames[0]);
+    const struct lease_silent_item *item = heard->items.items;
+    assert_true(item->lease == world.lease && item->left_ms == TTL_MS - 4000 && heard->last == LAST);
     assert_true(lease_handoff_delays_renewal(node, world.lease, 5000));
-    transfers = false; /* in vain */
+    fake.raft.transferring = false; /* in vain */
     lease_handoff_tick(node);
     lease_handoff_tick(node);
-    assert_int_equal(proposed, 1);
+    assert_int_equal(fake.log.last, LAST + 1);
     assert_true(lease_handoff_delays_renewal(node, world.lease, 5000));
     node->apply.index = LAST + 1;
     lease_handoff_tick(node);
@@ -147,7 +107,7 @@ static void the_next_leader_believes_it_if_nobody_led_in_between(void **state)
         struct lease_silent_item left = {world.lease, cases[i].generation, 3000};
         lease_handoff_receive(&world.node, &(struct wire_remaining_ttls){LAST, TERM, {&left, 1}});
         world.node.now_ms += 1000;
-        before = (struct raft_entry){.index = cases[i].index, .term = cases[i].term};
+        fake.raft.entry = (struct raft_entry){.index = cases[i].index, .term = cases[i].term};
         lead(&world);
         assert_int_equal(left_ms(&world), cases[i].left_ms);
         end(&world);
@@ -166,11 +126,10 @@ static void of_very_many_leases_some_are_told(void **state)
     for (int i = 0; i < MANY; i++)
         lease_start(&apply, LEASE_NAMED, TTL_MS, slice_of(NULL, 0), slice_of(NULL, 0));
     lead(&world);
-    told = heard_count = 0;
-    transfers = true;
+    fake.raft.transferring = true;
     lease_handoff_tick(&world.node);
-    transfers = false;
-    assert_in_range(heard_count, 60000, 70000);
+    fake.raft.transferring = false;
+    assert_in_range(reported_leases(), 60000, 70000);
     end(&world);
 }
 

@@ -1,84 +1,43 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* Requests that need a level which is about to rise wait for it. */
 #include "coordd/node/cluster/levels.h"
-#include "coordd/node/cluster/peer_info.h"
-#include "coordd/node/context.h"
-#include "coordd/node/digests.h"
-#include "coordd/node/disk/disk_health.h"
-#include "coordd/node/propose.h"
-#include "coordd/node/request/pending.h"
-#include "coordd/node/request/requests.h"
-#include "coordd/node/time/wall_clocks.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 #include "base/memory.h"
 #include "coord/level.h"
 #include "tests/support/rows_memory.h"
-#include "tests/unit/cmocka_all.h"
-
-/* --- what the node sees of the world --- */
+#include "tests/unit/node/fake/node.h"
 
 static const struct raft_config members = {.members = {{.node = 1, .name = "n1", .membership = RAFT_VOTER},
                                                        {.node = 2, .name = "n2", .membership = RAFT_VOTER}},
                                            .member_count = 2};
 
-static enum outcome answered;
-
-struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
+/* Returns the outcome of the newest response since the last call, or 0. */
+static enum outcome take_outcome(struct node *node)
 {
-    (void)peers, (void)node;
-    return (struct peer_link_state){.up = true};
-}
-
-bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
-{
-    (void)node, (void)to, (void)kind, (void)data;
-    return true;
-}
-
-uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
-                      uint64_t request)
-{
-    (void)node, (void)operation, (void)args, (void)origin, (void)request;
-    return 0;
-}
-
-void pending_reply(struct pending *pending, struct call *call, const struct answer *answer, uint64_t revision)
-{
-    (void)pending, (void)call, (void)revision;
-    answered = answer->outcome;
+    struct call_chain calls = fake_take_responses(node->pending);
+    CHAIN_EACH (call, &calls, link) arena_free(&call->arena);
+    return calls.last ? calls.last->response.outcome : (enum outcome)0;
 }
 
 /* --- a member of two, both of which can do more than the cluster --- */
 
 static int open_node(void **state)
 {
-    struct node *node = memory_new(sizeof *node);
-    node->settings = (struct node_settings){.election_ms = 1000, .level = LEVEL_NEWEST};
-    node->identity.node = 1;
+    fake_node_set_up(state);
+    struct node *node = *state;
+    node->settings.level = LEVEL_NEWEST;
     node->now_ms = 10000;
-    struct raft_settings settings = {
-        .self = 1, .heartbeat_ms = 100, .election_ms = 1000, .batch_bytes_max = 1, .inflight_max = 1};
-    node->raft = raft_new(&settings, &(struct raft_restored){.config = members}, node->now_ms);
+    fake.raft.config = members;
     node->rows = rows_memory_new();
     levels_begin(node);
     reports_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
-
-    answered = (enum outcome)0;
-    *state = node;
     return 0;
 }
 
 static int close_node(void **state)
 {
-    struct node *node = *state;
-    rows_memory_free(node->rows);
-    raft_free(node->raft);
-    arena_free(&node->turn);
-    arena_free(&node->arena);
-    free(node);
-    return 0;
+    rows_memory_free(((struct node *)*state)->rows);
+    return fake_node_tear_down(state);
 }
 
 static struct call question(uint64_t number)
@@ -99,7 +58,7 @@ static void they_go_on_when_it_has_risen(void **state)
     levels_tick(node);
     assert_ptr_equal(postponed_take_all(node).first, &first);
     assert_ptr_equal(first.link.next, &second);
-    assert_int_equal(answered, 0);
+    assert_int_equal(take_outcome(node), 0);
 }
 
 static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
@@ -109,15 +68,15 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
     memset(node->cluster.peer_infos.slots, 0, sizeof node->cluster.peer_infos.slots);
     node->cluster.reports.began_ms = node->now_ms - 2999;
     assert_true(levels_hold_or_reject(node, &early));
-    assert_int_equal(answered, 0);
+    assert_int_equal(take_outcome(node), 0);
     node->cluster.reports.began_ms--;
     assert_true(levels_hold_or_reject(node, &late));
-    assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
-    answered = (enum outcome)0;
+    assert_int_equal(take_outcome(node), OUTCOME_CLUSTER_LEVEL);
     node->cluster.reports.began_ms++;
+    late = question(2);
     reports_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
     assert_true(levels_hold_or_reject(node, &late));
-    assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
+    assert_int_equal(take_outcome(node), OUTCOME_CLUSTER_LEVEL);
 }
 
 /* It would get what nobody waits for. */

@@ -1,18 +1,23 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* Fair queuing, admission control and the time budget of reads, with a clock that the tests control. */
 #include "api/call/release.h"
 #include "coord/txn/txn.h"
-#include "coordd/process/clock.h"
-#include "coordd/node/propose.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { AMPLE_MS = 20 * TURN_MS, MANY = 400, EXPENSIVE_US = 20000 };
 
 static uint64_t clock_us, step_us; /* Each reading advances the clock by step_us. */
 
-uint64_t steady_us(void)
+static uint64_t work_us(void)
 {
     return clock_us += step_us;
+}
+
+static int set_up(void **state)
+{
+    open_world(state);
+    fake.clock.work_us = work_us;
+    return 0;
 }
 
 /* --- the fair queue --- */
@@ -309,7 +314,7 @@ static void only_a_few_large_batches_are_in_flight(void **state)
     for (size_t i = 0; i < CALLS_MAX; i++) assert_int_equal(batches[i]->response.outcome, OUTCOME_OK);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_world)
 
 int main(void)
 {

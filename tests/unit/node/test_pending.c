@@ -1,31 +1,9 @@
-// links: daemon
+// links: node_fake
 /* Requests between the mailbox and their answers: each leaves exactly once. */
 #include "coordd/node/request/pending.h"
-#include "tests/unit/cmocka_all.h"
+#include "tests/unit/node/fake/node.h"
 
-static struct call *delivered[64];
-static size_t delivered_count;
 static struct lease_clock *clock; /* when it does not lead */
-
-/* The api's end of the mailbox, here an array. */
-void mailbox_deliver(struct call_chain calls)
-{
-    CHAIN_EACH (call, &calls, link) delivered[delivered_count++] = call;
-}
-
-struct call *call_new(void)
-{
-    static uint64_t number;
-    struct call *call = test_calloc(1, sizeof *call);
-    call->number = ++number;
-    return call;
-}
-
-void call_free(struct call *call)
-{
-    arena_free(&call->arena);
-    test_free(call);
-}
 
 static struct call *waiting_call(uint64_t arrived_ms, uint64_t wait_ms)
 {
@@ -53,22 +31,17 @@ static void applied(struct pending *pending, uint64_t origin, uint64_t request, 
 
 static void left(struct pending *pending, struct call *call, enum outcome outcome)
 {
-    delivered_count = 0;
-    pending_deliver(pending);
-    assert_int_equal(delivered_count, 1);
-    assert_ptr_equal(delivered[0], call);
+    struct call_chain calls = fake_take_responses(pending);
+    assert_ptr_equal(calls.first, call);
+    assert_null(call->link.next);
     assert_int_equal(call->response.outcome, outcome);
-    delivered_count = 0;
-    pending_deliver(pending);
-    assert_int_equal(delivered_count, 0);
+    assert_null(fake_take_responses(pending).first);
     call_free(call);
 }
 
 static void nobody_left(struct pending *pending)
 {
-    delivered_count = 0;
-    pending_deliver(pending);
-    assert_int_equal(delivered_count, 0);
+    assert_null(fake_take_responses(pending).first);
 }
 
 static void an_entry_answers_its_request(void **state)
@@ -178,8 +151,9 @@ static void stopping_answers_everybody_once(void **state)
         if (i % 2) applied(pending, 5, calls[i]->number, 100 + i, 0);
     }
     pending_stop(pending, OUTCOME_SHUTTING_DOWN, OUTCOME_OUTCOME_UNKNOWN);
-    delivered_count = 0;
-    pending_deliver(pending);
+    struct call_chain delivered = fake_take_responses(pending);
+    size_t delivered_count = 0;
+    CHAIN_EACH (call, &delivered, link) delivered_count++;
     assert_int_equal(delivered_count, 40);
     for (size_t i = 0; i < 40; i++) {
         assert_int_equal(calls[i]->response.outcome, i % 2 ? OUTCOME_SHUTTING_DOWN : OUTCOME_OUTCOME_UNKNOWN);
@@ -310,6 +284,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     pending_free(*state);
+    assert_int_equal(fake.allocated_calls, 0);
     lease_clock_free(clock);
     return 0;
 }

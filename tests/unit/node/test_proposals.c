@@ -1,4 +1,4 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
 #include "coord/access/access.h"
@@ -64,17 +64,16 @@ static struct call *submit(struct node *node, const char *name)
 
 static void is_answered_with(struct world *world, struct call *call, enum outcome outcome)
 {
-    pending_deliver(world->follower.pending);
+    struct call *answered = fake_take_responses(world->follower.pending).first;
     assert_ptr_equal(answered, call);
     assert_null(call->link.next);
     assert_int_equal(call->response.outcome, outcome);
-    answered = NULL;
     call_free(call);
 }
 
 static void is_not_answered(struct world *world)
 {
-    pending_deliver(world->follower.pending);
+    struct call *answered = fake_take_responses(world->follower.pending).first;
     assert_null(answered);
 }
 
@@ -82,7 +81,7 @@ static void a_refusal_is_told(void **state)
 {
     struct world *world = *state;
     go_on(world, 1000, 0);
-    full = true;
+    fake.log.full = true;
     struct call *call = submit(&world->follower, "lease.create");
     go_on(world, 100, 0);
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
@@ -120,14 +119,14 @@ static void the_leader_refuses_an_oversized_command_of_an_older_follower(void **
 {
     struct world *world = *state;
     go_on(world, 1000, 0);
-    uint64_t before = last;
+    uint64_t before = fake.log.last;
     struct call *call = submit(&world->follower, "lease.create");
     struct slice owner = slice_of(arena_alloc(&call->arena, COMMAND_ARGS_MAX), COMMAND_ARGS_MAX);
     size_t offset = record_field(call->work.operation->args, SLICE("owner"))->offset;
     memcpy((char *)call->work.args + offset, &owner, sizeof owner);
     go_on(world, 100, 0);
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
-    assert_int_equal(last, before);
+    assert_int_equal(fake.log.last, before);
     call = submit(&world->follower, "lease.create");
     go_on(world, 100, 0);
     is_answered_with(world, call, OUTCOME_CREATED);
@@ -149,7 +148,7 @@ static void submit_backlog(struct node *node)
 static size_t take_answers(struct node *node, enum outcome outcome)
 {
     size_t count = 0;
-    pending_deliver(node->pending);
+    struct call *answered = fake_take_responses(node->pending).first;
     for (struct call *next; answered; answered = next, count++) {
         next = answered->link.next;
         assert_int_equal(answered->response.outcome, outcome);
@@ -165,7 +164,7 @@ static void a_backlog_is_sent_as_the_log_takes_it(void **state)
     go_on(world, 1000, 0);
     submit_backlog(&world->follower);
     turn(&world->follower);
-    for (size_t i = 0; i < frame_count; i++) bytes += frames[i].body.size;
+    for (size_t i = 0; i < fake.network.count; i++) bytes += fake.network.frames[i].body.size;
     assert_in_range(bytes, MIB, PEERS_QUEUE_MAX / 2);
     assert_true(proposals_idle(&world->follower));
     go_on(world, 1000, 0);
@@ -188,8 +187,8 @@ static void puts_that_keep_a_large_value_are_paced_like_large_commands(void **st
     struct world *world = *state;
     struct node *nodes[] = {&world->follower, &world->leader};
     go_on(world, 1000, 0);
-    submit_put(nodes[0],
-               (struct kv_put_args){.key = SLICE("k"), .value = slice_of(arena_alloc(&kept, MIB), MIB)});
+    submit_put(nodes[0], (struct kv_put_args){.key = SLICE("k"),
+                                              .value = slice_of(arena_alloc(&fake.arena, MIB), MIB)});
     for (int i = 0; i < 3; i++) {
         turn(&world->leader); /* It opens a session for its own clients. */
         go_on(world, 100, 0);
@@ -211,7 +210,7 @@ static void lost_refusals_do_not_block_a_backlog(void **state)
 {
     struct world *world = *state;
     go_on(world, 1000, 0);
-    full = true;
+    fake.log.full = true;
     submit_backlog(&world->follower);
     go_on(world, 5000, WIRE_REFUSE);
     assert_int_equal(take_answers(&world->follower, OUTCOME_STORAGE_FULL), BACKLOG);
@@ -221,21 +220,20 @@ static void a_lost_refusal_is_seen_by_what_came_after(void **state)
 {
     struct world *world = *state;
     go_on(world, 1000, 0);
-    full = true;
+    fake.log.full = true;
     struct call *refused = submit(&world->follower, "lease.create");
     go_on(world, 100, WIRE_REFUSE);
     is_not_answered(world);
-    full = false;
+    fake.log.full = false;
     struct call *next = submit(&world->follower, "lease.create");
     turn(&world->follower);
     deliver(world, 0);
     apply_all(&world->follower);
-    pending_deliver(world->follower.pending);
+    struct call *answered = fake_take_responses(world->follower.pending).first;
     assert_ptr_equal(answered, refused);
     assert_ptr_equal(refused->link.next, next);
     assert_int_equal(refused->response.outcome, OUTCOME_STORAGE_FULL);
     assert_int_equal(next->response.outcome, OUTCOME_CREATED);
-    answered = NULL;
     call_free(refused);
     call_free(next);
 }
@@ -244,16 +242,16 @@ static void a_lost_refusal_is_seen_when_nothing_came_after(void **state)
 {
     struct world *world = *state;
     go_on(world, 1000, 0);
-    full = true;
+    fake.log.full = true;
     struct call *refused = submit(&world->follower, "lease.create");
     go_on(world, 1500, WIRE_REFUSE);
     is_not_answered(world);
     go_on(world, 1000, WIRE_REFUSE);
     is_answered_with(world, refused, OUTCOME_STORAGE_FULL);
     assert_int_equal(world->follower.request.proposals.count, 0);
-    uint64_t before = last;
+    uint64_t before = fake.log.last;
     go_on(world, 5000, 0);
-    assert_int_equal(last, before); /* it is asked for once */
+    assert_int_equal(fake.log.last, before); /* it is asked for once */
 }
 
 /* As at a new member that still receives the state. Its clients are to ask another node, not to hear from the
@@ -282,11 +280,11 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     struct world *world = *state;
     struct node *follower = &world->follower, *leader = &world->leader;
     turn(follower);
-    assert_int_equal(frame_count, 1);
-    struct frame late = frames[0];
+    assert_int_equal(fake.network.count, 1);
+    struct fake_frame late = fake.network.frames[0];
     deliver(world, 0);
     take(world, &late); /* its entry is under way */
-    assert_int_equal(last, 1);
+    assert_int_equal(fake.log.last, 1);
     apply_all(leader);
     apply_all(follower);
     uint64_t session = follower->request.session.id;
@@ -294,7 +292,7 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     take(world, &late);
     leader->request.follower_streams.count = 0; /* another leader, or a later leadership */
     take(world, &late);
-    assert_int_equal(last, 1);
+    assert_int_equal(fake.log.last, 1);
     follower->request.session.id = follower->request.session.requested_ms = 0; /* as at a snapshot */
     pass(world, 1000);
     turn(follower);
@@ -303,7 +301,7 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     apply_all(leader);
     take(world, &late);
     apply_all(follower);
-    assert_int_equal(last, 2);
+    assert_int_equal(fake.log.last, 2);
     assert_true(follower->request.session.id > session);
 }
 
@@ -321,9 +319,9 @@ static void a_node_that_is_behind_gets_its_session(void **state)
     follower->apply.index = 0;
     turn(follower);
     deliver(world, 0);
-    assert_int_equal(last, 1);
+    assert_int_equal(fake.log.last, 1);
     go_on(world, 1000, 0);
-    assert_int_equal(last, 2);
+    assert_int_equal(fake.log.last, 2);
     assert_true(follower->request.session.id > session);
 }
 
@@ -336,10 +334,10 @@ static void at_level_1_only_what_was_asked_in_this_office_is_known(void **state)
     follower_streams_open_session(&world->leader, FOLLOWER, &question);
     apply_all(&world->leader);
     follower_streams_open_session(&world->leader, FOLLOWER, &question);
-    assert_int_equal(last, 1);
+    assert_int_equal(fake.log.last, 1);
     question.nonce = 4712; /* its next process */
     follower_streams_open_session(&world->leader, FOLLOWER, &question);
-    assert_int_equal(last, 2);
+    assert_int_equal(fake.log.last, 2);
 }
 
 static void a_session_counts_from_the_first_asking(void **state)
@@ -353,22 +351,22 @@ static void a_session_counts_from_the_first_asking(void **state)
     for (int i = 0; i < 20; i++) { /* cut off: it does not hear that its session is open */
         pass(world, 500);
         turn(follower);
-        frame_count = 0;
+        fake.network.count = 0;
     }
     apply_all(follower);
     assert_true(follower->request.session.id);
     assert_int_equal(follower->request.session.until_ms, asked_ms + SESSION_TTL_MS);
     assert_int_equal(follower->view.held_until_ms, asked_ms + SESSION_TTL_MS - TELL_MS);
-    assert_int_equal(renewals, 0);
+    assert_int_equal(session_renewals(&world->follower), 0);
     turn(follower);
-    assert_int_equal(renewals, 1); /* at once */
+    assert_int_equal(session_renewals(&world->follower), 1); /* at once */
     session_renewed(follower, follower->request.session.id, follower->now_ms + 9000);
     session_renewed(follower, follower->request.session.id, follower->now_ms + 8000);
     session_renewed(follower, follower->request.session.id - 1, follower->now_ms + 10000);
     session_publish(follower);
     assert_int_equal(follower->view.held_until_ms, follower->now_ms + 9000 - TELL_MS);
     turn(follower);
-    assert_int_equal(renewals, 1);
+    assert_int_equal(session_renewals(&world->follower), 1);
 }
 
 /* --- who only joins a queue --- */
@@ -394,7 +392,7 @@ static void acquire(struct node *node, const char *lock, const char *wait)
 static void end_calls(struct node *node)
 {
     proposals_forget_sent(node);
-    pending_deliver(node->pending);
+    struct call *answered = fake_take_responses(node->pending).first;
     for (struct call *next; answered; answered = next) {
         next = answered->link.next;
         call_free(answered);
@@ -443,13 +441,14 @@ static void who_joins_a_queue_goes_with_what_comes_next(void **state)
 static void forward(struct world *world)
 {
     turn(&world->follower);
-    for (size_t i = 0; i < frame_count; i++) {
+    for (size_t i = 0; i < fake.network.count; i++) {
         struct wire_propose propose;
-        if (frames[i].kind != WIRE_PROPOSE) continue;
-        assert_true(record_decode(wire_record(WIRE_PROPOSE), &propose, frames[i].body, &world->leader.turn));
+        if (fake.network.frames[i].kind != WIRE_PROPOSE) continue;
+        assert_true(record_decode(wire_record(WIRE_PROPOSE), &propose, fake.network.frames[i].body,
+                                  &world->leader.turn));
         batching_receive(&world->leader, FOLLOWER, &propose);
     }
-    frame_count = 0;
+    fake.network.count = 0;
     turn(&world->leader);
     arena_reset(&world->leader.turn);
 }
@@ -489,10 +488,11 @@ static void a_followers_waiters_are_postponed_briefly_and_in_order(void **state)
 static uint64_t confirmed_on_request(struct node *follower, uint64_t commit)
 {
     struct wire_presence reply;
-    frame_count = 0;
+    fake.network.count = 0;
     presence_receive_request(follower, LEADER, &(struct wire_presence){.requested_ms = 1, .commit = commit});
-    assert_int_equal(frame_count, 1);
-    assert_true(record_decode(wire_record(WIRE_PRESENCE), &reply, frames[0].body, &follower->turn));
+    assert_int_equal(fake.network.count, 1);
+    assert_true(
+        record_decode(wire_record(WIRE_PRESENCE), &reply, fake.network.frames[0].body, &follower->turn));
     return reply.session;
 }
 

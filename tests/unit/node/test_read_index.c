@@ -1,78 +1,24 @@
-// links: daemon -Wl,--allow-multiple-definition
+// links: node_fake
 /* Questions to the leader: which of its words answer them. */
 #include "coord/lease/lease_clock.h"
-#include "coordd/node/context.h"
-#include "coordd/node/disk/backups.h"
-#include "coordd/node/leader/contacts.h"
-#include "coordd/node/leader/lease_handoff.h"
-#include "coordd/node/request/pending.h"
-#include "coordd/node/request/postponed.h"
 #include "coordd/node/request/read_index.h"
-#include "coordd/node/request/session.h"
-#include "coordd/node/wire.h"
 
-#include "base/memory.h"
-#include "tests/unit/cmocka_all.h"
-
-/* --- what it sees of the world --- */
+#include "tests/unit/node/fake/node.h"
 
 static struct wire_read_index sent; /* last */
 static size_t sent_count;
 static uint64_t until_ms; /* the session's, as told last */
 
-bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
-{
-    (void)node, (void)to;
-    if (kind != WIRE_READ_INDEX) return false;
-    sent = *(const struct wire_read_index *)data;
-    sent_count++;
-    return true;
-}
-
-uint64_t node_read_time_ms(const struct node *node)
-{
-    (void)node;
-    return 0;
-}
-
-void session_renewed(struct node *node, uint64_t session, uint64_t ms)
-{
-    assert_int_equal(session, node->request.session.id);
-    until_ms = ms;
-}
-
-static bool late; /* its session */
-
-bool session_is_late(const struct node *node)
-{
-    (void)node;
-    return late;
-}
-
 /* --- a follower --- */
 
 static int open_node(void **state)
 {
-    struct node *node = memory_new(sizeof *node);
-    node->settings = (struct node_settings){.heartbeat_ms = 100, .election_ms = 1000};
-    node->pending = pending_new();
+    fake_node_set_up(state);
+    struct node *node = *state;
     node->status = (struct raft_status){.term = 5, .leader = 2};
     node->request.session.id = 0x100000;
     node->now_ms = node->saved_ms = 10000;
-    read_index_open(node, 0);
     sent_count = until_ms = 0;
-    *state = node;
-    return 0;
-}
-
-static int close_node(void **state)
-{
-    struct node *node = *state;
-    read_index_free(node);
-    pending_free(node->pending);
-    arena_free(&node->arena);
-    arena_free(&node->turn);
-    free(node);
     return 0;
 }
 
@@ -81,6 +27,11 @@ static void turn(struct node *node, uint64_t at_ms)
     node->now_ms = node->saved_ms = at_ms;
     read_index_send(node);
     read_index_respond(node);
+    sent_count += fake_count_frames(WIRE_READ_INDEX);
+    const struct wire_read_index *newest = fake_take_frame(0, WIRE_READ_INDEX);
+    if (newest) sent = *newest;
+    if (node->request.session.until_ms) until_ms = node->request.session.until_ms;
+    node->request.session.until_ms = 0; /* Otherwise the session would ignore an earlier deadline. */
 }
 
 static void tell(struct node *node, uint64_t number, uint64_t left_ms)
@@ -138,20 +89,21 @@ static void a_read_is_refused_when_the_session_is_late(void **state)
     turn(node, 12000);
     read_index_reject(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.response.outcome, 0);
-    late = true;
+    fake.session_is_late = true;
     read_index_reject(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.response.outcome, OUTCOME_STARTING);
     arena_free(&call.arena);
-    late = false;
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_read_is_refused_when_the_session_is_late, open_node, close_node),
-        cmocka_unit_test_setup_teardown(what_is_left_counts_from_the_first_sending, open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_read_is_refused_when_the_session_is_late, open_node,
+                                        fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(what_is_left_counts_from_the_first_sending, open_node,
+                                        fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_question_that_begins_anew_has_another_number, open_node,
-                                        close_node),
+                                        fake_node_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

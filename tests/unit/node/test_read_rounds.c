@@ -1,7 +1,6 @@
-// links: daemon support -Wl,--allow-multiple-definition
+// links: node_fake support
 /* A leader serves a read, renews a lease or expires a lease only after a quorum has confirmed a read round
  * that began later than the request or the deadline. The tests assert these promises, not exact times. */
-#include "coordd/node/propose.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { TTL_MS = 2000, AMPLE_MS = 20 * TURN_MS /* enough for any number of round trips that a test needs */ };
@@ -85,11 +84,11 @@ static void a_deposed_leader_gives_a_follower_no_read_index(void **state)
     (void)state;
     read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 1});
     run_connected(AMPLE_MS);
-    assert_non_null(take_frame(WIRE_READ_INDEX_REPLY));
+    assert_non_null(fake_take_frame(0, WIRE_READ_INDEX_REPLY));
     depose_leader_unnoticed();
     read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 2});
     run_connected(AMPLE_MS);
-    assert_null(take_frame(WIRE_READ_INDEX_REPLY));
+    assert_null(fake_take_frame(0, WIRE_READ_INDEX_REPLY));
 }
 
 /* Another leader may have been elected between the heartbeats of the earlier round and the second read. */
@@ -119,9 +118,9 @@ static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(vo
     turn();
     run_connected(TURN_MS);
     assert_true(lease_exists(lease));
-    assert_null(take_frame(WIRE_RENEWAL_REPLY));
+    assert_null(fake_take_frame(0, WIRE_RENEWAL_REPLY));
     run_connected(AMPLE_MS);
-    const struct wire_read_index_reply *told = take_frame(WIRE_RENEWAL_REPLY);
+    const struct wire_read_index_reply *told = fake_take_frame(0, WIRE_RENEWAL_REPLY);
     assert_true(told && *(const uint64_t *)told->remaining_ms.items > 0);
 }
 
@@ -171,8 +170,8 @@ static uint64_t checkpoint_after(uint64_t ms, uint64_t heard_ms)
         leader_tasks_propose(node);
     }
     for (size_t i = 0; i < NET_LOG_MAX; i++) {
-        if (!world.commands[i].size) continue;
-        assert_true(command_decode(world.commands[i], &world.arena, &command));
+        if (!fake.log.commands[i].size) continue;
+        assert_true(command_decode(fake.log.commands[i], &world.arena, &command));
         if (command.operation != operation_lease_silent) continue;
         const struct lease_silent_args *args = command.args;
         left_ms = ((const struct lease_silent_item *)args->items.items)->left_ms;

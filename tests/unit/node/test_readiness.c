@@ -1,22 +1,10 @@
-// links: daemon
+// links: node_fake
 /* When a follower that hears its leader reports that it is ready. */
-#include "coordd/node/context.h"
 #include "coordd/node/readiness.h"
-#include "coordd/node/request/authorize.h"
-#include "coordd/node/request/proposals.h"
 
-#include "base/memory.h"
-#include "tests/unit/cmocka_all.h"
+#include "tests/unit/node/fake/node.h"
 
 enum { STEP_MS = 100, PATIENCE_MS = 5000 };
-
-static bool admits;
-
-bool authorize_is_ready(const struct node *node)
-{
-    (void)node;
-    return admits;
-}
 
 /* The leader is heard in every turn. Returns whether the node is ready at the end. */
 static bool run(struct node *node, uint64_t duration_ms, bool keeps_up)
@@ -37,20 +25,18 @@ static void set_in_flight(struct node *node, struct proposal *proposal)
 
 static int set_up(void **state)
 {
-    struct node *node = *state = memory_new(sizeof *node);
-    node->settings.election_ms = 1000;
-    node->identity.node = 1;
+    fake_node_set_up(state);
+    struct node *node = *state;
     node->status.leader = 2;
     node->request.session.id = 3;
     set_in_flight(node, NULL);
-    admits = true;
     return run(node, STEP_MS, true) ? 0 : -1;
 }
 
 static int tear_down(void **state)
 {
-    free(*state);
-    return 0;
+    set_in_flight(*state, NULL);
+    return fake_node_tear_down(state);
 }
 
 static void a_stuck_write_ends_readiness_until_it_completes(void **state)
@@ -90,7 +76,7 @@ static void a_full_disk_ends_readiness_only_when_the_log_is_blocked(void **state
 
 static void a_node_that_admits_no_request_is_not_ready(void **state)
 {
-    admits = false;
+    fake.access_is_not_ready = true;
     assert_false(run(*state, STEP_MS, true));
 }
 

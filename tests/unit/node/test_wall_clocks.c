@@ -1,61 +1,26 @@
-// links: daemon -Wl,--allow-multiple-definition
+// links: node_fake
 /* Which of the members' clocks is right, and what a node knows that hears nobody. */
-#include "coordd/node/context.h"
 #include "coordd/node/leader/succession.h"
-#include "coordd/node/time/entry_time.h"
 #include "coordd/node/time/wall_clocks.h"
-#include "coordd/node/wire.h"
 
-#include "coordd/process/clock.h"
 #include "coordd/process/log.h"
-#include "tests/unit/cmocka_all.h"
+#include "tests/unit/node/fake/node.h"
 
 static const uint64_t SECOND = 1000, DAY = 86400000;
-static const uint64_t NOON = 1000000000000; /* what it really is when now_ms is 0 */
 
-static uint64_t now_ms, ahead_ms; /* of this node's clock */
-static uint64_t set_ms;           /* the cluster's time of day is so far ahead */
-static struct raft_config config;
-
-uint64_t boottime_ms(void)
-{
-    return now_ms;
-}
-
-uint64_t wallclock_ms(void)
-{
-    return NOON + now_ms + ahead_ms;
-}
-
-const char *node_member_name(const struct node *node, uint64_t id)
-{
-    (void)node, (void)id;
-    return "n";
-}
-
-const struct raft_config *raft_config_in_force(const struct raft *raft)
-{
-    (void)raft;
-    return &config;
-}
-
-const struct raft_member *raft_config_member(const struct raft_config *among, uint64_t id)
-{
-    for (size_t i = 0; i < among->member_count; i++)
-        if (among->members[i].node == id) return &among->members[i];
-    return NULL;
-}
+static uint64_t set_ms; /* the cluster's time of day is so far ahead */
 
 /* Node 1 of so many voters, as it was just opened. */
 static struct node *begin(size_t voters)
 {
     static struct node node;
-    now_ms = 60 * SECOND;
-    ahead_ms = set_ms = 0;
-    config = (struct raft_config){.member_count = voters};
+    fake_reset();
+    set_ms = 0;
+    fake.raft.config = (struct raft_config){.member_count = voters};
     for (size_t i = 0; i < voters; i++)
-        config.members[i] = (struct raft_member){.node = i + 1, .membership = RAFT_VOTER};
-    node = (struct node){.identity = {.node = 1}, .opened_ms = now_ms, .now_ms = now_ms};
+        fake.raft.config.members[i] = (struct raft_member){.node = i + 1, .membership = RAFT_VOTER};
+    node =
+        (struct node){.identity = {.node = 1}, .opened_ms = fake.clock.now_ms, .now_ms = fake.clock.now_ms};
     for (size_t i = 1; i < voters; i++) node.cluster.peer_infos.slots[i].node = i + 1;
     return &node;
 }
@@ -63,8 +28,9 @@ static struct node *begin(size_t voters)
 static void add_observers(struct node *node, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        uint64_t id = config.member_count + 1;
-        config.members[config.member_count++] = (struct raft_member){.node = id, .membership = RAFT_OBSERVER};
+        uint64_t id = fake.raft.config.member_count + 1;
+        fake.raft.config.members[fake.raft.config.member_count++] =
+            (struct raft_member){.node = id, .membership = RAFT_OBSERVER};
         node->cluster.peer_infos.slots[id - 1].node = id;
     }
 }
@@ -73,32 +39,32 @@ static void add_observers(struct node *node, size_t count)
 static void hear(struct node *node, size_t id, uint64_t its_ahead_ms, uint64_t way_ms)
 {
     wall_clocks_receive(node, id,
-                        &(struct wire_clock){.wall_ms = NOON + now_ms + its_ahead_ms - way_ms / 2,
-                                             .steady_ms = now_ms,
-                                             .back_ms = now_ms - way_ms});
+                        &(struct wire_clock){.wall_ms = fake_true_ms() + its_ahead_ms - way_ms / 2,
+                                             .steady_ms = fake.clock.now_ms,
+                                             .back_ms = fake.clock.now_ms - way_ms});
 }
 
 static void look(struct node *node, uint64_t after_ms)
 {
-    now_ms += after_ms;
-    node->now_ms = now_ms;
-    wall_clocks_refresh(node, NOON + now_ms + set_ms);
+    fake.clock.now_ms += after_ms;
+    node->now_ms = fake.clock.now_ms;
+    wall_clocks_refresh(node, fake_true_ms() + set_ms);
 }
 
 static void the_clock_in_the_middle_is_right(void **state)
 {
     (void)state;
     struct node *node = begin(3);
-    ahead_ms = 2 * DAY;
+    fake.clock.ahead_ms = 2 * DAY;
     hear(node, 2, 0, 2);
     hear(node, 3, 100, 2);
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong &&
                 !node->cluster.peer_infos.slots[1].clock.wrong);
-    assert_in_range(wall_clocks_correct_ms(node), NOON + now_ms, NOON + now_ms + 100);
-    ahead_ms = 0;
+    assert_in_range(wall_clocks_correct_ms(node), fake_true_ms(), fake_true_ms() + 100);
+    fake.clock.ahead_ms = 0;
     look(node, 10);
-    assert_true(!node->time.clock.wrong && wall_clocks_correct_ms(node) == NOON + now_ms);
+    assert_true(!node->time.clock.wrong && wall_clocks_correct_ms(node) == fake_true_ms());
 }
 
 /* Between the look and the use of it: whoever leads would set the time of all. */
@@ -109,8 +75,8 @@ static void a_clock_that_jumps_within_a_turn_moves_nobody(void **state)
     hear(node, 2, 0, 2);
     hear(node, 3, 0, 2);
     look(node, 10);
-    ahead_ms = 2 * DAY;
-    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
+    fake.clock.ahead_ms = 2 * DAY;
+    assert_true(wall_clocks_correct_ms(node) == fake_true_ms());
 }
 
 /* On disks that are slow for a while all words are long on their way. */
@@ -122,18 +88,18 @@ static void who_hears_no_clock_in_time_does_not_trust_its_own(void **state)
     hear(node, 3, 0, 2);
     look(node, 10);
     assert_true(node->time.clock.known);
-    ahead_ms = 2 * DAY;
+    fake.clock.ahead_ms = 2 * DAY;
     for (int i = 0; i < 20; i++) {
         look(node, SECOND);
         hear(node, 2, 0, 900);
         hear(node, 3, 0, 900);
-        assert_true(!node->time.clock.known || wall_clocks_correct_ms(node) == NOON + now_ms);
+        assert_true(!node->time.clock.known || wall_clocks_correct_ms(node) == fake_true_ms());
     }
     assert_false(node->time.clock.known);
     hear(node, 2, 0, 100);
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong &&
-                wall_clocks_correct_ms(node) == NOON + now_ms);
+                wall_clocks_correct_ms(node) == fake_true_ms());
 }
 
 /* The others may run a version that tells nothing of clocks. */
@@ -162,8 +128,8 @@ static int64_t lead(struct node *node, const uint64_t *clocks_ms, size_t voters,
     uint64_t before_ms = set_ms;
     add_observers(begin(voters), OBSERVERS);
     set_ms = before_ms;
-    node->time.entries.paced_at_ms = now_ms;
-    ahead_ms = clocks_ms[leader];
+    node->time.entries.paced_at_ms = fake.clock.now_ms;
+    fake.clock.ahead_ms = clocks_ms[leader];
     for (size_t id = 2; id <= voters; id++) {
         size_t other = (leader + id - 1) % voters;
         size_t place = (id + (seed >> 16)) % (voters - 1);
@@ -173,7 +139,7 @@ static int64_t lead(struct node *node, const uint64_t *clocks_ms, size_t voters,
         if (seed >> (24 + i) & 1) hear(node, voters + 1 + i, clocks_ms[VOTERS_MAX + i], 0);
     look(node, 10);
     assert_true(node->time.clock.known);
-    set_ms = wall_clocks_correct_ms(node) - NOON - now_ms;
+    set_ms = wall_clocks_correct_ms(node) - fake_true_ms();
     return (int64_t)(set_ms - before_ms);
 }
 
@@ -212,28 +178,28 @@ static void observers_tell_nobody_the_time(void **state)
     hear(node, 3, DAY, 2);
     look(node, 10);
     assert_true(node->time.clock.known && !node->time.clock.wrong &&
-                wall_clocks_correct_ms(node) == NOON + now_ms);
+                wall_clocks_correct_ms(node) == fake_true_ms());
     assert_true(node->cluster.peer_infos.slots[1].clock.wrong &&
                 node->cluster.peer_infos.slots[2].clock.wrong);
-    config.members[0].membership = RAFT_OBSERVER;
-    config.members[1].membership = RAFT_VOTER;
+    fake.raft.config.members[0].membership = RAFT_OBSERVER;
+    fake.raft.config.members[1].membership = RAFT_VOTER;
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong);
-    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms + DAY);
+    assert_true(wall_clocks_correct_ms(node) == fake_true_ms() + DAY);
 }
 
 static void most_that_are_corrected_move_it_though_one_is_gone(void **state)
 {
     (void)state;
     struct node *node = begin(3);
-    node->time.entries.paced_at_ms = now_ms;
-    set_ms = ahead_ms = DAY;
+    node->time.entries.paced_at_ms = fake.clock.now_ms;
+    set_ms = fake.clock.ahead_ms = DAY;
     hear(node, 2, 0, 2);
     look(node, 10);
-    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms + DAY);
-    ahead_ms = 0;
+    assert_true(wall_clocks_correct_ms(node) == fake_true_ms() + DAY);
+    fake.clock.ahead_ms = 0;
     look(node, 10);
-    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
+    assert_true(wall_clocks_correct_ms(node) == fake_true_ms());
 }
 
 /* All were stopped for a day: the newest entry is that old. */
@@ -245,7 +211,7 @@ static void the_time_before_a_start_counts_for_nobody(void **state)
     hear(node, 2, 0, 2);
     hear(node, 3, 0 - 2 * DAY, 2);
     look(node, 10);
-    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
+    assert_true(wall_clocks_correct_ms(node) == fake_true_ms());
 }
 
 int main(void)
