@@ -6,7 +6,6 @@
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/cluster/incarnation.h"
-#include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/cluster/reports.h"

@@ -28,7 +28,6 @@
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
-#include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/reports.h"
 #include "coordd/node/cluster/restored.h"

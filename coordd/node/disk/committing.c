@@ -2,7 +2,6 @@
 #include "coordd/node/disk/committing.h"
 
 #include "base/memory_share.h"
-#include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"

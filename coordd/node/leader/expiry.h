@@ -7,7 +7,6 @@
 #ifndef COORDD_NODE_LEADER_EXPIRY_H
 #define COORDD_NODE_LEADER_EXPIRY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,7 +15,6 @@
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/journal_writer.h"
-#include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"

@@ -6,7 +6,6 @@
 #define COORDD_NODE_LEADER_OBSERVATIONS_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 struct node;

@@ -9,7 +9,6 @@
 #define COORDD_NODE_LEADER_SUCCESSION_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 struct node;

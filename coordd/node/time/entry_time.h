@@ -3,7 +3,6 @@
 #define COORDD_NODE_TIME_ENTRY_TIME_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 struct node;
