@@ -1,26 +1,15 @@
-"""Runs gofmt and go vet on the Go library and its driver, and the library's own tests against a node."""
+"""Runs the Go library's own tests against a node."""
 
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from tests.clients.driver import environment, missing_tools
-from tests.clients.drivers.register_go import DRIVER, LIBRARY
+from tests.clients.drivers.register_go import LIBRARY
 from tests.support.go import go
 from tests.support.node import Node
 
 pytestmark = pytest.mark.skipif(bool(missing_tools("go")), reason=missing_tools("go"))
-
-
-def test_gofmt_changes_nothing():
-    gofmt = Path(go("env", "GOROOT", cwd=LIBRARY).strip()) / "bin" / "gofmt"
-    done = subprocess.run([gofmt, "-d", LIBRARY, DRIVER], capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0 and not done.stdout, done.stdout + done.stderr
-
-
-def test_go_vet_finds_nothing():
-    go("vet", ".", "coordd/...", cwd=DRIVER)
 
 
 def test_the_go_tests_pass(tmp_path):

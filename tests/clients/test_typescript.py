@@ -1,5 +1,6 @@
 """Runs typescript_cases.mjs, which tests what only the TypeScript library has, against one node."""
 
+import json
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,3 +20,8 @@ def test_the_cases_pass_and_the_process_exits_by_itself(tmp_path):
         done = subprocess.run(["node", script], capture_output=True, text=True, timeout=240, check=False,
                               env=environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}"))
     assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
+
+
+def test_the_library_compiles_in_strict_mode():
+    assert json.loads((typescript.LIBRARY / "tsconfig.json").read_text())["compilerOptions"]["strict"]
+    assert (typescript.package() / "dist" / "index.d.ts").is_file()

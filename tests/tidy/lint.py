@@ -1,7 +1,12 @@
-"""Linters on the files that came after exempt.txt was written: clang-tidy, shellcheck, flake8, mypy. One line a complaint."""
+"""Runs linters on every source file that exempt.txt does not list. Each linter returns one line for each complaint.
+
+The linters here come from Debian's packages. lint_toolchains.py has the others.
+"""
 
 import os
+import re
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -12,10 +17,40 @@ LINE_MAX = 130
 # The analyzer follows a tenth as many paths as it would: what it finds, it finds early, and it takes most of the time.
 SHORT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=20000")]
 
+LANGUAGES = {".c": "c", ".h": "c", ".sh": "shell", ".bash": "shell", ".py": "python", ".pyi": "python", ".go": "go",
+             ".js": "javascript", ".mjs": "javascript", ".ts": "javascript", ".java": "java", ".cmake": "cmake"}
+INTERPRETERS = {"sh": "shell", "bash": "shell", "python3": "python"}
+# Documents, settings and test inputs need no linter.
+NOT_SOURCE = re.compile(r"\.(md|txt|html|css|svg|png|json|ya?ml|toml|ini|conf|env|service|mod|typed|patch|script|xz)$"
+                        r"|(^|/)(\.clang-\w+|\.\w+ignore|LICENSE|SHA256SUMS|Dockerfile|Kustomization)$|^tests/fuzz/seeds-")
 
-def new_files(top):
-    exempt = set(EXEMPT.read_text(encoding="utf-8").splitlines())
-    return [name for name in rules.files(top) if name not in exempt]
+
+def exempt():
+    return set(EXEMPT.read_text(encoding="utf-8").splitlines())
+
+
+def language_of(top, name):
+    """Returns "data" for a file that needs no linter, and None for a file of an unknown kind."""
+    path = Path(top) / name
+    if path.suffix in LANGUAGES:
+        return LANGUAGES[path.suffix]
+    if path.name == "CMakeLists.txt":
+        return "cmake"
+    if name.startswith(".github/workflows/"):
+        return "workflow"
+    with open(path, encoding="utf-8", errors="replace") as file:
+        if script := re.match(r"#! *\S*/(?:env +)?(\S+)", file.readline(200)):
+            return INTERPRETERS.get(script[1])
+    return "data" if NOT_SOURCE.search(name) else None
+
+
+def sources(top, language):
+    return [name for name in sorted(set(rules.files(top)) - exempt()) if language_of(top, name) == language]
+
+
+def unknown_files(top, _):
+    return [f"{name}: no linter reads this file; add a linter to tests/tidy/lint.py, or add the file to NOT_SOURCE"
+            for name in sources(top, None)]
 
 
 def run(top, command):
@@ -26,41 +61,84 @@ def run(top, command):
     return lines or [f"{' '.join(command[:1] + command[-1:])}: {done.stderr.strip() or 'failed'}"]
 
 
+def headers_of(top, names):
+    """Returns the project's files that these files include, directly or indirectly."""
+    pending, included = list(names), set()
+    while pending:
+        name = pending.pop()
+        for header in re.findall(r'^#include "(.+?)"', (Path(top) / name).read_text(encoding="utf-8"), re.M):
+            places = (os.path.normpath(Path(directory, header)) for directory in (Path(name).parent, ".", "lib"))
+            found = next((place for place in places if (Path(top) / place).is_file()), None)
+            if found and found not in included:
+                included.add(found)
+                pending.append(found)
+    return included
+
+
+def translation_units(top):
+    """A header is checked within a .c file that includes it, if necessary an exempt one. Without such a file, it stands alone."""
+    names = sources(top, "c")
+    units = [name for name in names if name.endswith(".c")]
+    unseen = set(names) - set(units) - headers_of(top, units)
+    for name in sorted(exempt() & set(rules.sources(top))):
+        if seen := unseen & headers_of(top, [name]):
+            units.append(name)
+            unseen -= seen
+    return units + sorted(unseen)
+
+
 def clang_tidy(top, build):
     """`build` has compile_commands.json; a file that it does not build is looked at with the tree's include paths."""
-    flags = ["-std=c11", "-D_GNU_SOURCE", '-DCOORDD_VERSION="0"', f"-I{top}", f"-I{top}/lib"]
+    flags = ["-std=c11", "-D_GNU_SOURCE", "-DH2O_USE_LIBUV=0", '-DCOORDD_VERSION="0"', f"-I{top}", f"-I{top}/lib"]
     commands = (Path(build) / "compile_commands.json")
     built = commands.read_text(encoding="utf-8") if commands.is_file() else ""
-    names = [name for name in new_files(top) if name.endswith(".c")]
     tidy = ["clang-tidy", "--quiet", f"--config-file={top}/.clang-tidy", *SHORT]
-    calls = []
-    for name in names:
+    calls, ignored = [], exempt()
+    for name in translation_units(top):
         # The path analyzer takes four fifths of the time. Tests are spared it, because they run under the sanitizers.
-        call = [*tidy, "--checks=-clang-analyzer-*"] if name.startswith("tests/") else tidy
+        call = [*tidy, "--checks=-clang-analyzer-*"] if name.startswith("tests/") or name in ignored else tidy
         calls.append([*call, "-p", str(build), name] if f"/{name}\"" in built else [*call, name, "--", *flags])
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        return [line for lines in pool.map(lambda call: run(top, call), calls) for line in lines]
+        complaints = {line for lines in pool.map(lambda call: run(top, call), calls) for line in lines}
+    complaints = {line for line in complaints if re.match(r"(\S+: )?error: |clang-tidy ", line)}  # The rest quote source.
+    return sorted(line for line in complaints if os.path.normpath(line.partition(":")[0]) not in ignored)
 
 
 def shellcheck(top, _):
-    names = [name for name in new_files(top) if name.endswith(".sh") or name == ".ci/run"]
+    names = sources(top, "shell")
     return run(top, ["shellcheck", "-x", "-f", "gcc", *names]) if names else []
 
 
 def flake8(top, _):
-    names = [name for name in new_files(top) if name.endswith(".py")]
+    names = [name for name in sources(top, "python") if not name.endswith(".pyi")]  # mypy checks the stubs.
     return run(top, ["flake8", "--isolated", f"--max-line-length={LINE_MAX}", *names]) if names else []
 
 
 def mypy(top, _):
     """Checks the types of Python source. Tests need none, and the client libraries and their examples are checked strictly."""
     with_library = (rules.CLIENTS, "deploy/examples/")
-    names = [name for name in new_files(top) if name.endswith(".py") and not name.startswith("tests/")]
-    # mypy reads a stub in place of the module that it describes.
-    strict = [f"{name}i" if (Path(top) / f"{name}i").is_file() else name for name in names if name.startswith(with_library)]
+    names = [name for name in sources(top, "python") if not name.startswith("tests/") or name.endswith(".pyi")]
+    names = [name for name in names if f"{name}i" not in names]  # mypy reads a stub in place of the module that it describes.
+    strict = [name for name in names if name.startswith(with_library)]
     others = [name for name in names if not name.startswith(with_library)]
     command = ["mypy", f"--cache-dir={os.devnull}", "--no-error-summary"]
     return (run(top, [*command, *others]) if others else []) + (run(top, [*command, "--strict", *strict]) if strict else [])
 
 
-LINTERS = (clang_tidy, shellcheck, flake8, mypy)
+def javac(top, _):
+    names = sources(top, "java")
+    with tempfile.TemporaryDirectory() as classes:
+        command = ["javac", "-encoding", "UTF-8", "-Xlint:all", "-Werror", "-Xstdout", "/dev/stdout", "-d", classes]
+        return run(top, [*command, *names]) if names else []
+
+
+def cmake_lint(top, _):
+    """Reports errors and warnings, but not the linter's conventions for layout, names and sizes (codes C and R).
+
+    E1120 and E1126 are wrong about the forms of commands that are newer than the linter."""
+    names = sources(top, "cmake")
+    complaints = run(top, ["cmake-lint", "--suppress-decorations", *names]) if names else []
+    return [line for line in complaints if not re.search(r": \[([CR]\d+|E1120|E1126)\]", line)]
+
+
+LINTERS = (unknown_files, clang_tidy, shellcheck, flake8, mypy, javac, cmake_lint)

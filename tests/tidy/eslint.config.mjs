@@ -1,4 +1,4 @@
-// The rules for the console and its tests. test_sources.py applies them.
+// The rules for all JavaScript and TypeScript, with more for the console. lint_toolchains.py applies them.
 import tseslint from "typescript-eslint";
 
 const CORE_RULES = [
@@ -9,5 +9,8 @@ const CORE_RULES = [
 
 export default [
   ...tseslint.configs.recommended,
-  { rules: { ...Object.fromEntries(CORE_RULES.map((rule) => [rule, "error"])), "max-lines-per-function": ["error", 70] } },
+  {
+    files: ["api/console/**/*.js", "tests/console/**/*.js"],
+    rules: { ...Object.fromEntries(CORE_RULES.map((rule) => [rule, "error"])), "max-lines-per-function": ["error", 70] },
+  },
 ];

@@ -1,0 +1,70 @@
+"""The linters that need Go, Node.js or conda-forge. Each skips its test if the machine cannot provide its toolchain."""
+
+import json
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from lint import run, sources
+from tests.clients.drivers.register_go import DRIVER
+from tests.support import conda
+from tests.support.go import go
+from tests.support.node import TOP
+from tests.support.npm import npm_install
+
+# typescript-eslint parses with the JavaScript API of TypeScript 5. The library's own compiler is newer and lacks that API.
+ESLINT = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
+# go vet needs the library that this program imports, which only the campaign installs.
+ETCD_PROGRAM = "tests/etcd/programs/recipes.go"
+
+
+def gofmt(top, _):
+    program = Path(go("env", "GOROOT", cwd=top).strip()) / "bin" / "gofmt"
+    done = subprocess.run([program, "-l", *sources(top, "go")], cwd=top, input="", capture_output=True, text=True, check=False)
+    return [f"{name}: run gofmt -w" for name in done.stdout.splitlines()] + done.stderr.splitlines()
+
+
+def vet(directory, target, **variables):
+    try:
+        go("vet", target, cwd=directory, **variables)
+    except AssertionError as failure:
+        return [str(failure)]
+    return []
+
+
+def go_vet(top, _):
+    """A file outside any module is a whole program. It is checked in the driver's module, where it can import the library."""
+    targets = set()
+    for name in set(sources(top, "go")) - {ETCD_PROGRAM}:
+        module = next((top / parent for parent in Path(name).parents if (top / parent / "go.mod").is_file()), None)
+        targets.add((module, "./...") if module else (DRIVER, str(top / name)))
+    return [line for target in sorted(targets) for line in vet(*target)]
+
+
+def eslint(top, _):
+    modules = npm_install(*ESLINT) / "node_modules"
+    names = sources(top, "javascript")
+    with tempfile.TemporaryDirectory() as copy:
+        for name in names:  # ESLint looks for its plugins next to its configuration, and for files only below it.
+            Path(copy, name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(top / name, Path(copy, name))
+        shutil.copy(Path(__file__).with_name("eslint.config.mjs"), copy)
+        Path(copy, "node_modules").symlink_to(modules)
+        command = [modules / ".bin" / "eslint", "--config", "eslint.config.mjs", "--format", "json", *names]
+        done = subprocess.run(command, cwd=copy, capture_output=True, text=True, check=False)
+    assert done.returncode in (0, 1) and done.stdout, done.stderr
+    return [f"{file['filePath'].removeprefix(f'{copy}/')}:{each.get('line')}: {each['message']}"
+            for file in json.loads(done.stdout) for each in file["messages"]]
+
+
+def actionlint(top, _):
+    programs = conda.install(TOP / "build" / "programs" / "actionlint", "actionlint=1.7.12")
+    if not programs:
+        pytest.skip("this test needs micromamba to install actionlint")
+    return run(top, [str(programs / "actionlint"), "-oneline", *sources(top, "workflow")])
+
+
+LINTERS = (gofmt, go_vet, eslint, actionlint)
