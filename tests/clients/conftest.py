@@ -4,7 +4,6 @@ import contextlib
 import functools
 import itertools
 import socket
-import warnings
 from urllib.parse import quote
 
 import pytest
@@ -27,11 +26,11 @@ def drivers(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         started = []
         for name, language in LANGUAGES.items():
-            if reason := missing_tools(name):
-                warnings.warn(f"the {name} library is not tested: {reason}", stacklevel=1)
+            if missing_tools(name):  # test_the_language_takes_part reports this as a skip.
                 continue
             directory = tmp_path_factory.mktemp(name)
             started += [stack.enter_context(Driver(*each, directory)) for each in language.drivers(directory).items()]
+        assert started, "no language can be tested"
         yield started
 
 

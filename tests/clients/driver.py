@@ -4,7 +4,6 @@ import importlib
 import itertools
 import json
 import os
-import shutil
 import subprocess
 import threading
 import time
@@ -22,7 +21,7 @@ def missing_tools(language):
     """TEST_CLIENTS=go,python limits a run to those languages."""
     if language not in os.environ.get("TEST_CLIENTS", language).split(","):
         return "not listed in TEST_CLIENTS"
-    return ", ".join(f"{tool} is not installed" for tool in LANGUAGES[language].TOOLS if not shutil.which(tool))
+    return LANGUAGES[language].MISSING
 
 
 def environment(**variables):

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tests.clients.driver import Driver, together
+from tests.clients.driver import LANGUAGES, Driver, missing_tools, together
 from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream, success
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
@@ -17,6 +17,13 @@ LONG = 600  # A TTL that does not end during a test.
 
 def eventually(condition, what):
     return until(condition, what, pause_s=0.03)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_language_takes_part(drivers, language):
+    if reason := missing_tools(language):
+        pytest.skip(f"the conformance suite runs without the {language} library: {reason}")
+    assert any(driver.name.startswith(language) for driver in drivers)
 
 
 def test_a_lock_costs_two_requests_on_one_connection(everyone):

@@ -1,5 +1,6 @@
 """Registers the Go library."""
 
+import shutil
 from pathlib import Path
 
 from tests.support.go import go, installed
@@ -9,7 +10,7 @@ LIBRARY = TOP / "api" / "clients" / "go"
 DRIVER = Path(__file__).with_name("go")
 README = LIBRARY / "README.md"
 FENCE = "go"
-TOOLS = [] if installed() else ["micromamba"]  # It installs Go if the machine has no recent version.
+MISSING = "" if installed() or shutil.which("micromamba") else "neither Go 1.21 or later nor micromamba is installed"
 
 
 def drivers(directory):

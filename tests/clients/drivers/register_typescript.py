@@ -8,12 +8,12 @@ import subprocess
 from pathlib import Path
 
 from tests.support.node import TOP
-from tests.support.npm import npm_install
+from tests.support.npm import missing, npm_install
 
 LIBRARY = TOP / "api" / "clients" / "typescript"
 README = LIBRARY / "README.md"
 FENCE = "ts"
-TOOLS = ["node", "npm"]
+MISSING = missing()
 
 
 def compiler():
