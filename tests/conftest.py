@@ -24,6 +24,13 @@ def pytest_fixture_post_finalizer(fixturedef):
     launched.extend(fixture_nodes.pop(fixturedef, []))
 
 
+def pytest_itemcollected(item):
+    """tiers.cmake finds markers in the text of a file. A case that got its marker in another way would run in no tier."""
+    for marker in ("timing", "campaign"):
+        if item.get_closest_marker(marker) and f"mark.{marker}" not in item.path.read_text(encoding="utf-8"):
+            raise pytest.UsageError(f"{item.nodeid}: write pytest.mark.{marker} in the file of the test")
+
+
 def pytest_runtest_logstart():
     launched.clear()
 

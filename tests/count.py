@@ -1,20 +1,29 @@
-"""Summarizes the steps of run.sh: count.py DIRECTORY... prints the output of each failure, then `N passed, N failed`.
+"""Summarizes the steps of run.sh: count.py DIRECTORY... prints each failure and each skip, then `N passed, N failed`.
 
 In each directory, a step leaves NAME.log, the report NAME.xml of `ctest --output-junit` if it ran tests, and NAME.failed
 if it failed. A cmocka program or a pytest run counts by its cases, and any other test counts as one. A test or a step
 that failed without naming a failed case (a crash, a time limit, a compiler error) counts as one failure.
+With --skips FILE, a skip also counts as a failure unless that file names it.
 """
 
+import argparse
 import re
 import sys
 import xml.etree.ElementTree as xml
 from collections import Counter
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 LINES_SHOWN = 400
 CMOCKA = re.compile(r"^\[  (PASSED|FAILED|SKIPPED) +\] (\d+) test\(s\)", re.M)
 PYTEST = re.compile(r"^(?:=+ )?((?:\d+ \w+, )*\d+ \w+) in [\d.]+s", re.M)
-WORDS = {"passed": "passed", "failed": "failed", "error": "failed", "errors": "failed", "skipped": "skipped"}
+WORDS = {"passed": "passed", "failed": "failed", "error": "failed", "errors": "failed", "skipped": "skipped",
+         "xfailed": "skipped"}
+PYTEST_SKIP = re.compile(r"^SKIPPED \[(\d+)\] \S+: (.*)", re.M)
+CMOCKA_SKIP = re.compile(r"^\[  SKIPPED \] (\w+)$", re.M)
+SCRIPT_SKIP = re.compile(r"^SKIPPED: (.*)", re.M)
+# The markers of a pytest file can assign all its cases to its other tests (see add_pytest in tiers.cmake).
+ALL_ELSEWHERE = re.compile(r"^\d+ deselected(, \d+ warnings?)? in ", re.M)
 
 
 def cases(output):
@@ -31,15 +40,28 @@ def cases(output):
 
 def count(test):
     """The same, for one testcase element of a report."""
+    output = test.findtext("system-out") or ""
     if test.find("skipped") is not None and "SKIP" in (test.find("skipped").get("message") or ""):
-        return {"passed": 0, "failed": 0, "skipped": 1}
+        return {"passed": 0, "failed": 0, "skipped": 0 if ALL_ELSEWHERE.search(output) else 1}
     passed = test.get("status") == "run"
-    found = cases(test.findtext("system-out") or "")
+    found = cases(output)
     if passed and not any(found.values()):
         found["passed"] = 1
     if not passed and not found["failed"]:
         found["failed"] = 1
     return found
+
+
+def skip_reasons(output, skipped):
+    """Returns one reason for each skipped case. cmocka has no reasons, so the name of the case takes that place."""
+    reasons = [reason for number, reason in PYTEST_SKIP.findall(output) for _ in range(int(number))]
+    reasons += sorted(set(CMOCKA_SKIP.findall(output))) + SCRIPT_SKIP.findall(output)
+    return (reasons + ["no reason was given"] * skipped)[:skipped]
+
+
+def read_skips(path):
+    lines = Path(path).read_text(encoding="utf-8").splitlines()
+    return [" ".join(line.split()) for line in lines if line.strip() and not line.startswith("#")]
 
 
 def show(title, text):
@@ -48,12 +70,15 @@ def show(title, text):
     print(f"\n==== FAILED: {title}", *omitted, *lines[-LINES_SHOWN:], sep="\n")
 
 
-def count_step(log):
+def count_step(log, skips):
+    """Returns the counts of a step, and adds "STEP TEST REASON" to the counter `skips` for each skipped case."""
     sums = Counter()
     report = log.with_suffix(".xml")
     for test in xml.parse(report).getroot().iter("testcase") if report.exists() else []:
         found = count(test)
         sums.update(found)
+        reasons = skip_reasons(test.findtext("system-out") or "", found["skipped"])
+        skips.update(f"{log.stem} {test.get('name')} {reason}" for reason in reasons)
         if found["failed"] and test.get("classname"):  # Only ctest's reports have the output of each test.
             reason = "".join(element.get("message", "") for element in test)
             show(f"{test.get('name')} ({reason or test.get('status')}; log: {log})", test.findtext("system-out") or "")
@@ -64,19 +89,28 @@ def count_step(log):
     return sums
 
 
-def main(directories):
-    sums = Counter()
+def main(directories, allowed):
+    sums, skips = Counter(), Counter()
     for directory in directories:
         logs = sorted(Path(directory).glob("*.log"))
         if not logs:
             show(directory, "No step has run.")
             sums["failed"] += 1
         for log in logs:
-            sums.update(count_step(log))
+            sums.update(count_step(log, skips))
+    for skip, number in skips.items():
+        if any(fnmatchcase(skip, pattern) for pattern in allowed):
+            print(f"Skipped ({number}): {skip}")
+        else:
+            print(f"==== FAILED: this skip is not on the list ({number}): {skip}")
+            sums.update(failed=number, skipped=-number)
     skipped = f", {sums['skipped']} skipped" if sums["skipped"] else ""
     print(f"{sums['passed']} passed, {sums['failed']} failed{skipped}")
     return 0 if sums["failed"] == 0 and sums["passed"] > 0 else 1
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--skips", type=read_skips, default=["*"], dest="allowed", metavar="FILE")
+    parser.add_argument("directories", nargs="+", metavar="DIRECTORY")
+    sys.exit(main(**vars(parser.parse_args())))

@@ -6,18 +6,13 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 
 tier=${1:-quick}
 case "$# $tier" in
-[01]" quick") packages=(build test) ;;
-"1 full") packages=(build test full proxy) ;;
-"1 campaign") packages=(build test full campaign proxy browser) ;;
-*) echo "usage: bash tests/run.sh [full | campaign]" >&2; exit 2 ;;
+[01]" quick" | "1 full" | *" campaign") ;;
+*) echo "usage: bash tests/run.sh [full | campaign [--help]]" >&2; exit 2 ;;
 esac
 
 cores=$(nproc)
 time_limit=900 # seconds for each test
-[ "$tier" != campaign ] || time_limit=14400
 reports=$PWD/build/reports/$tier
-rm -rf "$reports"
-mkdir -p "$reports" || exit 1
 
 # Shorter allocation histories, and no one-second sleep when a process exits, save a third of the sanitizers' time.
 # Some tests preload a library before ASan's own.
@@ -67,7 +62,7 @@ build() {
 run() {
     local name=$1 directory=$2
     shift 2
-    step "$name" ctest --test-dir "$directory" -j $((2 * cores)) --timeout $time_limit --no-tests=error --output-on-failure \
+    step "$name" ctest --test-dir "$directory" -j $((2 * cores)) --timeout "$time_limit" --no-tests=error --output-on-failure \
         --test-output-size-passed 300000 --test-output-size-failed 300000 --test-output-truncation middle \
         --output-junit "$reports/$name.xml" "$@"
 }
@@ -76,15 +71,16 @@ deploy() {
     step deploy env TEST_REPORT="$reports/deploy.xml" timeout --foreground $((2 * time_limit)) bash tests/deploy/run.sh "$tier"
 }
 
-# together FOREGROUND BACKGROUND runs two functions. The second only gets processor time that the first leaves unused,
-# so a compiler never delays a node. They run as a pipeline because, unlike a background job, it receives Ctrl-C.
+# idle FUNCTION only gets processor time that other work leaves unused, so a compiler never delays a node.
+idle() (
+    chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
+    time_limit=$((2 * time_limit)) "$1"
+)
+
+# together FOREGROUND BACKGROUND runs two functions, the second at idle priority.
+# They run as a pipeline because, unlike a background job, it receives Ctrl-C.
 together() {
-    {
-        {
-            chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
-            "$2" >&3
-        } | "$1"
-    } 3>&1
+    { idle "$2" >&3 | "$1"; } 3>&1
 }
 
 quick() {
@@ -101,6 +97,12 @@ build_with_sanitizers() {
     step build-asan build build-asan
 }
 
+# Both mostly wait or use one core, so they run while the compute tests do.
+sanitized_nodes_and_deploy() {
+    nodes_with_sanitizers
+    idle deploy
+}
+
 # TSan runs the files that exercise the threads most. The campaign runs the others.
 nodes_with_sanitizers() {
     run tsan-nodes build-tsan -L nodes -LE campaign \
@@ -112,30 +114,39 @@ nodes_with_sanitizers() {
 slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
 compute() {
-    run compute build -L full -L compute -E '^cluster\.released\.' -FA released
+    run compute build -L full -L compute -E '^(cluster\.released\.|sim\.seeds$)' -FA released
     run asan-compute build-asan -L quick -L compute -E "$slow_with_asan"
     step build-fuzz build build-fuzz && run fuzz build-fuzz -L full -R '^fuzz\.'
-    deploy
 }
 
-full() {
+simulate() {
+    run seeds build/tests/sim -R '^sim\.seeds$'
+}
+
+install_and_test() {
+    step packages bash deploy/setup.sh full proxy || return
+    step rebuild build build || return # The new packages add targets.
     run released build -R '^cluster\.released\.'
     together nodes build_with_sanitizers
-    together nodes_with_sanitizers compute
-    run timing build -L full -L timing -FA released
+    together sanitized_nodes_and_deploy compute
+    return 0 # The steps record their own failures.
 }
 
-campaign() {
-    run nodes build -L campaign -LE compute
-    run compute build -L campaign -L compute
-    build_with_sanitizers
-    run tsan build-tsan -R '^(api|process)\.'
-    run asan build-asan -R "^(api\\.|unit\\.test_peers)|$slow_with_asan"
-    step build-fuzz build build-fuzz && run fuzz build-fuzz -L campaign -R '^fuzz\.'
-    deploy
+# The simulator fills the gaps that installing and waiting leave. Nothing else runs during the timing tests.
+full() {
+    together install_and_test simulate && run timing build -L full -L timing -FA released
 }
 
-bash deploy/setup.sh "${packages[@]}" || { echo "0 passed, 1 failed"; exit 1; }
+if [ "$tier" = campaign ]; then
+    # shellcheck source=tests/runner/campaign.sh
+    . tests/runner/campaign.sh
+    campaign "${@:2}"
+    exit
+fi
+
+rm -rf "$reports"
+mkdir -p "$reports" || exit 1
+bash deploy/setup.sh build test || { echo "0 passed, 1 failed"; exit 1; }
 use_memory_for_test_data
 echo "Running the $tier tier. Each step writes its log to build/reports/$tier."
 step build build build && "$tier"

@@ -19,7 +19,7 @@ jobs:
     container:
       image: debian:12
       # The tests mount small file systems and enter bare systems. --init reaps the processes that they orphan.
-      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=12g
+      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=12g --sysctl net.ipv6.conf.all.disable_ipv6=0 --ulimit nofile=65536
     steps:
       - name: Install git, so that the checkout includes the history
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
@@ -27,6 +27,7 @@ jobs:
         with:
           fetch-depth: 0 # The upgrade tests build released commits.
           persist-credentials: false
+      - uses: ./.github/actions/toolchains
       - name: Run the quick and the full tier
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && bash .ci/run
       - name: Keep the logs of a failed run

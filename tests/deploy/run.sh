@@ -23,7 +23,7 @@ kept=${ENGINE_DIR:+yes}
 ENGINE_DIR=$(realpath -m "${ENGINE_DIR:-$(mktemp -d /var/tmp/coordd-deploy.XXXXXX)}")
 export ENGINE_DIR TEST_MACHINES=$ENGINE_DIR TEST_COMMIT=tested
 mkdir -p "$ENGINE_DIR"
-summaries=$ENGINE_DIR/summaries # the last line of each pytest run
+summaries=$ENGINE_DIR/summaries # the skips and the last line of each pytest run
 : >"$summaries"
 skipped='' failed=0
 
@@ -43,6 +43,7 @@ trap finish EXIT
 skip() { # Ends the run. Tests that have already run still count.
     echo "deploy: SKIPPED: $1"
     if [ -s "$summaries" ]; then echo "1 skipped in 0s" >>"$summaries"; else skipped='<skipped message="SKIP"/>'; fi
+    echo "SKIPPED: $1" >>"$summaries"
     exit $failed
 }
 
@@ -60,7 +61,7 @@ pytest=(/usr/bin/python3 -B -m pytest -q)
 run_tests() { # Takes a pytest command. A failure does not stop the later tests.
     local status=0
     "$@" "${pytest_arguments[@]}" </dev/null | tee "$ENGINE_DIR/pytest.log" || status=$?
-    tail -n 1 "$ENGINE_DIR/pytest.log" | tr -d '<&' >>"$summaries"
+    sed -n '/^SKIPPED /p;$p' "$ENGINE_DIR/pytest.log" | tr -d '<&' >>"$summaries"
     # Status 5 means that no test was selected, which the caller's arguments may intend.
     [ $status -eq 0 ] || { [ $status -eq 5 ] && [ ${#pytest_arguments[@]} -gt 0 ]; } || failed=1
 }

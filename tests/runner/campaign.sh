@@ -1,0 +1,132 @@
+# The campaign tier. tests/run.sh sources this file, and provides the variables and functions that run the steps.
+# shellcheck shell=bash disable=SC2154
+
+# Each group's tests are dealt out to this many parts. A group needs at least one test for each part.
+declare -A part_counts=([seeds]=5 [bugs]=6 [compute]=1 [nodes]=16 [tsan]=8 [asan]=8 [fuzz]=6 [deploy]=1)
+mapfile -t groups < <(printf '%s\n' "${!part_counts[@]}" | sort)
+
+# prepare GROUP installs and builds what the group needs, before the first of its parts.
+prepare() {
+    local packages=(build test)
+    [ "$1" != "${prepared:-}" ] || return 0
+    prepared=$1
+    case $1 in
+    tsan | asan | nodes | compute) packages+=(full campaign proxy browser) ;;
+    fuzz) packages+=(full) ;;
+    esac
+    step packages bash deploy/setup.sh "${packages[@]}" || return
+    case $1 in
+    deploy) ;;
+    tsan | asan | fuzz) step build build "build-$1" ;;
+    *) step build build build ;;
+    esac
+}
+
+run_part() {
+    local group=${1%-*}
+    local share=(-I "${1##*-},,${part_counts[$group]}")
+    case $group in
+    seeds) run "$1" build "${share[@]}" -L campaign -L compute -R '^sim\.' ;;
+    bugs) run "$1" build "${share[@]}" -L campaign -L compute -R '^mutants\.' ;;
+    compute) run "$1" build "${share[@]}" -L campaign -L compute -E '^(sim|mutants)\.' ;;
+    nodes) run "$1" build "${share[@]}" -L campaign -LE compute ;;
+    tsan) run "$1" build-tsan "${share[@]}" -R '^(api|process)\.' ;;
+    asan) run "$1" build-asan "${share[@]}" -R "^(api\\.|unit\\.test_peers)|$slow_with_asan" ;;
+    fuzz) run "$1" build-fuzz "${share[@]}" -L campaign -R '^fuzz\.' ;;
+    deploy) deploy ;;
+    esac
+}
+
+# parts NAME... prints the parts with these names or in these groups.
+parts() {
+    local group part
+    for group in "${groups[@]}"; do
+        for part in $(seq -f "$group-%g" "${part_counts[$group]}"); do
+            case " $* " in *" $group "* | *" $part "*) echo "$part" ;; esac
+        done
+    done
+}
+
+# Prints the commit, and a digest of the changed and the untracked files.
+tree_id() {
+    local git=(git -c safe.directory="$PWD") commit changes
+    commit=$("${git[@]}" rev-parse --verify HEAD) || return
+    changes=$({
+        "${git[@]}" diff --no-ext-diff --binary HEAD
+        "${git[@]}" ls-files -z --others --exclude-standard | xargs -0 -r sha256sum --
+    } | sha256sum)
+    echo "${commit:0:12}-${changes:0:12}"
+}
+
+result_of() {
+    if [ ! -d "$results/$1" ]; then
+        echo "not run"
+    elif /usr/bin/python3 -B tests/count.py "$results/$1" >/dev/null; then
+        echo ok
+    else
+        echo FAILED
+    fi
+}
+
+# complete_part PART gives the part's directory its final name only when the part has ended.
+complete_part() {
+    reports=$results/$1.unfinished
+    rm -rf "$reports" && mkdir -p "$reports" || return
+    prepare "${1%-*}" || { /usr/bin/python3 -B tests/count.py "$reports"; return 1; }
+    run_part "$1"
+    [ "$(tree_id)" = "${results##*/}" ] || { echo "The sources have changed, so the result of $1 does not count."; return 1; }
+    mv "$reports" "$results/$1"
+}
+
+# report PART... reports on all parts, and returns the exit status for the given ones.
+report() {
+    local part result finished=() missing=0 status=0
+    echo "Results in ${results#"$PWD"/}:"
+    for part in $(parts "${groups[@]}"); do
+        result=$(result_of "$part")
+        printf '  %-12s %s\n' "$part" "$result"
+        if [ "$result" = "not run" ]; then missing=$((missing + 1)); else finished+=("$results/$part"); fi
+        case " $* $result" in
+        *" $part "*FAILED) status=1 ;;
+        *" $part "*"not run") [ $status = 1 ] || status=3 ;;
+        esac
+    done
+    [ ${#finished[@]} -eq 0 ] || /usr/bin/python3 -B tests/count.py "${finished[@]}"
+    [ $missing -eq 0 ] || echo "The campaign is incomplete: $missing of $((missing + ${#finished[@]})) parts have not run."
+    return $status
+}
+
+usage() {
+    echo "usage: bash tests/run.sh campaign [--report | [--minutes N] [--again]] [GROUP | GROUP-NUMBER]..." >&2
+    echo "The groups are: ${groups[*]}. --report lists their parts." >&2
+    exit 2
+}
+
+campaign() {
+    local names=() selected budget='' again='' only_report='' part results
+    # shellcheck disable=SC2034 # The steps read it.
+    local time_limit=14400
+    while [ $# -gt 0 ]; do
+        case $1 in
+        --report) only_report=yes ;;
+        --again) again=yes ;;
+        --minutes) [[ ${2:-} =~ ^[0-9]{1,6}$ ]] || usage; budget=$((10#$2 * 60)); shift ;;
+        *) [ "$(parts "$1")" ] || usage; names+=("$1") ;;
+        esac
+        shift
+    done
+    mapfile -t selected < <(parts "${names[@]:-${groups[@]}}")
+    results=$reports/$(tree_id) || { echo "The campaign needs git and a clone with its history." >&2; return 1; }
+    if [ ! "$only_report" ]; then
+        mkdir -p "$results" && exec 9>"$reports.lock" || return
+        flock -n 9 || { echo "Another campaign is running in this directory." >&2; return 1; }
+        use_memory_for_test_data
+        [ ! "$again" ] || (cd "$results" && rm -rf "${selected[@]}")
+        for part in "${selected[@]}"; do
+            [ ! "$budget" ] || [ $SECONDS -lt "$budget" ] || break
+            # A process that a test leaves behind must not inherit the lock.
+            [ -d "$results/$part" ] || complete_part "$part" 9>&- || return
+        done
+    fi
+    report "${selected[@]}"
+}

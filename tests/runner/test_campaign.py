@@ -1,0 +1,80 @@
+"""The campaign runs in parts, resumes, and counts only the results of the current sources."""
+
+import re
+
+import pytest
+
+from tests.support.node import TOP
+
+CAMPAIGN = "bash tests/run.sh campaign"
+COMMIT = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -q --allow-empty -m test"
+COUNTS = {"sim": 5, "mutants": 7, "other": 2, "fuzz": 7, "api": 17}
+
+
+@pytest.fixture(autouse=True)
+def tests(project):
+    project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area == 'api' else 'compute'}" for area, count in COUNTS.items()
+                        for n in range(1, count + 1) for number, tier in ((n, "campaign"), (f"short{n}", "full"))))
+    assert project.run(f"git init -q && git add . && {COMMIT}")[0] == 0
+
+
+def finished(output):
+    return dict(re.findall(r"^  (\w+-\d+) +(ok|FAILED)$", output, re.M))
+
+
+def test_the_groups_of_the_workflow_together_run_every_test_once(project):
+    groups = re.search(r"group: \[(.*)\]", (TOP / ".github/workflows/campaign.yml").read_text())[1].replace(",", "")
+    status, output = project.run(f"{CAMPAIGN} {groups}")
+    expected = [f"{'build-fuzz' if area == 'fuzz' else 'build'} {area}.{n + 1}" for area in COUNTS for n in range(COUNTS[area])]
+    expected += [f"build-{kind} api.{size}{n + 1}" for kind in ("asan", "tsan") for size in ("", "short") for n in range(17)]
+    assert sorted(project.ran) == sorted([*expected, "none deploy"])
+    assert status == 0 and output.endswith(f"\n{len(project.ran)} passed, 0 failed\n"), output
+
+
+@pytest.mark.parametrize("signal", ["INT", "TERM"])
+def test_an_interrupted_run_loses_only_the_current_part(project, signal):
+    project.append("build/sim.3.sh", f"rm build/sim.3.sh; kill -{signal} -$(cat build/group)")
+    assert project.run(f"echo $$ >build/group; exec env --default-signal {CAMPAIGN} seeds")[0] != 0
+    status, output = project.run(f"{CAMPAIGN} --report")
+    assert (status, finished(output), project.ran) == (3, {"seeds-1": "ok", "seeds-2": "ok"}, []), output
+    status, output = project.run(f"{CAMPAIGN} seeds")
+    assert (status, project.ran) == (0, ["build sim.3", "build sim.4", "build sim.5"])
+    assert "5 passed, 0 failed\nThe campaign is incomplete" in output and re.search(r"deploy-1 +not run", output)
+
+
+def test_a_failure_stays_until_its_part_is_repeated(project):
+    project.append("build/sim.1.sh", "rm build/sim.1.sh; echo broken rule; false")
+    assert project.run(f"{CAMPAIGN} seeds-1 seeds-2")[0] == 1
+    status, output = project.run(f"{CAMPAIGN} seeds-1")
+    assert (status, finished(output), project.ran) == (1, {"seeds-1": "FAILED", "seeds-2": "ok"}, []) and "broken rule" in output
+    assert project.run(f"{CAMPAIGN} --again seeds-1")[0] == 0 and project.ran == ["build sim.1"]
+
+
+@pytest.mark.parametrize("change", [COMMIT, "echo >>record.sh", "echo >>untracked"], ids=["commit", "edit", "untracked"])
+def test_results_of_other_sources_do_not_count(project, change):
+    assert project.run(f"{change}; {CAMPAIGN} seeds-1")[0] == 0
+    status, output = project.run(f"{change}; {CAMPAIGN} --report seeds-1")
+    assert (status, finished(output)) == (3, {})
+
+
+@pytest.mark.parametrize("name, text", [("build/sim.1.sh", "touch new"), ("deploy/setup.sh", "false")])
+def test_a_part_has_no_result_if_the_sources_change_or_its_preparation_fails(project, name, text):
+    project.append(name, text)
+    assert project.run(f"{CAMPAIGN} seeds")[0] == 1
+    assert finished(project.run(f"rm -f new; {CAMPAIGN} --report")[1]) == {}
+
+
+def test_no_part_starts_after_the_time_budget(project):
+    # Bash starts its clock at the value of SECONDS in the environment.
+    assert project.run(f"env SECONDS=3600 {CAMPAIGN} --minutes 60 seeds-1")[0] == 3 and not project.ran
+    assert project.run(f"env SECONDS=3600 {CAMPAIGN} --minutes 120 seeds-1")[0] == 0
+
+
+def test_a_second_campaign_is_rejected(project):
+    project.append("build/sim.1.sh", f"{CAMPAIGN} seeds-2 2>&1 | grep 'Another campaign'")
+    assert project.run(f"{CAMPAIGN} seeds-1")[0] == 0 and project.ran == ["build sim.1"]
+
+
+@pytest.mark.parametrize("arguments", ["seeds-6", "seed", "''", "--minutes", "--minutes soon"])
+def test_bad_arguments_run_nothing(project, arguments):
+    assert project.run(f"{CAMPAIGN} {arguments}")[0] == 2 and not project.ran

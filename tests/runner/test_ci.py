@@ -1,0 +1,66 @@
+""".ci/run succeeds only if every test ran, or was skipped for a listed reason."""
+
+import subprocess
+
+import pytest
+
+TESTS = ("unit.a quick compute", "api.limits quick nodes", "cluster.released.a full compute", "cluster.a full nodes",
+         "tidy.a full compute", "fuzz.a full compute", "cluster.a.timing full timing", "long campaign nodes")
+CMOCKA = """#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+static void needs_root(void **state) { skip(); }
+int main(void) { struct CMUnitTest all[] = {cmocka_unit_test(needs_root)}; return cmocka_run_group_tests(all, 0, 0); }
+"""
+
+
+@pytest.fixture(autouse=True)
+def tests(project):
+    project.add_tests(*TESTS)
+
+
+def add_pytest(project, name, text):
+    project.append(f"tests/test_{name}.py", f"import pytest\n{text}\n")
+    project.append("CMakeLists.txt", f"add_pytest({name} full nodes {project.top}/tests/test_{name}.py)\n")
+
+
+def test_each_test_runs_once_and_the_timing_tests_run_last_even_after_a_failure(project):
+    project.append("build/deploy.sh", "false")
+    status, output = project.run("bash .ci/run")
+    assert (status, output.splitlines()[-1]) == (1, "12 passed, 1 failed"), output
+    assert len(set(project.ran)) == len(project.ran) == 12 and project.ran[-1] == "build cluster.a.timing"
+
+
+def test_every_kind_of_skip_fails_until_it_is_listed(project):
+    add_pytest(project, "case", "def test_a(): pytest.skip('no tool')\ndef test_b(): pytest.skip('no right')")
+    add_pytest(project, "module", "pytest.importorskip('absent', reason='no module')")
+    add_pytest(project, "empty", "")
+    add_pytest(project, "expected", "def test_a(): pytest.xfail()")
+    add_pytest(project, "elsewhere", "@pytest.mark." + "campaign\ndef test_a(): pass")
+    subprocess.run(["cc", "-xc", "-", "-lcmocka", "-o", project.top / "build/cmocka"], input=CMOCKA, text=True, check=True)
+    project.append("build/tidy.a.sh", "build/cmocka")
+    project.append("build/cluster.a.sh", "echo SKIPPED: no history")
+    project.append("CMakeLists.txt", "set_tests_properties(cluster.a PROPERTIES SKIP_REGULAR_EXPRESSION ^SKIPPED)\n")
+    project.append("tests/skips.txt", "# A comment\n*des  case  no right\ntsan-nodes case no tool\nnodes other no tool\n")
+    unlisted = {"nodes case no tool", "nodes module no module", "nodes empty no reason was given", "compute tidy.a needs_root",
+                "nodes expected no reason was given", "nodes cluster.a no history"}
+
+    status, output = project.run("bash .ci/run")
+    assert status == 1 and output.endswith(" 6 failed, 1 skipped\n"), output
+    assert {line.partition("(1): ")[2] for line in output.splitlines() if "not on the list" in line} == unlisted
+    assert "Skipped (1): nodes case no tool" in output and " 0 failed, 7 skipped" in output  # run.sh only reports them.
+
+    project.append("tests/skips.txt", "\n".join(unlisted))
+    status, output = project.run("bash .ci/run")
+    assert status == 0 and output.endswith(" 0 failed, 7 skipped\n"), output
+
+
+def test_a_file_without_a_test_and_a_test_without_a_step_fail(project):
+    files = "tests/new/test_a.py", "tests/unit/a/b/test_a.c", "tests/fuzz/fuzz_a.c", "tests/script/a.script"
+    for name in files:
+        project.append(name, "")
+    project.add_tests("forgotten quick timing")
+    status, output = project.run("bash .ci/run")
+    assert status == 1 and output.endswith(" 1 failed\n") and "forgotten: no step has run" in output, output
+    assert all(f"{name}: no configured test" in output for name in files), output
