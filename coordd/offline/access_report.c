@@ -4,18 +4,9 @@
 
 #include <stdio.h>
 
-static size_t count_rows(struct rows *rows, enum key_kind kind)
-{
-    struct key from = key_of(kind);
-    struct slice key, value;
-    size_t count = 0;
-    while (rows_next(rows, &from, 1, &key, &value)) count++;
-    return count;
-}
-
 void access_report(struct rows *rows)
 {
-    size_t tokens = count_rows(rows, KEY_TOKEN), policies = count_rows(rows, KEY_POLICY);
+    size_t tokens = rows_count(rows, key_of(KEY_TOKEN)), policies = rows_count(rows, key_of(KEY_POLICY));
     bool on = access_is_on(rows);
     if (!on && !tokens && !policies) return;
     printf("Access control is %s, with %zu access %s and %zu %s.\n", on ? "on" : "off", tokens,

@@ -20,8 +20,7 @@ enum {
 
 static struct key event_key(uint64_t index, uint64_t part)
 {
-    struct key key = key_of(KEY_EVENT);
-    key_number(&key, index);
+    struct key key = key_numbered(KEY_EVENT, index);
     key_number(&key, part);
     return key;
 }
@@ -258,8 +257,7 @@ void events_keep(struct apply *apply)
 void events_reset(struct apply *apply, uint64_t last)
 {
     struct event_row row, newest = {0};
-    struct key lost = key_of(KEY_LOST);
-    key_number(&lost, apply->index);
+    struct key lost = key_numbered(KEY_LOST, apply->index);
     rows_set_number(apply->rows, key_slice(&lost), last);
     event_row_last(apply->rows, UINT64_MAX, &newest);
     while (event_row_from(apply->rows, 0, 0, &row)) {
@@ -273,8 +271,7 @@ void events_reset(struct apply *apply, uint64_t last)
 
 uint64_t events_last_before(struct rows *rows, uint64_t index)
 {
-    struct key lost = key_of(KEY_LOST);
-    key_number(&lost, index);
+    struct key lost = key_numbered(KEY_LOST, index);
     return rows_number(rows, key_slice(&lost));
 }
 

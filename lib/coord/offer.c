@@ -24,13 +24,6 @@ static const struct field offer_fields[] = {
 };
 static const struct record offer_record = RECORD("offer", offer, offer_fields);
 
-static struct key offer_key(uint64_t index)
-{
-    struct key key = key_of(KEY_OFFER);
-    key_number(&key, index);
-    return key;
-}
-
 static struct slice tag_of(const struct key *key)
 {
     return slice_skip(key_slice(key), 1);
@@ -53,7 +46,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
     }
     struct operation_result answer = {operation, outcome, operation->result, result, slice_of(NULL, 0)};
     struct offer offer = {origin, {&answer, 1}, access_wait_rights(apply, index)};
-    struct key key = offer_key(index);
+    struct key key = key_numbered(KEY_OFFER, index);
     CHECK(operation->undo);
     row_put(apply, key_slice(&key), &offer_record, &offer);
     lease_attach(apply, origin, wait_primitive.code, tag_of(&key));
@@ -63,15 +56,13 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
 
 bool offer_is_open(struct apply *apply, uint64_t index)
 {
-    struct key key = offer_key(index);
-    struct slice value;
-    return rows_get(apply->rows, key_slice(&key), &value);
+    struct key key = key_numbered(KEY_OFFER, index);
+    return rows_has(apply->rows, key_slice(&key));
 }
 
 static void delete_offer(struct apply *apply, uint64_t index, uint64_t session)
 {
-    struct key key = offer_key(index), wait = key_of(KEY_WAIT);
-    key_number(&wait, index);
+    struct key key = key_numbered(KEY_OFFER, index), wait = key_numbered(KEY_WAIT, index);
     rows_delete(apply->rows, key_slice(&key));
     rows_delete(apply->rows, key_slice(&wait));
     lease_detach(apply, session, wait_primitive.code, tag_of(&key));
@@ -80,7 +71,7 @@ static void delete_offer(struct apply *apply, uint64_t index, uint64_t session)
 /* Deletes the offer and returns it. Its list of results is empty if there is no such offer. */
 static struct offer remove_offer(struct apply *apply, uint64_t index)
 {
-    struct key key = offer_key(index);
+    struct key key = key_numbered(KEY_OFFER, index);
     struct offer offer;
     if (!row_get(apply, key_slice(&key), &offer_record, &offer)) return (struct offer){0};
     delete_offer(apply, index, offer.session);
@@ -284,7 +275,7 @@ void offer_accept_present(struct apply *apply, struct list sessions)
     if (!rule_holds(apply, RULE_OFFERS_CONFIRMED_EARLY)) return;
     for (struct answer *answer = apply->answers; answer; answer = answer->next) {
         if (!answer->offered) continue;
-        struct key key = offer_key(answer->to_index);
+        struct key key = key_numbered(KEY_OFFER, answer->to_index);
         struct offer offer;
         if (!row_get(apply, key_slice(&key), &offer_record, &offer) || !contains(sessions, offer.session) ||
             !is_still_valid(apply, answer->to_index, &offer))

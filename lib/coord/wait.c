@@ -32,13 +32,6 @@
 
 enum { TIMERS_MAX = 256, TIMER_HEAD = 10 /* kind, time, primitive code */ };
 
-static struct key wait_key(uint64_t index)
-{
-    struct key key = key_of(KEY_WAIT);
-    key_number(&key, index);
-    return key;
-}
-
 static void put_work(struct rows *rows, struct key key, uint8_t primitive, struct slice what)
 {
     uint8_t value[KEY_SIZE_MAX];
@@ -62,21 +55,21 @@ static const struct primitive *take_work(struct apply *apply, struct slice key, 
 
 static struct key fence_key(uint64_t index)
 {
-    struct key key = wait_key(index);
+    struct key key = key_numbered(KEY_WAIT, index);
     key_byte(&key, WAIT_ROW_FENCE);
     return key;
 }
 
 static struct key caller_key(uint64_t index)
 {
-    struct key key = wait_key(index);
+    struct key key = key_numbered(KEY_WAIT, index);
     key_byte(&key, WAIT_ROW_CALLER);
     return key;
 }
 
 void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice tag)
 {
-    put_work(apply->rows, wait_key(index), primitive, tag);
+    put_work(apply->rows, key_numbered(KEY_WAIT, index), primitive, tag);
     if (apply->checked && index == apply->index) {
         put_work(apply->rows, caller_key(index), wait_primitive.code, apply->identity->name);
         access_wait_begins(apply);
@@ -112,7 +105,7 @@ struct slice wait_by(struct apply *apply, uint64_t index)
 /* An offer that its primitive has made lives on: offer.c ends its wait. */
 void wait_forget(struct apply *apply, uint64_t index)
 {
-    struct key key = wait_key(index), fence = fence_key(index), caller = caller_key(index);
+    struct key key = key_numbered(KEY_WAIT, index), fence = fence_key(index), caller = caller_key(index);
     struct slice value;
     rows_delete(apply->rows, key_slice(&fence));
     if (rows_delete(apply->rows, key_slice(&caller))) access_wait_ends(apply, index);
@@ -122,8 +115,7 @@ void wait_forget(struct apply *apply, uint64_t index)
 
 void work_defer(struct apply *apply, uint8_t primitive, struct slice tag)
 {
-    struct key key = key_of(KEY_DEFERRED);
-    key_number(&key, apply->index);
+    struct key key = key_numbered(KEY_DEFERRED, apply->index);
     key_number(&key, apply->deferred_count++);
     put_work(apply->rows, key, primitive, tag);
 }
@@ -151,26 +143,17 @@ static void apply_deferred(struct apply *apply, const void *args)
     primitive->deferred(apply, what);
 }
 
-static struct key timer_key(enum key_kind list, uint64_t at_ms, uint8_t primitive, struct slice what)
-{
-    struct key key = key_of(list);
-    key_number(&key, at_ms);
-    key_byte(&key, primitive);
-    key_bytes(&key, what);
-    return key;
-}
-
 static void set_timer(struct apply *apply, enum key_kind list, uint64_t at_ms, uint8_t primitive,
                       struct slice what)
 {
-    struct key key = timer_key(list, at_ms, primitive, what);
+    struct key key = key_tagged(list, at_ms, primitive, what);
     rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0));
 }
 
 static bool clear_timer(struct apply *apply, enum key_kind list, uint64_t at_ms, uint8_t primitive,
                         struct slice what)
 {
-    struct key key = timer_key(list, at_ms, primitive, what);
+    struct key key = key_tagged(list, at_ms, primitive, what);
     return rows_delete(apply->rows, key_slice(&key));
 }
 
@@ -259,7 +242,7 @@ static void apply_timers(struct apply *apply, const void *arguments)
 static void apply_cancel(struct apply *apply, const void *arguments)
 {
     const struct wait_cancel_args *args = arguments;
-    struct key key = wait_key(args->index);
+    struct key key = key_numbered(KEY_WAIT, args->index);
     struct slice value, what;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     if (!rows_get(apply->rows, key_slice(&key), &value)) return; /* answered meanwhile */

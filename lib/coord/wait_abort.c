@@ -49,10 +49,8 @@ static bool take_row(struct apply *apply, struct slice key, struct abort_row *ro
 
 static bool is_waiting(struct apply *apply, uint64_t index)
 {
-    struct key key = key_of(KEY_WAIT);
-    struct slice value;
-    key_number(&key, index);
-    return rows_get(apply->rows, key_slice(&key), &value);
+    struct key key = key_numbered(KEY_WAIT, index);
+    return rows_has(apply->rows, key_slice(&key));
 }
 
 void wait_abort(struct apply *apply, const void *arguments)

@@ -220,12 +220,11 @@ void access_forget(struct apply *apply)
 bool access_is_known(struct apply *apply, struct slice name)
 {
     struct key key = key_with(KEY_TOKEN, name);
-    struct slice value;
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) && slice_starts_with(name, SLICE(ISSUER_IDENTITY_PREFIX)))
         return true;
     bool token = name.size && !slice_is(name, ACCESS_ADMIN) && !slice_is(name, ACCESS_ANONYMOUS) &&
                  !slice_starts_with(name, SLICE("cert:"));
-    return !token || rows_get(apply->rows, key_slice(&key), &value);
+    return !token || rows_has(apply->rows, key_slice(&key));
 }
 
 /* --- checking permissions --- */

@@ -69,8 +69,7 @@ static const struct record rights_record = RECORD("wait_rights", wait_rights, ri
 
 static struct key rights_key(uint64_t request)
 {
-    struct key key = key_of(KEY_WAIT);
-    key_number(&key, request);
+    struct key key = key_numbered(KEY_WAIT, request);
     key_byte(&key, WAIT_ROW_RIGHTS);
     return key;
 }
@@ -96,8 +95,7 @@ static struct list paths_of(struct arena *arena, const struct operation_item *it
 void access_wait_begins(struct apply *apply)
 {
     struct key key = rights_key(apply->index);
-    struct slice known;
-    if (!rule_holds(apply, RULE_RIGHTS_RECHECKED) || rows_get(apply->rows, key_slice(&key), &known)) return;
+    if (!rule_holds(apply, RULE_RIGHTS_RECHECKED) || rows_has(apply->rows, key_slice(&key))) return;
     struct wait_rights rights = {access_credential_to_store(apply), apply->requested->operation->may,
                                  paths_of(apply->arena, apply->requested)};
     struct buffer value = {0};

@@ -233,7 +233,6 @@ static bool may_create(struct apply *apply, const struct token *args)
 {
     struct key key = key_with(KEY_TOKEN, args->name), policy;
     const struct slice *policies = args->policies.items;
-    struct slice value;
     if (args->token.size != ACCESS_DIGEST_SIZE) {
         reject_invalid(
             apply, slice_text(DETAIL(apply, OLD_TOKEN_IN_TXN,
@@ -254,13 +253,13 @@ static bool may_create(struct apply *apply, const struct token *args)
                                     "choose a different name"));
         return false;
     }
-    if (rows_get(apply->rows, key_slice(&key), &value)) {
+    if (rows_has(apply->rows, key_slice(&key))) {
         apply_answer(apply, OUTCOME_TOKEN_EXISTS, NULL, NULL);
         return false;
     }
     for (size_t i = 0; i < args->policies.count; i++) {
         policy = key_with(KEY_POLICY, policies[i]);
-        if (!rows_get(apply->rows, key_slice(&policy), &value)) {
+        if (!rows_has(apply->rows, key_slice(&policy))) {
             apply_answer_detail(
                 apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL,
                 arena_printf(apply->arena,

@@ -42,8 +42,7 @@ struct slice secrets_rotate(struct apply *apply, struct slice name, struct token
     if (digest.size != ACCESS_DIGEST_SIZE)
         return SLICE("a token cannot be rotated in a transaction; send a separate request");
     struct key credential = key_with(KEY_CREDENTIAL, digest);
-    struct slice taken;
-    if (rows_get(apply->rows, key_slice(&credential), &taken))
+    if (rows_has(apply->rows, key_slice(&credential)))
         return SLICE("the new secret is already in use; send the request again");
     size_t before = count_of(row), count = 0;
     bool full = before == SECRETS_MAX;

@@ -147,8 +147,7 @@ static bool check_caller(struct apply *apply)
 static bool check_policy(struct apply *apply, struct slice name)
 {
     struct key key = key_with(KEY_POLICY, name);
-    struct slice value;
-    if (rows_get(apply->rows, key_slice(&key), &value)) return auth_may_grant_policy(apply, name);
+    if (rows_has(apply->rows, key_slice(&key))) return auth_may_grant_policy(apply, name);
     return reject(apply, OUTCOME_POLICY_NOT_FOUND,
                   arena_printf(apply->arena,
                                "bindings refers to the policy %.*s, which does not exist; create it first",

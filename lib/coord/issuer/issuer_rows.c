@@ -263,14 +263,6 @@ void issuer_store(struct apply *apply, const struct issuer *issuer, const struct
 
 /* --- invariants --- */
 
-static size_t count_rows(struct rows *rows, struct key from)
-{
-    struct slice key, value;
-    size_t count = 0;
-    for (size_t head = from.size; rows_next(rows, &from, head, &key, &value);) count++;
-    return count;
-}
-
 /* Checks that the index has the address, the account, at least one key and all bindings of every issuer,
  * and nothing else. */
 void issuers_check(struct rows *rows, struct arena *arena)
@@ -286,11 +278,11 @@ void issuers_check(struct rows *rows, struct arena *arena)
         struct key address_key = issuer_address_key(issuer.issuer, issuer.audience);
         CHECK(row_get(&apply, key_slice(&address_key), &issuer_address_record, &address));
         CHECK(slice_equal(address.name, issuer.name) && issuer.revision <= issuers_revision(rows));
-        size_t keys = count_rows(rows, issuer_parts_key(issuer.name, ISSUER_KEY));
+        size_t keys = rows_count(rows, issuer_parts_key(issuer.name, ISSUER_KEY));
         CHECK(keys &&
-              count_rows(rows, issuer_parts_key(issuer.name, ISSUER_BINDING)) == issuer.bindings.count);
+              rows_count(rows, issuer_parts_key(issuer.name, ISSUER_BINDING)) == issuer.bindings.count);
         parts += keys + issuer.bindings.count;
     }
-    CHECK(count_rows(rows, index_key('a')) == issuers && count_rows(rows, index_key('p')) == parts);
-    CHECK(count_rows(rows, index_key('o')) == issuers);
+    CHECK(rows_count(rows, index_key('a')) == issuers && rows_count(rows, index_key('p')) == parts);
+    CHECK(rows_count(rows, index_key('o')) == issuers);
 }

@@ -267,19 +267,10 @@ void journal_store(struct apply *apply, const struct journal_entry *entry)
 
 /* --- invariants --- */
 
-static uint64_t count_rows(struct rows *rows, struct key from)
-{
-    struct slice key, value;
-    uint64_t count = 0;
-    while (rows_next(rows, &from, PREFIX_SIZE, &key, &value)) count++;
-    return count;
-}
-
 static void check_weight(struct rows *rows, const struct ranking *ranking, struct slice name, uint64_t weight)
 {
     struct key sum = named(ranking->weights, name), place = place_in(ranking, weight, name);
-    struct slice value;
-    CHECK(weight == rows_number(rows, key_slice(&sum)) && rows_get(rows, key_slice(&place), &value));
+    CHECK(weight == rows_number(rows, key_slice(&sum)) && rows_has(rows, key_slice(&place)));
 }
 
 /* Each group has the weight of its entries, and a place in the order. Returns the weight of the account. */
@@ -319,9 +310,9 @@ static void check_accounts(struct rows *rows, enum journal_history history)
         total += weight;
     }
     CHECK(total == total_of(rows, history));
-    CHECK(count_rows(rows, accounts.weights) == count_rows(rows, accounts.order));
-    CHECK(count_rows(rows, prefix_of(history, ROW_GROUP_WEIGHT)) ==
-          count_rows(rows, prefix_of(history, ROW_GROUP_ORDER)));
+    CHECK(rows_count(rows, accounts.weights) == rows_count(rows, accounts.order));
+    CHECK(rows_count(rows, prefix_of(history, ROW_GROUP_WEIGHT)) ==
+          rows_count(rows, prefix_of(history, ROW_GROUP_ORDER)));
 }
 
 void journal_check(struct rows *rows, struct arena *arena)

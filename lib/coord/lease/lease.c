@@ -79,39 +79,16 @@ static void tell(struct apply *apply, enum lease_event kind, const struct lease_
 
 /* --- rows --- */
 
-static struct key lease_key(uint64_t lease)
-{
-    struct key key = key_of(KEY_LEASE);
-    key_number(&key, lease);
-    return key;
-}
-
-static struct key holds_key(uint64_t lease)
-{
-    struct key key = key_of(KEY_LEASE_HOLDS);
-    key_number(&key, lease);
-    return key;
-}
-
-static struct key attachment_key(uint64_t lease, uint8_t primitive, struct slice what)
-{
-    struct key key = key_of(KEY_ATTACHMENT);
-    key_number(&key, lease);
-    key_byte(&key, primitive);
-    key_bytes(&key, what);
-    return key;
-}
-
 static void put_row(struct apply *apply, const struct lease_row *row)
 {
-    struct key key = lease_key(row->id);
+    struct key key = key_numbered(KEY_LEASE, row->id);
     row_put(apply, key_slice(&key), &row_record, row);
     apply_lease_change(apply, row->id, row->ttl_ms, row->generation);
 }
 
 static void delete_row(struct apply *apply, uint64_t lease)
 {
-    struct key key = lease_key(lease), holds = holds_key(lease);
+    struct key key = key_numbered(KEY_LEASE, lease), holds = key_numbered(KEY_LEASE_HOLDS, lease);
     CHECK(rows_delete(apply->rows, key_slice(&key)));
     rows_delete(apply->rows, key_slice(&holds));
     apply_lease_change(apply, lease, 0, 0);
@@ -186,7 +163,7 @@ bool lease_touch(struct apply *apply, uint64_t lease)
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
 {
     struct lease_row row;
-    struct key key = lease_key(lease);
+    struct key key = key_numbered(KEY_LEASE, lease);
     CHECK(left_ms && lease_get(apply, lease, &row));
     row.left_ms = left_ms;
     row_put(apply, key_slice(&key), &row_record, &row);
@@ -195,7 +172,7 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
 void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer)
 {
     struct lease_row row;
-    struct key key = lease_key(lease);
+    struct key key = key_numbered(KEY_LEASE, lease);
     CHECK(lease_get(apply, lease, &row));
     row.max_hold_timer = timer;
     row_put(apply, key_slice(&key), &row_record, &row);
@@ -205,7 +182,7 @@ void lease_reset_all(struct apply *apply)
 {
     struct lease_row row;
     for (uint64_t last = 0; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
-        struct key key = lease_key(row.id);
+        struct key key = key_numbered(KEY_LEASE, row.id);
         bool silent = row.left_ms;
         row.left_ms = 0;
         if (silent) row_put(apply, key_slice(&key), &row_record, &row);
@@ -216,9 +193,8 @@ void lease_reset_all(struct apply *apply)
 /* The first attachment, its key in the arena. */
 static bool first_attachment(struct apply *apply, uint64_t lease, struct slice *key)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct key from = key_numbered(KEY_ATTACHMENT, lease);
     struct slice value;
-    key_number(&from, lease);
     if (!rows_seek(apply->rows, key_slice(&from), key, &value) || !slice_starts_with(*key, key_slice(&from)))
         return false;
     *key = arena_copy(apply->arena, *key);
@@ -231,7 +207,7 @@ enum { HOLDS_COUNTED = 16 /* so many need a count: fewer are counted by looking 
 
 static void keep_count(struct apply *apply, uint64_t lease, int change)
 {
-    struct key key = holds_key(lease);
+    struct key key = key_numbered(KEY_LEASE_HOLDS, lease);
     uint64_t count = rows_number(apply->rows, key_slice(&key));
     if (count) rows_set_number(apply->rows, key_slice(&key), count + (uint64_t)change);
 }
@@ -246,7 +222,7 @@ static void count_one(struct apply *apply, uint8_t primitive, struct slice what,
 bool lease_has_capacity(struct apply *apply, uint64_t lease)
 {
     if (!rule_holds(apply, RULE_ATTACHMENT_LIMIT)) return true;
-    struct key key = holds_key(lease);
+    struct key key = key_numbered(KEY_LEASE_HOLDS, lease);
     uint64_t count = rows_number(apply->rows, key_slice(&key));
     if (!count) {
         lease_each_attachment(apply, lease, LEASE_HOLDS_MAX, count_one, &count);
@@ -276,14 +252,14 @@ void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason)
 
 void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = attachment_key(lease, primitive, tag);
+    struct key key = key_tagged(KEY_ATTACHMENT, lease, primitive, tag);
     if (rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0))) keep_count(apply, lease, 1);
 }
 
 /* When its lease has just ended, the row and the attachment are gone already. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = attachment_key(lease, primitive, tag);
+    struct key key = key_tagged(KEY_ATTACHMENT, lease, primitive, tag);
     struct lease_row row;
     struct slice left;
     bool attached = rows_delete(apply->rows, key_slice(&key));
@@ -300,8 +276,7 @@ void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
                                         void *context),
                            void *context)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
-    key_number(&from, lease);
+    struct key from = key_numbered(KEY_ATTACHMENT, lease);
     const size_t head = from.size;
     struct slice key, value;
     while (max-- && rows_next(apply->rows, &from, head, &key, &value)) {
@@ -315,7 +290,7 @@ bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct le
 {
     struct slice found, value;
     do {
-        struct key key = lease_key(from + 1);
+        struct key key = key_numbered(KEY_LEASE, from + 1);
         if (!rows_seek(rows, key_slice(&key), &found, &value)) return false;
         if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
             fatal("the state is damaged: a lease record cannot be decoded; restore this node from the other "

@@ -12,16 +12,9 @@
 #include "coord/budget.h"
 #include "coord/store/key.h"
 
-static struct key key_of_lease(enum key_kind kind, uint64_t lease)
-{
-    struct key key = key_of(kind);
-    key_number(&key, lease);
-    return key;
-}
-
 bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
-    struct key key = key_of_lease(KEY_LEASE, lease);
+    struct key key = key_numbered(KEY_LEASE, lease);
     return lease && row_get(apply, key_slice(&key), lease_row_record, row);
 }
 
@@ -34,7 +27,7 @@ bool lease_is_ending(struct apply *apply, uint64_t lease)
 /* Finds the lease's first attachment whose primitive has this code or a higher one. */
 static bool attachment_from(struct apply *apply, uint64_t lease, uint8_t code, struct slice *key)
 {
-    struct key from = key_of_lease(KEY_ATTACHMENT, lease);
+    struct key from = key_numbered(KEY_ATTACHMENT, lease);
     struct slice value, head = key_slice(&from);
     key_byte(&from, code);
     return rows_seek(apply->rows, key_slice(&from), key, &value) && slice_starts_with(*key, head);
@@ -87,7 +80,7 @@ static bool release(struct apply *apply, struct lease_row *lease, enum end_reaso
 
 static void continue_later(struct apply *apply, struct lease_row *lease, enum end_reason reason)
 {
-    struct key key = key_of_lease(KEY_LEASE, lease->id);
+    struct key key = key_numbered(KEY_LEASE, lease->id);
     lease->ending = reason;
     row_put(apply, key_slice(&key), lease_row_record, lease);
     work_defer(apply, lease_primitive.code, slice_skip(key_slice(&key), 1));

@@ -29,13 +29,6 @@ static const struct field row_fields[] = {
 };
 static const struct record row_record = RECORD("on_expire", on_expire, row_fields);
 
-static struct key row_key(uint64_t lease)
-{
-    struct key key = key_of(KEY_ON_EXPIRE);
-    key_number(&key, lease);
-    return key;
-}
-
 struct action {
     struct slice operation, path;
 };
@@ -79,7 +72,7 @@ static struct list actions_of(struct arena *arena, struct list operations)
 
 struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *bytes)
 {
-    struct key key = row_key(lease);
+    struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     struct slice value;
     struct on_expire row;
     if (!rows_get(apply->rows, key_slice(&key), &value)) return (struct list){0};
@@ -104,7 +97,7 @@ bool lease_on_expire_accepts(struct apply *apply, struct list operations)
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations)
 {
     struct on_expire row = {.owner = owner, .operations = operations, .by = apply->caller};
-    struct key key = row_key(lease);
+    struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     if (!operations.count) return;
     if (rule_holds(apply, RULE_RIGHTS_RECHECKED)) row.by = access_caller_to_store(apply);
     row_put(apply, key_slice(&key), &row_record, &row);
@@ -130,7 +123,7 @@ bool lease_ends_key(struct map *keys, struct slice key)
 
 size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *keys)
 {
-    struct key key = row_key(lease);
+    struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     struct slice bytes;
     struct on_expire row;
     if (!rows_get(apply->rows, key_slice(&key), &bytes)) return 0;
@@ -153,7 +146,7 @@ size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *key
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct on_expire *row = arena_alloc(apply->arena, sizeof *row), **end = &apply->on_expire;
-    struct key key = row_key(lease);
+    struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     (void)tag;
     CHECK(row_get(apply, key_slice(&key), &row_record, row));
     rows_delete(apply->rows, key_slice(&key));

@@ -349,8 +349,7 @@ static const struct record session_result_record =
 
 uint64_t lease_session_of(struct rows *rows, uint64_t node)
 {
-    struct key key = key_of(KEY_SESSION);
-    key_number(&key, node);
+    struct key key = key_numbered(KEY_SESSION, node);
     return rows_number(rows, key_slice(&key));
 }
 
@@ -373,9 +372,8 @@ static bool must_expire(struct apply *apply, uint64_t session)
 static void open_session(struct apply *apply, const void *arguments)
 {
     const struct lease_session_args *args = arguments;
-    struct key key = key_of(KEY_SESSION);
+    struct key key = key_numbered(KEY_SESSION, args->node);
     struct lease_row before;
-    key_number(&key, args->node);
     uint64_t old = lease_session_of(apply->rows, args->node);
     struct lease_session_result *result = arena_alloc(apply->arena, sizeof *result);
     *result = (struct lease_session_result){args->node, args->nonce, 0};

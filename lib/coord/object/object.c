@@ -32,11 +32,9 @@ bool object_parse_tag(struct slice tag, struct slice *name, char *kind, struct s
 bool object_attached(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice name, char kind,
                      struct slice *rest)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct key from =
+        key_tagged(KEY_ATTACHMENT, lease, primitive, object_tag(apply, name, kind, slice_of(NULL, 0)));
     struct slice key, value;
-    key_number(&from, lease);
-    key_byte(&from, primitive);
-    key_bytes(&from, object_tag(apply, name, kind, slice_of(NULL, 0)));
     if (!rows_seek(apply->rows, key_slice(&from), &key, &value) || !slice_starts_with(key, key_slice(&from)))
         return false;
     *rest = slice_skip(arena_copy(apply->arena, key), from.size);
@@ -112,8 +110,7 @@ bool object_next(struct apply *apply, struct key *from, struct slice *name)
 
 static struct key kept_key(const struct object_kind *kind, uint64_t index, struct slice name)
 {
-    struct key key = key_of(kind->kept);
-    key_number(&key, index);
+    struct key key = key_numbered(kind->kept, index);
     key_bytes(&key, name);
     return key;
 }

@@ -152,22 +152,14 @@ void simple_list(struct apply *apply, const struct simple_kind *kind, const void
 
 static bool is_attached(struct rows *rows, const struct simple_kind *kind, uint64_t lease, struct slice name)
 {
-    struct key key = key_of(KEY_ATTACHMENT);
-    struct slice value;
-    key_number(&key, lease);
-    key_byte(&key, kind->primitive->code);
-    key_bytes(&key, name);
-    return rows_get(rows, key_slice(&key), &value);
+    struct key key = key_tagged(KEY_ATTACHMENT, lease, kind->primitive->code, name);
+    return rows_has(rows, key_slice(&key));
 }
 
 static bool has_timer(struct rows *rows, const struct simple_kind *kind, const struct simple_object *object)
 {
-    struct key key = key_of(KEY_TIMER);
-    struct slice value;
-    key_number(&key, object->expires_ms);
-    key_byte(&key, kind->primitive->code);
-    key_bytes(&key, object->name);
-    return rows_get(rows, key_slice(&key), &value);
+    struct key key = key_tagged(KEY_TIMER, object->expires_ms, kind->primitive->code, object->name);
+    return rows_has(rows, key_slice(&key));
 }
 
 void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind)

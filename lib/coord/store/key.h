@@ -124,4 +124,28 @@ static inline struct slice key_slice(const struct key *key)
     return slice_of(key->bytes, key->size);
 }
 
+static inline struct key key_numbered(enum key_kind kind, uint64_t number)
+{
+    struct key key = key_of(kind);
+    key_number(&key, number);
+    return key;
+}
+
+static inline struct key key_named(enum key_kind kind, struct slice name)
+{
+    struct key key = key_of(kind);
+    key_name(&key, name);
+    return key;
+}
+
+/* Returns the key of a timer, whose number is a time, or of an attachment, whose number is a lease. */
+static inline struct key key_tagged(enum key_kind kind, uint64_t number, uint8_t primitive, struct slice tag)
+{
+    struct key key = key_of(kind);
+    key_number(&key, number);
+    key_byte(&key, primitive);
+    key_bytes(&key, tag);
+    return key;
+}
+
 #endif

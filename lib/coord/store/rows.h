@@ -9,9 +9,8 @@
 #ifndef COORDD_COORD_STORE_ROWS_H
 #define COORDD_COORD_STORE_ROWS_H
 
-#include "base/slice.h"
+#include "coord/store/key.h"
 
-struct key;
 struct rows;
 
 bool rows_get(struct rows *rows, struct slice key, struct slice *value);
@@ -28,6 +27,21 @@ bool rows_seek_back(struct rows *rows, struct slice before, struct slice *key, s
 /* Iterates over the rows whose keys share the first `head` bytes with *from. Each call finds the next such
  * row at or after *from, and advances *from past it. */
 bool rows_next(struct rows *rows, struct key *from, size_t head, struct slice *key, struct slice *value);
+
+static inline bool rows_has(struct rows *rows, struct slice key)
+{
+    struct slice value;
+    return rows_get(rows, key, &value);
+}
+
+/* Counts the rows whose keys start with `prefix`, by visiting each of them. */
+static inline uint64_t rows_count(struct rows *rows, struct key prefix)
+{
+    struct slice key, value;
+    uint64_t count = 0;
+    for (size_t head = prefix.size; rows_next(rows, &prefix, head, &key, &value);) count++;
+    return count;
+}
 
 /* These read and write a row whose value is one number (8 bytes, big-endian). Zero is stored as no row. */
 uint64_t rows_number(struct rows *rows, struct slice key);

@@ -73,13 +73,6 @@ static const struct record row_record = RECORD("retry_row", retry_row, row_field
 
 /* --- rows --- */
 
-static struct key numbered(enum key_kind kind, uint64_t index)
-{
-    struct key key = key_of(kind);
-    key_number(&key, index);
-    return key;
-}
-
 static struct retry_scope scope_of(struct apply *apply, const struct retry_row *row)
 {
     return retry_scope_load(apply, row->scoped ? row->by : (struct slice){0}, row->created);
@@ -97,7 +90,7 @@ static void begin(struct apply *apply, struct slice name, const struct retry_row
 
 static void forget(struct apply *apply, struct slice name, const struct retry_row *row)
 {
-    struct key key = key_with(KEY_RETRY, name), wait = numbered(KEY_RETRY_WAIT, row->index);
+    struct key key = key_with(KEY_RETRY, name), wait = key_numbered(KEY_RETRY_WAIT, row->index);
     CHECK(rows_delete(apply->rows, key_slice(&key)));
     rows_delete(apply->rows, key_slice(&wait));
     timer_clear(apply, row->forget_ms, TXN_CODE, name);
@@ -175,7 +168,7 @@ static void truncate_answer(struct apply *apply, struct operation_result *answer
 static void keep(struct apply *apply, struct slice name, struct retry_row *row,
                  struct operation_result *answer)
 {
-    struct key key = key_with(KEY_RETRY, name), wait = numbered(KEY_RETRY_WAIT, row->index);
+    struct key key = key_with(KEY_RETRY, name), wait = key_numbered(KEY_RETRY_WAIT, row->index);
     struct buffer bytes = {0};
     row->answer = (struct list){answer, 1};
     rows_delete(apply->rows, key_slice(&wait));
@@ -192,7 +185,7 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
 void retry_answered(struct apply *apply)
 {
     for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
-        struct key wait = numbered(KEY_RETRY_WAIT, answer->to_index);
+        struct key wait = key_numbered(KEY_RETRY_WAIT, answer->to_index);
         struct retry_row row;
         struct slice value;
         bool later = answer->to_index == apply->index || answer->offered;
@@ -212,7 +205,7 @@ void retry_answered(struct apply *apply)
 
 void retry_forget(struct apply *apply, uint64_t index)
 {
-    struct key wait = numbered(KEY_RETRY_WAIT, index);
+    struct key wait = key_numbered(KEY_RETRY_WAIT, index);
     struct slice value;
     uint64_t code;
     if (!rows_get(apply->rows, key_slice(&wait), &value)) return;
@@ -289,10 +282,9 @@ static bool asked_before(struct apply *apply, struct slice name, const struct re
  * is then the first attempt. */
 static struct slice name_in_any_scope(struct apply *apply, struct slice key, const struct retry_row *asks)
 {
-    struct key from = key_of(KEY_RETRY);
+    struct key from = key_named(KEY_RETRY, key);
     struct retry_row row;
     struct slice found;
-    key_name(&from, key);
     const size_t head = from.size;
     for (int i = 0; i < SCOPES_SEARCHED_MAX && row_next(apply, &from, head, &found, &row_record, &row); i++)
         if (is_same_request(&row, asks)) return arena_copy(apply->arena, slice_skip(found, 1));
@@ -407,7 +399,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
         answer_as(apply, &result, false);
         return;
     }
-    struct key wait = numbered(KEY_RETRY_WAIT, apply->index);
+    struct key wait = key_numbered(KEY_RETRY_WAIT, apply->index);
     struct buffer value = {0};
     buffer_add_varint(&value, item->operation->code);
     buffer_add_slice(&value, name);
@@ -463,7 +455,7 @@ static uint64_t check_row(struct apply *apply, struct slice name)
     struct slice value;
     uint64_t code;
     CHECK(row_get(apply, key_slice(&key), &row_record, &row));
-    struct key wait = numbered(KEY_RETRY_WAIT, row.index), timer = key_of(KEY_TIMER);
+    struct key wait = key_numbered(KEY_RETRY_WAIT, row.index), timer = key_of(KEY_TIMER);
     bool waits = rows_get(apply->rows, key_slice(&wait), &value);
     CHECK(waits == (row.answer.count == 0));
     if (waits) CHECK(take_varint(&value, &code) && operation_by_code(code) && slice_equal(value, name));

@@ -113,7 +113,7 @@ static void rates_are_of_the_last_minutes(void **state)
 static void old_minutes_are_forgotten(void **state)
 {
     struct coord_world *world = *state;
-    struct key first = queue_key_of(KEY_QUEUE_MINUTE, SLICE("q"));
+    struct key first = key_named(KEY_QUEUE_MINUTE, SLICE("q"));
     struct slice key, value;
     enqueue(world, "q", "");
     assert_true(rows_seek(world->rows, key_slice(&first), &key, &value) &&

@@ -94,10 +94,8 @@ void election_check_places(struct apply *apply)
         rest = slice_skip(key, election.name.size + 2);
         if (!slice_starts_with(rest, SLICE("\xff\xff"))) continue;
         CHECK(row_get(apply, key, &election_candidacy_record, &left));
-        struct key timer = key_of(KEY_TIMER);
-        key_number(&timer, left.until_ms);
-        key_byte(&timer, ELECTION_CODE);
-        key_bytes(&timer, timer_tag(&election, left.lease));
+        struct key timer =
+            key_tagged(KEY_TIMER, left.until_ms, ELECTION_CODE, timer_tag(&election, left.lease));
         CHECK(rows_get(apply->rows, key_slice(&timer), &value));
         CHECK(election_attached(apply, left.lease, attachment_tag(&election)));
     }

@@ -116,8 +116,7 @@ struct slice election_place(struct apply *apply, const struct candidacy *candida
 
 static struct key candidate_key(struct slice name, struct slice place)
 {
-    struct key key = key_of(KEY_CANDIDATE);
-    key_name(&key, name);
+    struct key key = key_named(KEY_CANDIDATE, name);
     key_bytes(&key, place);
     return key;
 }
@@ -172,13 +171,9 @@ bool election_awaited_by(struct election *election, uint64_t lease, struct candi
 
 bool election_attached(struct apply *apply, uint64_t lease, struct slice tag)
 {
-    struct key key = key_of(KEY_ATTACHMENT);
-    struct slice value;
+    struct key key = key_tagged(KEY_ATTACHMENT, lease, ELECTION_CODE, tag);
     struct lease_row row;
-    key_number(&key, lease);
-    key_byte(&key, ELECTION_CODE);
-    key_bytes(&key, tag);
-    return lease_get_stored(apply, lease, &row) && rows_get(apply->rows, key_slice(&key), &value);
+    return lease_get_stored(apply, lease, &row) && rows_has(apply->rows, key_slice(&key));
 }
 
 static void check_leader(struct election *election)

@@ -244,7 +244,6 @@ bool member_brief(struct apply *apply, struct slice group, struct slice id, stru
 void member_put(struct group *group, struct member *member); /* Writes only the member's row. */
 /* Deletes all the rows of a member, which must have no lease. */
 void member_delete(struct group *group, struct member *member);
-struct key group_key_of(enum key_kind kind, struct slice group); /* Returns the prefix (kind group 0). */
 /* These two functions iterate over a group's members, with `from` as the cursor. If `state` is 0, they
  * return all members by ID. Otherwise they return those in that state, by when they entered it. */
 struct key member_first(struct slice group, uint64_t state, struct slice cursor);

@@ -46,7 +46,7 @@ static const struct record ack_record = RECORD("broadcast_ack_row", broadcast_ac
 
 struct key broadcast_key(enum key_kind kind, struct slice group, uint64_t number)
 {
-    struct key key = group_key_of(kind, group);
+    struct key key = key_named(kind, group);
     key_number(&key, number);
     return key;
 }
@@ -78,7 +78,7 @@ static void put(struct group *group, const struct broadcast *broadcast)
 
 bool broadcast_next(struct group *group, struct key *from, struct broadcast *broadcast)
 {
-    const size_t head = group_key_of(KEY_BROADCAST, group->name).size;
+    const size_t head = key_named(KEY_BROADCAST, group->name).size;
     struct slice key;
     return row_next(group->apply, from, head, &key, &row_record, broadcast);
 }

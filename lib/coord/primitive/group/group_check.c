@@ -6,35 +6,19 @@ enum { KIND_AND_NUMBER = 9 /* of the key of a timer or an attachment: then whose
 
 bool group_timer_is_set(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    struct key key = key_of(KEY_TIMER);
-    struct slice value;
-    key_number(&key, at_ms);
-    key_byte(&key, GROUP_CODE);
-    key_bytes(&key, tag);
-    return rows_get(apply->rows, key_slice(&key), &value);
-}
-
-static uint64_t count_rows(struct apply *apply, struct key from)
-{
-    const size_t head = from.size;
-    struct slice key, value;
-    uint64_t count = 0;
-    while (rows_next(apply->rows, &from, head, &key, &value)) count++;
-    return count;
+    struct key key = key_tagged(KEY_TIMER, at_ms, GROUP_CODE, tag);
+    return rows_has(apply->rows, key_slice(&key));
 }
 
 static void check_lease(struct group *group, const struct member *member)
 {
-    struct key key = key_of(KEY_ATTACHMENT);
     struct lease_row lease;
-    struct slice value;
     CHECK((member->lease != 0) == (member_is_up(member->state) && !member->guarded));
     CHECK(!member->guarded || member->state == MEMBER_SUSPECT);
     if (!member->lease) return;
-    key_number(&key, member->lease);
-    key_byte(&key, GROUP_CODE);
-    key_bytes(&key, object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
-    CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
+    struct key key = key_tagged(KEY_ATTACHMENT, member->lease, GROUP_CODE,
+                                object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
+    CHECK(rows_has(group->apply->rows, key_slice(&key)));
     CHECK(lease_get_stored(group->apply, member->lease, &lease) && lease.kind == LEASE_MEMBER &&
           lease.ttl_ms == member->ttl_ms);
 }
@@ -42,9 +26,8 @@ static void check_lease(struct group *group, const struct member *member)
 static void check_member(struct group *group, const struct member *member)
 {
     struct key key = member_state_key(group->name, member);
-    struct slice value;
     CHECK(member->state >= MEMBER_ALIVE && member->state <= MEMBER_STATES && member->token);
-    CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
+    CHECK(rows_has(group->apply->rows, key_slice(&key)));
     CHECK(member_is_up(member->state) || member->timer_ms);
     uint64_t turns_ms = group_breaker_turns_ms(member);
     CHECK(!turns_ms || (member_is_up(member->state) && member->timer_ms && member->timer_ms <= turns_ms));
@@ -97,8 +80,8 @@ static void check_members(struct group *group, struct group_totals *totals)
     CHECK(guarded == group->row.guarded && (!guarded || group->row.guarded_ms));
     CHECK(draining == group->row.draining && eligible == group->row.eligible);
     CHECK(ejected == group->row.ejected && half_open == group->row.half_open);
-    CHECK(count_rows(group->apply, group_key_of(KEY_MEMBER_STATE, group->name)) == all);
-    CHECK(count_rows(group->apply, group_key_of(KEY_MEMBER_PAST, group->name)) == all);
+    CHECK(rows_count(group->apply->rows, key_named(KEY_MEMBER_STATE, group->name)) == all);
+    CHECK(rows_count(group->apply->rows, key_named(KEY_MEMBER_PAST, group->name)) == all);
     totals->members += all;
 }
 
@@ -130,7 +113,6 @@ static void check_former(struct group *group, struct group_totals *totals)
     const struct group_row *row = &group->row;
     struct key key = key_of(KEY_ATTACHMENT);
     struct member former;
-    struct slice value;
     CHECK((row->former.size != 0) == (row->former_lease != 0));
     if (!row->former_lease) return;
     /* The tokens are equal if one transaction appointed the leader and retired it. */
@@ -139,7 +121,7 @@ static void check_former(struct group *group, struct group_totals *totals)
     key_number(&key, row->former_lease);
     key_byte(&key, GROUP_CODE);
     key_bytes(&key, group_former_tag(group));
-    CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
+    CHECK(rows_has(group->apply->rows, key_slice(&key)));
     totals->formers++;
 }
 
@@ -176,13 +158,13 @@ static uint64_t count_ours(struct apply *apply, enum key_kind kind)
 /* Nothing is left of groups and members that are gone. */
 static void check_totals(struct apply *apply, const struct group_totals *totals)
 {
-    CHECK(count_rows(apply, key_of(KEY_MEMBER)) == totals->members);
-    CHECK(count_rows(apply, key_of(KEY_MEMBER_STATE)) == totals->members);
-    CHECK(count_rows(apply, key_of(KEY_MEMBER_PAST)) == totals->members);
-    CHECK(count_rows(apply, key_of(KEY_SHARD)) == totals->shards);
-    CHECK(count_rows(apply, key_of(KEY_SHARD_OF)) == totals->owned);
-    CHECK(count_rows(apply, key_of(KEY_BROADCAST)) == totals->broadcasts);
-    CHECK(count_rows(apply, key_of(KEY_BROADCAST_ACK)) == totals->acks);
+    CHECK(rows_count(apply->rows, key_of(KEY_MEMBER)) == totals->members);
+    CHECK(rows_count(apply->rows, key_of(KEY_MEMBER_STATE)) == totals->members);
+    CHECK(rows_count(apply->rows, key_of(KEY_MEMBER_PAST)) == totals->members);
+    CHECK(rows_count(apply->rows, key_of(KEY_SHARD)) == totals->shards);
+    CHECK(rows_count(apply->rows, key_of(KEY_SHARD_OF)) == totals->owned);
+    CHECK(rows_count(apply->rows, key_of(KEY_BROADCAST)) == totals->broadcasts);
+    CHECK(rows_count(apply->rows, key_of(KEY_BROADCAST_ACK)) == totals->acks);
     CHECK(count_ours(apply, KEY_TIMER) == totals->timers);
     CHECK(count_ours(apply, KEY_ATTACHMENT) == totals->leases + totals->formers);
 }

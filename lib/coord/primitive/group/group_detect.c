@@ -268,10 +268,9 @@ static void observe_one(struct group *group, struct member *member, const struct
 /* The member that is attached to the lease. */
 bool group_member_of_lease(struct apply *apply, uint64_t lease, struct slice *name, struct slice *id)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct key from = key_numbered(KEY_ATTACHMENT, lease);
     struct slice key, value;
     char kind;
-    key_number(&from, lease);
     key_byte(&from, GROUP_CODE);
     if (!rows_seek(apply->rows, key_slice(&from), &key, &value) || !slice_starts_with(key, key_slice(&from)))
         return false;

@@ -330,11 +330,11 @@ void group_history(struct apply *apply, const void *arguments)
     }
     struct history *history = arena_alloc(apply->arena, sizeof *history);
     struct past_view *all = arena_alloc(apply->arena, sizeof *all);
-    *history = (struct history){.page = *page_new(apply, &args->page, group_key_of(KEY_MEMBER, args->group),
-                                                  sizeof(struct past_view)),
-                                .group = args->group,
-                                .all = all,
-                                .guarded_ms = guarded_ms(&group)};
+    *history = (struct history){
+        .page = *page_new(apply, &args->page, key_named(KEY_MEMBER, args->group), sizeof(struct past_view)),
+        .group = args->group,
+        .all = all,
+        .guarded_ms = guarded_ms(&group)};
     if (args->id.size) add_one(&group, &history->page, &sums, &member, true);
     while (!args->id.size && page_next(&history->page, &id))
         if (member_find(&group, id, &member)) add_one(&group, &history->page, &sums, &member, false);

@@ -49,7 +49,7 @@ static const struct record kept_record = RECORD("member_past_row", kept, kept_fi
 
 static struct key past_key(const struct group *group, struct slice id)
 {
-    struct key key = group_key_of(KEY_MEMBER_PAST, group->name);
+    struct key key = key_named(KEY_MEMBER_PAST, group->name);
     key_bytes(&key, id);
     return key;
 }

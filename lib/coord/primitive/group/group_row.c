@@ -90,13 +90,6 @@ static const struct record member_record = RECORD("member_row", member, member_f
 
 /* --- groups --- */
 
-struct key group_key_of(enum key_kind kind, struct slice group)
-{
-    struct key key = key_of(kind);
-    key_name(&key, group);
-    return key;
-}
-
 uint64_t group_count(const struct group_row *row)
 {
     uint64_t count = 0;
@@ -186,14 +179,14 @@ void group_check_kept(struct rows *rows, uint64_t count)
 
 static struct key member_key(enum key_kind kind, struct slice group, struct slice id)
 {
-    struct key key = group_key_of(kind, group);
+    struct key key = key_named(kind, group);
     key_bytes(&key, id);
     return key;
 }
 
 struct key member_state_key(struct slice group, const struct member *member)
 {
-    struct key key = group_key_of(KEY_MEMBER_STATE, group);
+    struct key key = key_named(KEY_MEMBER_STATE, group);
     key_byte(&key, (uint8_t)member->state);
     key_number(&key, member->order);
     key_bytes(&key, member->id);
@@ -252,7 +245,7 @@ void member_delete(struct group *group, struct member *member)
 
 struct key member_first(struct slice group, uint64_t state, struct slice cursor)
 {
-    struct key key = group_key_of(state ? KEY_MEMBER_STATE : KEY_MEMBER, group);
+    struct key key = key_named(state ? KEY_MEMBER_STATE : KEY_MEMBER, group);
     if (state) key_byte(&key, (uint8_t)state);
     key_bytes(&key, cursor);
     return cursor.size ? key_after(key_slice(&key)) : key;

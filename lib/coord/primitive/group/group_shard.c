@@ -35,14 +35,14 @@ static const struct record row_record = RECORD("shard_row", shard, row_fields);
 
 static struct key shard_key(struct slice group, uint64_t number)
 {
-    struct key key = group_key_of(KEY_SHARD, group);
+    struct key key = key_named(KEY_SHARD, group);
     key_number(&key, number);
     return key;
 }
 
 static struct key shard_of_key(struct slice group, struct slice owner)
 {
-    struct key key = group_key_of(KEY_SHARD_OF, group);
+    struct key key = key_named(KEY_SHARD_OF, group);
     key_name(&key, owner);
     return key;
 }
@@ -262,9 +262,8 @@ static void check_owner(struct group *group, const struct shard *shard)
 {
     struct key mark = shard_of_key(group->name, shard->owner);
     struct member owner;
-    struct slice value;
     key_number(&mark, shard->number);
-    CHECK(rows_get(group->apply->rows, key_slice(&mark), &value));
+    CHECK(rows_has(group->apply->rows, key_slice(&mark)));
     CHECK(member_get(group, shard->owner, &owner) && owner.state <= MEMBER_SUSPECT &&
           owner.token <= shard->token);
 }

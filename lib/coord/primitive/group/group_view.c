@@ -300,10 +300,10 @@ void group_members(struct apply *apply, const void *arguments)
         return;
     }
     struct members *members = arena_alloc(apply->arena, sizeof *members);
-    *members = (struct members){.page = *page_new(apply, &args->page, group_key_of(KEY_MEMBER, args->group),
-                                                  sizeof(struct member_view)),
-                                .group = args->group,
-                                .version = group.row.version};
+    *members = (struct members){
+        .page = *page_new(apply, &args->page, key_named(KEY_MEMBER, args->group), sizeof(struct member_view)),
+        .group = args->group,
+        .version = group.row.version};
     struct page *page = &members->page;
     struct member_view *views = page->items.items;
     for (size_t bytes = 0; page_next(page, &id);) {

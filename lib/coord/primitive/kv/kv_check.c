@@ -52,13 +52,9 @@ static uint64_t check_chain(struct apply *apply, struct slice key, const struct 
 /* 3 */
 static void check_lease(struct apply *apply, struct slice key, const struct kv_version *newest)
 {
-    struct key attachment = key_of(KEY_ATTACHMENT);
-    struct slice value;
     if (!newest->lease || newest->deleted) return;
-    key_number(&attachment, newest->lease);
-    key_byte(&attachment, KV_CODE);
-    key_bytes(&attachment, key);
-    CHECK(rows_get(apply->rows, key_slice(&attachment), &value));
+    struct key attachment = key_tagged(KEY_ATTACHMENT, newest->lease, KV_CODE, key);
+    CHECK(rows_has(apply->rows, key_slice(&attachment)));
 }
 
 /* Every row of a kind, by its key without the kind, which is valid until the next one. */
@@ -97,22 +93,13 @@ static void check_count(struct apply *apply, uint64_t lease, uint64_t count, uin
     if (count > 1) --*counts;
 }
 
-static uint64_t count_rows(struct rows *rows, enum key_kind kind)
-{
-    struct key from = key_of(kind);
-    struct slice key;
-    uint64_t count = 0;
-    while (next_row(rows, &from, &key)) count++;
-    return count;
-}
-
 /* 3: there are as many as keys that name a lease, so there is none beside. */
 static void check_attachments(struct apply *apply, uint64_t attached)
 {
     struct key from = key_of(KEY_ATTACHMENT);
     struct kv_version newest;
     struct slice key;
-    uint64_t lease, of = 0, count = 0, counts = count_rows(apply->rows, KEY_LEASE_KEYS);
+    uint64_t lease, of = 0, count = 0, counts = rows_count(apply->rows, key_of(KEY_LEASE_KEYS));
     while (next_row(apply->rows, &from, &key)) {
         CHECK(take_u64be(&key, &lease) && key.size);
         if (key.data[0] != KV_CODE) continue;

@@ -36,8 +36,7 @@ static const struct record space_record = RECORD("kv_space", kv_space, space_fie
 
 static struct key version_key(struct slice key, uint64_t revision)
 {
-    struct key row = key_of(KEY_VERSION);
-    key_number(&row, revision);
+    struct key row = key_numbered(KEY_VERSION, revision);
     key_bytes(&row, key);
     return row;
 }
@@ -237,18 +236,10 @@ void kv_forget_deleted(struct apply *apply, struct slice key, uint64_t revision)
 
 /* --- leases --- */
 
-static struct key lease_keys_key(uint64_t lease)
-{
-    struct key key = key_of(KEY_LEASE_KEYS);
-    key_number(&key, lease);
-    return key;
-}
-
 static bool has_key(struct apply *apply, uint64_t lease)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct key from = key_numbered(KEY_ATTACHMENT, lease);
     struct slice key, value;
-    key_number(&from, lease);
     key_byte(&from, KV_CODE);
     return rows_seek(apply->rows, key_slice(&from), &key, &value) && slice_starts_with(key, key_slice(&from));
 }
@@ -256,14 +247,14 @@ static bool has_key(struct apply *apply, uint64_t lease)
 /* Most leases have one key, which needs no count. */
 uint64_t kv_lease_keys(struct apply *apply, uint64_t lease)
 {
-    struct key key = lease_keys_key(lease);
+    struct key key = key_numbered(KEY_LEASE_KEYS, lease);
     uint64_t count = rows_number(apply->rows, key_slice(&key));
     return count ? count : has_key(apply, lease);
 }
 
 static void set_lease_keys(struct apply *apply, uint64_t lease, uint64_t count)
 {
-    struct key key = lease_keys_key(lease);
+    struct key key = key_numbered(KEY_LEASE_KEYS, lease);
     rows_set_number(apply->rows, key_slice(&key), count > 1 ? count : 0);
 }
 
@@ -311,9 +302,8 @@ struct slice kv_path(struct apply *apply, struct slice tag)
 /* The first version's row at the index or after it. */
 static bool version_from(struct rows *rows, uint64_t index, struct kv_version *version)
 {
-    struct key from = key_of(KEY_VERSION);
+    struct key from = key_numbered(KEY_VERSION, index);
     struct slice key, row;
-    key_number(&from, index);
     if (!rows_seek(rows, key_slice(&from), &key, &row)) return false;
     decode(row, version);
     return true;

@@ -26,22 +26,15 @@ static const struct field many_fields[] = {
 };
 static const struct record many_record = RECORD("lock_many", lock_many, many_fields);
 
-static struct key many_key(uint64_t arrived)
-{
-    struct key key = key_of(KEY_LOCK_MANY);
-    key_number(&key, arrived);
-    return key;
-}
-
 bool lock_many_get(struct apply *apply, uint64_t arrived, struct lock_many *many)
 {
-    struct key key = many_key(arrived);
+    struct key key = key_numbered(KEY_LOCK_MANY, arrived);
     return row_get(apply, key_slice(&key), &many_record, many);
 }
 
 static void put_many(struct apply *apply, const struct lock_many *many)
 {
-    struct key key = many_key(many->request->arrived);
+    struct key key = key_numbered(KEY_LOCK_MANY, many->request->arrived);
     row_put(apply, key_slice(&key), &many_record, many);
 }
 
@@ -146,7 +139,7 @@ const struct record lock_many_grant_record = RECORD("lock_many_grant", many_gran
 static void dequeue_all(struct lock *locks, const struct lock_many *many)
 {
     struct lock_request waiter = waiter_of(many);
-    struct key key = many_key(many->request->arrived);
+    struct key key = key_numbered(KEY_LOCK_MANY, many->request->arrived);
     for (size_t i = 0; i < many->names.count; i++) lock_dequeue(&locks[i], &waiter);
     if (many->request->answer_index) wait_forget(locks->apply, many->request->answer_index);
     CHECK(rows_delete(locks->apply->rows, key_slice(&key)));
@@ -258,7 +251,7 @@ static void end_wait(struct apply *apply, const struct lock_many *many, bool com
 
 void lock_many_forget(struct apply *apply, uint64_t arrived)
 {
-    struct key key = many_key(arrived);
+    struct key key = key_numbered(KEY_LOCK_MANY, arrived);
     CHECK(rows_delete(apply->rows, key_slice(&key)));
 }
 
@@ -339,7 +332,7 @@ uint64_t lock_many_check(struct apply *apply)
             check_one(apply, &many);
             waiters += many.names.count;
         }
-        from = many_key(arrived + 1);
+        from = key_numbered(KEY_LOCK_MANY, arrived + 1);
     }
     return waiters;
 }

@@ -177,8 +177,7 @@ const struct lock_past *lock_past_of(const struct lock *lock, uint64_t token)
 
 static struct key holder_key(struct slice name, uint64_t token)
 {
-    struct key key = key_of(KEY_LOCK_HOLDER);
-    key_name(&key, name);
+    struct key key = key_named(KEY_LOCK_HOLDER, name);
     key_number(&key, token);
     return key;
 }
@@ -255,8 +254,7 @@ struct slice lock_place(struct apply *apply, const struct lock_request *waiter)
 
 static struct key waiter_key(struct slice name, struct slice place)
 {
-    struct key key = key_of(KEY_LOCK_WAITER);
-    key_name(&key, name);
+    struct key key = key_named(KEY_LOCK_WAITER, name);
     key_bytes(&key, place);
     return key;
 }

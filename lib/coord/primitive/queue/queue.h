@@ -317,7 +317,6 @@ struct slice task_tag(struct apply *apply, uint64_t id);        /* Returns 8 byt
 struct slice task_id_text(struct apply *apply, uint64_t id);
 uint64_t task_id_of(struct slice text); /* Returns 0 if the string is not a task ID. */
 struct slice task_path(struct apply *apply, const struct task *task);
-struct key queue_key_of(enum key_kind kind, struct slice queue); /* Returns the prefix (kind queue 0). */
 /* These build a key in *key and return its bytes, which avoids copying the large struct. */
 struct slice task_state_key(struct key *key, const struct task *task);
 struct slice task_ready_key(struct key *key, const struct task *task);
@@ -613,5 +612,7 @@ struct slice task_cursor(struct apply *apply, const struct task *task);
 
 extern const struct operation *const operation_queue_claim, *const operation_queue_next;
 extern const struct primitive queue_primitive;
+
+#define queue_key_of key_named
 
 #endif

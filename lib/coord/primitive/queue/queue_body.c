@@ -6,13 +6,6 @@
 
 enum { CHECKSUM_SPEEDUP = 4 /* Verifying a row costs about a quarter as much as copying it. */ };
 
-static struct key key_of_task(enum key_kind kind, uint64_t id)
-{
-    struct key key = key_of(kind);
-    key_number(&key, id);
-    return key;
-}
-
 void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body)
 {
     struct slice row;
@@ -20,7 +13,7 @@ void task_body_peek(struct apply *apply, const struct task *task, struct task_bo
         task_body(apply, task, body);
         return;
     }
-    struct key key = key_of_task(KEY_TASK_BODY, task->id);
+    struct key key = key_numbered(KEY_TASK_BODY, task->id);
     CHECK(rows_get(apply->rows, key_slice(&key), &row));
     if (!record_decode(&task_body_record, body, row, apply->arena))
         fatal(
@@ -31,7 +24,7 @@ void task_body_peek(struct apply *apply, const struct task *task, struct task_bo
 
 static void delete_row(struct apply *apply, enum key_kind kind, uint64_t id)
 {
-    struct key key = key_of_task(kind, id);
+    struct key key = key_numbered(kind, id);
     struct slice row;
     if (!rows_get(apply->rows, key_slice(&key), &row)) return;
     if (row.size >= MOVED_ROW_MIN) budget_move(apply, row.size);

@@ -34,17 +34,7 @@ static bool next_row(struct checking *checking, struct key *from, struct slice *
 
 static bool is_there(struct checking *checking, const struct key *key)
 {
-    struct slice value;
-    return rows_get(checking->apply.rows, key_slice(key), &value);
-}
-
-static uint64_t count_rows(struct checking *checking, enum key_kind kind)
-{
-    struct key from = key_of(kind);
-    struct slice rest, value;
-    uint64_t count = 0;
-    while (next_row(checking, &from, &rest, &value)) count++;
-    return count;
+    return rows_has(checking->apply.rows, key_slice(key));
 }
 
 static void *tally(struct checking *checking, struct map *map, uint64_t number, size_t size)
@@ -80,7 +70,7 @@ static struct lane_tally *lane_of(struct checking *checking, struct slice name)
 
 static uint64_t *worker_of(struct checking *checking, struct slice queue, struct slice worker)
 {
-    struct key name = queue_key_of(KEY_WORKER, queue);
+    struct key name = key_named(KEY_WORKER, queue);
     key_bytes(&name, worker);
     return tally(checking, &checking->workers, hash_of(slice_skip(key_slice(&name), 1)), sizeof(uint64_t));
 }
@@ -134,17 +124,10 @@ static void tally_deferred(struct checking *checking)
 
 /* --- tasks --- */
 
-static struct key numbered(enum key_kind kind, uint64_t number)
-{
-    struct key key = key_of(kind);
-    key_number(&key, number);
-    return key;
-}
-
 static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue_work work, struct slice rest)
 {
     struct slice what = queue_work_tag(&checking->apply, work, rest);
-    struct key key = numbered(work == WORK_WALL_TIME ? KEY_WALL_TIMER : KEY_TIMER, timer_ms);
+    struct key key = key_numbered(work == WORK_WALL_TIME ? KEY_WALL_TIMER : KEY_TIMER, timer_ms);
     key_byte(&key, QUEUE_CODE);
     key_bytes(&key, what);
     CHECK(!timer_ms || is_there(checking, &key));
@@ -152,7 +135,8 @@ static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue
 
 static void check_rows(struct checking *checking, const struct task *task)
 {
-    struct key state, body = numbered(KEY_TASK_BODY, task->id), result = numbered(KEY_TASK_RESULT, task->id);
+    struct key state, body = key_numbered(KEY_TASK_BODY, task->id),
+                      result = key_numbered(KEY_TASK_RESULT, task->id);
     task_state_key(&state, task);
     CHECK(is_there(checking, &state) && is_there(checking, &body) != task->is_plain);
     CHECK(task->plain_payload.size <= (task->is_plain ? QUEUE_PLAIN_PAYLOAD_MAX : 0));
@@ -161,7 +145,7 @@ static void check_rows(struct checking *checking, const struct task *task)
     CHECK(!has_result || task->state == TASK_DONE);
     checking->results += has_result;
     if (!task->owns_key) return;
-    struct key key = queue_key_of(KEY_TASK_KEY, task->queue);
+    struct key key = key_named(KEY_TASK_KEY, task->queue);
     key_bytes(&key, task->key);
     CHECK(!task_is_terminal(task->state) && rows_number(checking->apply.rows, key_slice(&key)) == task->id);
     checking->owners++;
@@ -175,7 +159,7 @@ static void check_lane(struct checking *checking, const struct task *task, enum 
     bool waits = task->stage == (group ? STAGE_GROUP : STAGE_KEY);
     if (!holds && !waits) return;
     CHECK(holds != waits && name.size && !task_is_terminal(task->state));
-    struct key lane = queue_key_of(KEY_LANE, task->queue), waiting = queue_key_of(KEY_LANE_TASK, task->queue);
+    struct key lane = key_named(KEY_LANE, task->queue), waiting = key_named(KEY_LANE_TASK, task->queue);
     key_byte(&lane, (uint8_t)kind);
     key_bytes(&lane, name);
     key_byte(&waiting, (uint8_t)kind);
@@ -215,7 +199,8 @@ static void check_claim(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_CLAIMED) == (task->lease != 0));
     if (task->state != TASK_CLAIMED) return;
-    struct key lease = numbered(KEY_LEASE, task->lease), attachment = numbered(KEY_ATTACHMENT, task->lease);
+    struct key lease = key_numbered(KEY_LEASE, task->lease),
+               attachment = key_numbered(KEY_ATTACHMENT, task->lease);
     key_byte(&attachment, QUEUE_CODE);
     key_number(&attachment, task->id);
     CHECK(task->token && task->attempts);
@@ -277,14 +262,14 @@ static void check_strays(struct checking *checking)
     struct slice rest, value;
     uint64_t timers = 0, attached = 0;
     CHECK(checking->highest <= rows_number(checking->apply.rows, key_slice(&last)));
-    CHECK(count_rows(checking, KEY_TASK_BODY) ==
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_BODY)) ==
           checking->bodies + task_contents_left(checking->apply.rows, KEY_TASK_BODY));
-    CHECK(count_rows(checking, KEY_TASK_STATE) == checking->tasks);
-    CHECK(count_rows(checking, KEY_TASK_RESULT) ==
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_STATE)) == checking->tasks);
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_RESULT)) ==
           checking->results + task_contents_left(checking->apply.rows, KEY_TASK_RESULT));
-    CHECK(count_rows(checking, KEY_READY) == checking->ready);
-    CHECK(count_rows(checking, KEY_LANE_TASK) == checking->waiting);
-    CHECK(count_rows(checking, KEY_TASK_KEY) == checking->owners);
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_READY)) == checking->ready);
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_LANE_TASK)) == checking->waiting);
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_KEY)) == checking->owners);
     for (from = key_of(KEY_TIMER); next_row(checking, &from, &rest, &value);)
         timers += rest.size > 9 && rest.data[8] == QUEUE_CODE && rest.data[9] == WORK_TASK;
     CHECK(timers == checking->timers);

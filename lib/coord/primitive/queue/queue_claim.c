@@ -375,7 +375,7 @@ void queue_unclaim(struct apply *apply, const void *arguments)
     uint64_t id;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     queue_load(&queue, apply, args->queue);
-    struct key from = queue_key_of(KEY_TASK_STATE, args->queue);
+    struct key from = key_named(KEY_TASK_STATE, args->queue);
     key_byte(&from, TASK_CLAIMED);
     key_number(&from, args->token);
     const size_t head = from.size;

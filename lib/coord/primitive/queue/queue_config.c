@@ -353,7 +353,7 @@ static void forget_all(struct queue *queue)
 static void forget_minutes(struct queue *queue)
 {
     struct apply *apply = queue->apply;
-    struct key prefix = queue_key_of(KEY_QUEUE_MINUTE, queue->name);
+    struct key prefix = key_named(KEY_QUEUE_MINUTE, queue->name);
     struct slice key, value;
     queue->minute = (struct queue_minute){0};
     while (rows_seek(apply->rows, key_slice(&prefix), &key, &value) &&

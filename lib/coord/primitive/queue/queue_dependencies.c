@@ -9,16 +9,9 @@
 
 enum { PARENTS_AT_ONCE = 16 };
 
-static struct key edges_of(uint64_t parent)
-{
-    struct key key = key_of(KEY_TASK_AFTER);
-    key_number(&key, parent);
-    return key;
-}
-
 static struct key edge_key(uint64_t parent, uint64_t child)
 {
-    struct key key = edges_of(parent);
+    struct key key = key_numbered(KEY_TASK_AFTER, parent);
     key_number(&key, child);
     return key;
 }
@@ -138,7 +131,7 @@ void dependants_deferred(struct apply *apply, struct slice rest)
     struct slice state, value;
     CHECK(take_u64be(&rest, &parent) && take_bytes(&rest, 1, &state) && take_u64be(&rest, &after));
     struct key from = edge_key(parent, after + 1);
-    const size_t head = edges_of(parent).size;
+    const size_t head = key_numbered(KEY_TASK_AFTER, parent).size;
     if (!still_so(apply, parent, state.data[0])) return;
     for (int looked = 0; queue_next_id(apply, &from, head, &id); looked++) {
         if (looked == QUEUE_WORK_MAX || (looked && budget_moved_over(apply, MOVED_DEFER))) {

@@ -242,7 +242,7 @@ static void show(struct apply *apply, struct offer *offer)
 
 static struct key place_key(const struct queue *queue, struct ready_place place)
 {
-    struct key key = queue_key_of(KEY_READY, queue->name);
+    struct key key = key_named(KEY_READY, queue->name);
     key_number(&key, place.rank);
     key_number(&key, place.id);
     return key;
@@ -260,7 +260,7 @@ struct look {
 static struct look begin_look(const struct sharing *sharing)
 {
     const struct queue *queue = sharing->queue;
-    struct look look = {.from = queue_key_of(KEY_READY, queue->name)};
+    struct look look = {.from = key_named(KEY_READY, queue->name)};
     look.head = look.from.size;
     look.remembers = sharing->without_suspects && rule_holds(queue->apply, RULE_SUSPECTS_PASSED);
     look.between = look.remembers && queue->row.last.rank;

@@ -237,10 +237,8 @@ void task_fail(struct queue *queue, struct task *task, const struct failing *fai
 /* Offered to a claim that waited, and not taken yet by the node that has its client. */
 static bool is_unheard(struct apply *apply, const struct task *task)
 {
-    struct key key = key_of(KEY_OFFER);
-    struct slice offer;
-    key_number(&key, task->request);
-    return task->request && rows_get(apply->rows, key_slice(&key), &offer);
+    struct key key = key_numbered(KEY_OFFER, task->request);
+    return task->request && rows_has(apply->rows, key_slice(&key));
 }
 
 void task_lose(struct queue *queue, struct task *task, enum attempt_end how)

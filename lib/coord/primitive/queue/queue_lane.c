@@ -69,7 +69,7 @@ struct lane_hand {
 
 static struct key lane_key(struct slice queue, enum lane_kind kind, struct slice name)
 {
-    struct key key = queue_key_of(KEY_LANE, queue);
+    struct key key = key_named(KEY_LANE, queue);
     key_byte(&key, (uint8_t)kind);
     key_bytes(&key, name);
     return key;
@@ -77,7 +77,7 @@ static struct key lane_key(struct slice queue, enum lane_kind kind, struct slice
 
 static struct key waiting_key(struct slice queue, enum lane_kind kind, struct slice name)
 {
-    struct key key = queue_key_of(KEY_LANE_TASK, queue);
+    struct key key = key_named(KEY_LANE_TASK, queue);
     key_byte(&key, (uint8_t)kind);
     key_name(&key, name);
     return key;
@@ -461,7 +461,7 @@ void lane_work(struct apply *apply, struct slice rest, bool deferred)
 void queue_look_at_lanes(struct queue *queue, struct slice after)
 {
     struct apply *apply = queue->apply;
-    struct key prefix = queue_key_of(KEY_LANE, queue->name), from = prefix;
+    struct key prefix = key_named(KEY_LANE, queue->name), from = prefix;
     struct slice key, value, name;
     key_bytes(&from, after);
     if (after.size) key_byte(&from, 0);

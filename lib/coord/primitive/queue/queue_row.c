@@ -152,13 +152,6 @@ const struct record task_body_record = RECORD("task_body_row", task_body, body_f
 
 /* --- keys --- */
 
-struct key queue_key_of(enum key_kind kind, struct slice queue)
-{
-    struct key key = key_of(kind);
-    key_name(&key, queue);
-    return key;
-}
-
 static struct slice numbered(struct key *key, enum key_kind kind, uint64_t number)
 {
     key->size = 0;
@@ -243,7 +236,7 @@ void queue_save(struct queue *queue)
     struct apply *apply = queue->apply;
     queue_worker_flush(queue);
     if (!queue->changed) return;
-    struct key key = key_with(KEY_QUEUE, queue->name), minute = queue_key_of(KEY_QUEUE_MINUTE, queue->name);
+    struct key key = key_with(KEY_QUEUE, queue->name), minute = key_named(KEY_QUEUE_MINUTE, queue->name);
     if (!queue->exists) {
         queue->row.created_ms = apply->time_ms;
         queue->row.set_revision = apply->index;
@@ -284,7 +277,7 @@ void queue_check_kept(struct rows *rows, uint64_t count)
 
 bool queue_minute_get(struct apply *apply, struct slice queue, uint64_t minute, struct queue_minute *figures)
 {
-    struct key key = queue_key_of(KEY_QUEUE_MINUTE, queue);
+    struct key key = key_named(KEY_QUEUE_MINUTE, queue);
     key_number(&key, minute);
     return row_get(apply, key_slice(&key), &minute_record, figures);
 }
@@ -301,7 +294,7 @@ struct queue_minute *queue_now(struct queue *queue)
 uint64_t queue_minutes_forget(struct queue *queue)
 {
     struct apply *apply = queue->apply;
-    struct key from = queue_key_of(KEY_QUEUE_MINUTE, queue->name), key = from;
+    struct key from = key_named(KEY_QUEUE_MINUTE, queue->name), key = from;
     const size_t head = from.size;
     uint64_t minute, now = apply->time_ms / MINUTE_MS + 1;
     while (queue_next_id(apply, &from, head, &minute)) {

@@ -49,7 +49,7 @@ uint64_t task_backoff_ms(const struct queue *queue, const struct task *task)
 void task_free_key(struct task *task, struct apply *apply)
 {
     if (!task->owns_key) return;
-    struct key key = queue_key_of(KEY_TASK_KEY, task->queue);
+    struct key key = key_named(KEY_TASK_KEY, task->queue);
     key_bytes(&key, task->key);
     CHECK(rows_delete(apply->rows, key_slice(&key)));
     task->owns_key = false;
@@ -57,7 +57,7 @@ void task_free_key(struct task *task, struct apply *apply)
 
 bool task_key_owner(struct queue *queue, struct slice name, struct task *owner)
 {
-    struct key key = queue_key_of(KEY_TASK_KEY, queue->name);
+    struct key key = key_named(KEY_TASK_KEY, queue->name);
     key_bytes(&key, name);
     uint64_t id = rows_number(queue->apply->rows, key_slice(&key));
     CHECK(!id || task_get(queue->apply, id, owner));
@@ -72,7 +72,7 @@ bool task_gives_key_up(const struct apply *apply, const struct task *owner)
 void task_take_key(struct queue *queue, struct task *task)
 {
     struct task before;
-    struct key key = queue_key_of(KEY_TASK_KEY, queue->name);
+    struct key key = key_named(KEY_TASK_KEY, queue->name);
     key_bytes(&key, task->key);
     if (task_key_owner(queue, task->key, &before)) {
         task_free_key(&before, queue->apply);
@@ -112,7 +112,7 @@ static uint64_t kept_max(const struct queue *queue, enum task_state state)
 /* Of those that are over, more than the queue keeps. */
 static void forget_surplus(struct queue *queue, enum task_state state)
 {
-    struct key from = queue_key_of(KEY_TASK_STATE, queue->name);
+    struct key from = key_named(KEY_TASK_STATE, queue->name);
     key_byte(&from, (uint8_t)state);
     const size_t head = from.size;
     uint64_t id;

@@ -136,7 +136,7 @@ static uint64_t needed_ms(const struct task *task)
 /* The oldest of that state; false: none. */
 static bool oldest(struct queue *queue, enum task_state state, uint64_t *id, uint64_t *until_ms)
 {
-    struct key from = queue_key_of(KEY_TASK_STATE, queue->name);
+    struct key from = key_named(KEY_TASK_STATE, queue->name);
     struct task task;
     key_byte(&from, (uint8_t)state);
     if (!queue_next_id(queue->apply, &from, from.size, id)) return false;

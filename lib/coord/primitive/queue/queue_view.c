@@ -335,7 +335,7 @@ void queue_list_workers(struct apply *apply, const void *arguments)
     struct slice name;
     if (!find(&queue, apply, args->queue)) return;
     struct page *page =
-        page_new(apply, &args->page, queue_key_of(KEY_WORKER, args->queue), sizeof(struct worker_view));
+        page_new(apply, &args->page, key_named(KEY_WORKER, args->queue), sizeof(struct worker_view));
     struct worker_view *views = page->items.items;
     while (page_next(page, &name)) {
         struct worker_view *view = &views[page->items.count++];

@@ -48,7 +48,7 @@ bool task_scan_begin(struct task_scan *scan, struct apply *apply, struct slice q
                      struct slice cursor)
 {
     uint64_t at[CURSOR_PARTS];
-    *scan = (struct task_scan){.apply = apply, .from = queue_key_of(KEY_TASK_STATE, queue)};
+    *scan = (struct task_scan){.apply = apply, .from = key_named(KEY_TASK_STATE, queue)};
     scan->head = scan->from.size + (state > 0);
     if (cursor.size && (!parse_cursor(cursor, at) || (state && at[0] != state))) return false;
     if (cursor.size || state) key_byte(&scan->from, (uint8_t)(cursor.size ? at[0] : state));
@@ -320,7 +320,7 @@ static int compare_places(const void *left, const void *right)
 static struct list ids_behind(struct queue *queue, uint64_t after)
 {
     uint64_t id, *ids = arena_alloc(queue->apply->arena, queue_count(&queue->row) * sizeof *ids);
-    struct key from = queue_key_of(KEY_TASK_STATE, queue->name);
+    struct key from = key_named(KEY_TASK_STATE, queue->name);
     const size_t head = from.size;
     struct list list = {ids, 0};
     while (queue_next_id(queue->apply, &from, head, &id))
@@ -441,7 +441,7 @@ struct place {
 
 static struct place place_before(struct apply *apply, struct slice queue, uint64_t state, struct place bound)
 {
-    struct key before = queue_key_of(KEY_TASK_STATE, queue);
+    struct key before = key_named(KEY_TASK_STATE, queue);
     struct slice key, value;
     struct place place = {0};
     key_byte(&before, (uint8_t)state);

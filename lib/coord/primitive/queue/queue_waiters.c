@@ -39,14 +39,14 @@ bool queue_waiter_parse_tag(struct slice tag, struct slice *queue, uint64_t *arr
 
 static struct key waiter_key(struct slice queue, uint64_t arrived)
 {
-    struct key key = queue_key_of(KEY_QUEUE_WAITER, queue);
+    struct key key = key_named(KEY_QUEUE_WAITER, queue);
     key_number(&key, arrived);
     return key;
 }
 
 bool queue_waiter_next(struct queue *queue, struct slice *place, struct queue_waiter *waiter)
 {
-    struct key rows = queue_key_of(KEY_QUEUE_WAITER, queue->name);
+    struct key rows = key_named(KEY_QUEUE_WAITER, queue->name);
     return queue->row.waiters && waiters_next(queue->apply, key_slice(&rows), place, &row_record, waiter);
 }
 

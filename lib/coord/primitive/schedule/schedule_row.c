@@ -201,12 +201,9 @@ void schedule_set_next(struct schedule *schedule, uint64_t nominal_ms, uint64_t 
 
 static bool timer_is_in(struct apply *apply, const struct schedule *schedule, enum key_kind list)
 {
-    struct key key = key_of(list);
-    struct slice value;
-    key_number(&key, schedule->row.timer_ms);
-    key_byte(&key, SCHEDULE_CODE);
-    key_bytes(&key, schedule_tag(schedule, schedule->row.next_ms));
-    return rows_get(apply->rows, key_slice(&key), &value);
+    struct key key = key_tagged(list, schedule->row.timer_ms, SCHEDULE_CODE,
+                                schedule_tag(schedule, schedule->row.next_ms));
+    return rows_has(apply->rows, key_slice(&key));
 }
 
 static uint64_t count_timers(struct rows *rows, enum key_kind list)
