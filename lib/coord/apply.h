@@ -98,6 +98,17 @@ void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, ui
 void apply_answer(struct apply *apply, enum outcome outcome, const struct record *shape, const void *data);
 void apply_answer_detail(struct apply *apply, enum outcome outcome, const struct record *shape,
                          const void *data, struct slice detail);
+/* Responds with an error that has no data. Returns false, so that a failed check can return its result. */
+static inline bool apply_reject(struct apply *apply, enum outcome outcome, struct slice detail)
+{
+    apply_answer_detail(apply, outcome, NULL, NULL, detail);
+    return false;
+}
+/* Rejects an invalid combination of parameters. */
+static inline bool apply_invalid(struct apply *apply, struct slice detail)
+{
+    return apply_reject(apply, OUTCOME_SENSELESS, detail);
+}
 /* If `replayed` is set, the response repeats that of the first request with the same Idempotency-Key. */
 void apply_answer_again(struct apply *apply, enum outcome outcome, const struct record *shape,
                         const void *data, struct slice detail, bool replayed);

@@ -323,12 +323,12 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
     const struct identity *identity = apply->identity;
     bool anonymous = slice_is(identity->name, ACCESS_ANONYMOUS);
     if (identity->refusal) {
-        apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL, slice_text(identity->refusal));
+        apply_reject(apply, OUTCOME_UNAUTHENTICATED, slice_text(identity->refusal));
         return;
     }
     if (identity->unknown || anonymous) {
-        apply_answer_detail(
-            apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
+        apply_reject(
+            apply, OUTCOME_UNAUTHENTICATED,
             identity->unknown
                 ? SLICE("the token is unknown, has expired, or was revoked")
                 : slice_text(
@@ -459,8 +459,8 @@ bool access_is_own(struct apply *apply, struct slice by, uint64_t taken)
 {
     bool own = access_owns(apply, by, taken);
     if (!own)
-        apply_answer_detail(
-            apply, OUTCOME_FORBIDDEN, NULL, NULL,
+        apply_reject(
+            apply, OUTCOME_FORBIDDEN,
             slice_text(DETAIL(apply, OLD_OTHER_IDENTITY,
                               "the object belongs to another identity; use the credential that created it")));
     return own;

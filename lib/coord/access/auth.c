@@ -17,11 +17,6 @@
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
 enum { GRACE_DEFAULT_MS = 3600 * 1000 };
 
-static void reject_invalid(struct apply *apply, struct slice why)
-{
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
-}
-
 /* --- enabling and disabling access control --- */
 
 static void begin(struct apply *apply, const void *args)
@@ -122,7 +117,7 @@ static void policy_put(struct apply *apply, const void *arguments)
     for (size_t i = 0; i < args->rules.count; i++) {
         struct slice error = access_rule_error(apply, &rules[i]);
         if (!error.size) continue;
-        reject_invalid(apply, error);
+        apply_invalid(apply, error);
         return;
     }
     if (!auth_may_grant_rules(apply, args->rules)) return;
@@ -233,41 +228,35 @@ static bool may_create(struct apply *apply, const struct token *args)
 {
     struct key key = key_with(KEY_TOKEN, args->name), policy;
     const struct slice *policies = args->policies.items;
-    if (args->token.size != ACCESS_DIGEST_SIZE) {
-        reject_invalid(
+    if (args->token.size != ACCESS_DIGEST_SIZE)
+        return apply_invalid(
             apply, slice_text(DETAIL(apply, OLD_TOKEN_IN_TXN,
                                      "a token cannot be created in a transaction; send a separate request")));
-        return false;
-    }
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
-        reject_invalid(apply,
-                       slice_text(DETAIL(apply, OLD_RESERVED_NAME,
-                                         "name must not be admin or anonymous or start with cert:, because "
-                                         "these names are reserved; choose a different name")));
-        return false;
+        return apply_invalid(
+            apply, slice_text(DETAIL(apply, OLD_RESERVED_NAME,
+                                     "name must not be admin or anonymous or start with cert:, because "
+                                     "these names are reserved; choose a different name")));
     }
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
-        slice_starts_with(args->name, SLICE(ISSUER_IDENTITY_PREFIX))) {
-        reject_invalid(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs; "
-                                    "choose a different name"));
-        return false;
-    }
+        slice_starts_with(args->name, SLICE(ISSUER_IDENTITY_PREFIX)))
+        return apply_invalid(apply,
+                             SLICE("names that start with jwt: are reserved for the identities of JWTs; "
+                                   "choose a different name"));
     if (rows_has(apply->rows, key_slice(&key))) {
         apply_answer(apply, OUTCOME_TOKEN_EXISTS, NULL, NULL);
         return false;
     }
     for (size_t i = 0; i < args->policies.count; i++) {
         policy = key_with(KEY_POLICY, policies[i]);
-        if (!rows_has(apply->rows, key_slice(&policy))) {
-            apply_answer_detail(
-                apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL,
+        if (!rows_has(apply->rows, key_slice(&policy)))
+            return apply_reject(
+                apply, OUTCOME_POLICY_NOT_FOUND,
                 arena_printf(apply->arena,
                              DETAIL(apply, OLD_NO_POLICY,
                                     "there is no policy %.*s; create it first, or remove it from policies"),
                              SLICE_ARGS(policies[i])));
-            return false;
-        }
         if (!auth_may_grant_policy(apply, policies[i])) return false;
     }
     return true;
@@ -336,7 +325,7 @@ static void token_rotate(struct apply *apply, const void *arguments)
     if (!auth_may_grant_until(apply, expires_ms)) return;
     struct slice error = secrets_rotate(apply, args->name, &row, args->token, args->grace_ms);
     if (error.size) {
-        reject_invalid(apply, error);
+        apply_invalid(apply, error);
         return;
     }
     row.rotated_ms = apply->time_ms;

@@ -9,8 +9,7 @@ static bool is_limited(const struct apply *apply)
 
 static bool forbid(struct apply *apply, struct slice detail)
 {
-    apply_answer_detail(apply, OUTCOME_FORBIDDEN, NULL, NULL, detail);
-    return false;
+    return apply_reject(apply, OUTCOME_FORBIDDEN, detail);
 }
 
 static bool may_grant_rule(struct apply *apply, const struct access_rule *rule)

@@ -70,28 +70,23 @@ static const struct record list_record = PAGE_ARGS("issuer_list");
 
 /* --- validation: each function responds to the request if it returns false --- */
 
-static bool reject(struct apply *apply, enum outcome outcome, struct slice detail)
-{
-    apply_answer_detail(apply, outcome, NULL, NULL, detail);
-    return false;
-}
-
 /* Access tokens could have any name before the prefix of JWT identities was reserved, so an existing token
  * may conflict with the issuer's identities. */
 static bool check_name(struct apply *apply, struct slice name)
 {
     if (memchr(name.data, ':', name.size))
-        return reject(apply, OUTCOME_SENSELESS,
-                      SLICE("the name of an issuer must not contain a colon; choose a different name"));
+        return apply_invalid(
+            apply, SLICE("the name of an issuer must not contain a colon; choose a different name"));
     struct slice prefix = arena_printf(apply->arena, ISSUER_IDENTITY_PREFIX "%.*s:", SLICE_ARGS(name));
     struct key from = key_with(KEY_TOKEN, prefix);
     struct slice key, value;
     if (!rows_next(apply->rows, &from, from.size, &key, &value)) return true;
-    return reject(apply, OUTCOME_ISSUER_CONFLICT,
-                  arena_printf(apply->arena,
-                               "the name of an access token starts with %.*s, as the identities of this "
-                               "issuer would; delete that token or choose a different name",
-                               SLICE_ARGS(prefix)));
+    return apply_reject(
+        apply, OUTCOME_ISSUER_CONFLICT,
+        arena_printf(apply->arena,
+                     "the name of an access token starts with %.*s, as the identities of this "
+                     "issuer would; delete that token or choose a different name",
+                     SLICE_ARGS(prefix)));
 }
 
 static bool check_address(struct apply *apply, const struct issuer *issuer)
@@ -101,20 +96,21 @@ static bool check_address(struct apply *apply, const struct issuer *issuer)
     if (!row_get(apply, key_slice(&key), &issuer_address_record, &address) ||
         slice_equal(address.name, issuer->name))
         return true;
-    return reject(apply, OUTCOME_ISSUER_CONFLICT,
-                  SLICE("another issuer has the same issuer and audience; use a different audience, or add "
-                        "the bindings to that issuer"));
+    return apply_reject(
+        apply, OUTCOME_ISSUER_CONFLICT,
+        SLICE("another issuer has the same issuer and audience; use a different audience, or add "
+              "the bindings to that issuer"));
 }
 
 static bool check_keys(struct apply *apply, const struct issuer *issuer, struct jwks *jwks)
 {
     const char *error = jwks_parse(issuer->keys, (enum jwks_support)issuer->support, apply->arena, jwks);
-    if (error) return reject(apply, OUTCOME_SENSELESS, slice_text(error));
+    if (error) return apply_invalid(apply, slice_text(error));
     for (size_t i = 0; i < jwks->count; i++)
         if (jwks->keys[i].algorithm) return true;
-    return reject(apply, OUTCOME_SENSELESS,
-                  arena_printf(apply->arena, "keys contains no usable key; the first is ignored because %.*s",
-                               SLICE_ARGS(jwks->keys[0].ignored)));
+    return apply_invalid(apply, arena_printf(apply->arena,
+                                             "keys contains no usable key; the first is ignored because %.*s",
+                                             SLICE_ARGS(jwks->keys[0].ignored)));
 }
 
 static bool check_patterns(struct apply *apply, const struct issuer *issuer)
@@ -132,26 +128,27 @@ static bool check_patterns(struct apply *apply, const struct issuer *issuer)
         budget_spend(apply, bindings[i].claims.size / BUDGET_JSON_BYTES);
     }
     map_free(&seen);
-    return !error ||
-           reject(apply, OUTCOME_SENSELESS, arena_printf(apply->arena, "bindings[%zu].claims %s", i, error));
+    return !error || apply_invalid(apply, arena_printf(apply->arena, "bindings[%zu].claims %s", i, error));
 }
 
 static bool check_caller(struct apply *apply)
 {
     return !auth_latest_expiry_ms(apply) ||
-           reject(apply, OUTCOME_FORBIDDEN,
-                  SLICE("the issuer would outlive the caller's own credential, which expires; use the admin "
-                        "token, a client certificate or an access token without a ttl"));
+           apply_reject(
+               apply, OUTCOME_FORBIDDEN,
+               SLICE("the issuer would outlive the caller's own credential, which expires; use the admin "
+                     "token, a client certificate or an access token without a ttl"));
 }
 
 static bool check_policy(struct apply *apply, struct slice name)
 {
     struct key key = key_with(KEY_POLICY, name);
     if (rows_has(apply->rows, key_slice(&key))) return auth_may_grant_policy(apply, name);
-    return reject(apply, OUTCOME_POLICY_NOT_FOUND,
-                  arena_printf(apply->arena,
-                               "bindings refers to the policy %.*s, which does not exist; create it first",
-                               SLICE_ARGS(name)));
+    return apply_reject(
+        apply, OUTCOME_POLICY_NOT_FOUND,
+        arena_printf(apply->arena,
+                     "bindings refers to the policy %.*s, which does not exist; create it first",
+                     SLICE_ARGS(name)));
 }
 
 /* A caller that sets the keys can sign a JWT for any binding. The caller must therefore be allowed to
@@ -181,11 +178,12 @@ static bool check_revision(struct apply *apply, const struct issuer *args, uint6
 {
     if ((!args->revision || args->revision == revision) && (!args->if_match || args->if_match == revision))
         return true;
-    return reject(apply, OUTCOME_PRECONDITION_FAILED,
-                  revision ? SLICE("the issuer has changed since the revision in the request; read it again "
-                                   "and repeat your change, or omit the revision to overwrite it")
-                           : SLICE("the request has a revision, but the issuer does not exist; omit the "
-                                   "revision to create it"));
+    return apply_reject(apply, OUTCOME_PRECONDITION_FAILED,
+                        revision
+                            ? SLICE("the issuer has changed since the revision in the request; read it again "
+                                    "and repeat your change, or omit the revision to overwrite it")
+                            : SLICE("the request has a revision, but the issuer does not exist; omit the "
+                                    "revision to create it"));
 }
 
 /* --- scopes --- */

@@ -208,9 +208,8 @@ static void list(struct apply *apply, const void *arguments)
     struct journal_entry *events = arena_alloc(apply->arena, args->limit * sizeof *events), next;
     uint64_t number = UINT64_MAX, last = 0;
     if (args->cursor.size && !number_from_text(args->cursor, &number)) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply, OLD_JOURNAL_CURSOR,
-                                              "cursor is invalid; use the cursor from the previous page")));
+        apply_invalid(apply, slice_text(DETAIL(apply, OLD_JOURNAL_CURSOR,
+                                               "cursor is invalid; use the cursor from the previous page")));
         return;
     }
     *journal = (struct journal){{events, 0}, {0}, apply->index};

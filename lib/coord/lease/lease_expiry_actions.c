@@ -88,10 +88,9 @@ bool lease_on_expire_accepts(struct apply *apply, struct list operations)
     if (!operations.count || !apply->restricted || !rule_holds(apply, RULE_ON_EXPIRE_HAS_COMMAND) ||
         actions_of(apply->arena, operations).count)
         return true;
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                        SLICE("on_expire contains only queries and would have no effect; add a command or "
-                              "leave it out"));
-    return false;
+    return apply_invalid(apply,
+                         SLICE("on_expire contains only queries and would have no effect; add a command or "
+                               "leave it out"));
 }
 
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations)

@@ -106,7 +106,7 @@ static void revoke(struct apply *apply, const void *arguments)
                              : SLICE("the lease had no owner");
     else if (!may_revoke(apply, &row, path))
         return;
-    apply_answer_detail(apply, OUTCOME_NOTHING, NULL, NULL, detail);
+    apply_reject(apply, OUTCOME_NOTHING, detail);
     lease_end(apply, args->id, END_REVOKED);
 }
 

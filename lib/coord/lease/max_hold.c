@@ -21,11 +21,9 @@ bool max_hold_agrees(struct apply *apply, uint64_t requested_ms, uint64_t grante
     struct slice granted = granted_ms
                                ? arena_printf(apply->arena, "max_hold=%llums", (unsigned long long)granted_ms)
                                : SLICE("no max_hold");
-    apply_answer_detail(
-        apply, OUTCOME_SENSELESS, NULL, NULL,
-        arena_printf(apply->arena,
-                     "max_hold cannot be changed: this lease already has the grant with %.*s; "
-                     "omit max_hold, or give up the grant first",
-                     SLICE_ARGS(granted)));
-    return false;
+    return apply_invalid(
+        apply, arena_printf(apply->arena,
+                            "max_hold cannot be changed: this lease already has the grant with %.*s; "
+                            "omit max_hold, or give up the grant first",
+                            SLICE_ARGS(granted)));
 }

@@ -59,19 +59,17 @@ bool object_lease_usable(struct apply *apply, uint64_t lease)
     if (!object_lease_lives(apply, lease)) return false;
     CHECK(lease_get(apply, lease, &row));
     if (row.ttl_ms <= LEASE_TTL_MAX_MS) return true;
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                        SLICE("lease has a TTL of more than one day, so it can hold only keys; use a lease "
-                              "with a TTL of at most one day"));
-    return false;
+    return apply_invalid(apply,
+                         SLICE("lease has a TTL of more than one day, so it can hold only keys; use a lease "
+                               "with a TTL of at most one day"));
 }
 
 bool object_lease_admits(struct apply *apply, uint64_t lease, uint64_t ttl_ms)
 {
     if (!lease) return true;
     if (ttl_ms)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("lease and ttl cannot be combined, because the grant lasts as long as the "
-                                  "lease; omit one of them"));
+        apply_invalid(apply, SLICE("lease and ttl cannot be combined, because the grant lasts as long as the "
+                                   "lease; omit one of them"));
     else if (!object_lease_usable(apply, lease))
         return false;
     else if (!lease_has_capacity(apply, lease))
@@ -92,10 +90,9 @@ bool object_settings_match(struct apply *apply, uint64_t if_match, uint64_t set_
 {
     bool seen = set_revision && if_match >= set_revision && if_match < revision;
     if (!if_match || if_match == revision || (seen && !events_lost(apply->rows, if_match))) return true;
-    apply_answer_detail(apply, OUTCOME_PRECONDITION_FAILED, NULL, NULL,
+    return apply_reject(apply, OUTCOME_PRECONDITION_FAILED,
                         SLICE("the settings have changed since the revision in if_match (If-Match); read "
                               "them again and retry with the new revision"));
-    return false;
 }
 
 bool object_next(struct apply *apply, struct key *from, struct slice *name)

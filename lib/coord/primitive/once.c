@@ -174,9 +174,8 @@ static void begin(struct apply *apply, const void *arguments)
     struct begin_args args = *(const struct begin_args *)arguments;
     struct once once;
     if (args.period_ms && args.window_ms) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("period and window cannot be combined; use period for fixed periods, or "
-                                  "window for a pause after each run"));
+        apply_invalid(apply, SLICE("period and window cannot be combined; use period for fixed periods, or "
+                                   "window for a pause after each run"));
         return;
     }
     if (!object_lease_admits(apply, args.lease, args.ttl_ms)) return;

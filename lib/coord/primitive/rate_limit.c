@@ -214,9 +214,9 @@ static void take(struct apply *apply, const void *arguments)
     bool waits = delay_ms && delay_ms <= args->wait_ms && !apply->in_txn,
          newly_reached = delay_ms && !limit.reached;
     if (args->cost > limit.burst) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("cost exceeds burst (which defaults to rate), so the bucket can never hold "
-                                  "enough tokens; lower cost or raise burst"));
+        apply_invalid(apply,
+                      SLICE("cost exceeds burst (which defaults to rate), so the bucket can never hold "
+                            "enough tokens; lower cost or raise burst"));
         return;
     }
     if (waits && !waiter_has_session(apply, (struct waiter){0, apply->origin, apply->index})) {

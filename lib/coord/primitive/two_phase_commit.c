@@ -131,12 +131,9 @@ static bool set_participants(struct apply *apply, struct list given, struct comm
     commit->participants = (struct list){all, 0};
     for (size_t i = 0; i < given.count; i++) {
         struct slice name = ((const struct slice *)given.items)[i];
-        if (find(commit, name)) {
-            apply_answer_detail(
-                apply, OUTCOME_SENSELESS, NULL, NULL,
-                SLICE("participants contains the same name twice; list each participant once"));
-            return false;
-        }
+        if (find(commit, name))
+            return apply_invalid(
+                apply, SLICE("participants contains the same name twice; list each participant once"));
         all[commit->participants.count++].name = name;
     }
     return true;

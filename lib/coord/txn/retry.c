@@ -244,8 +244,8 @@ static bool is_same_request(const struct retry_row *row, const struct retry_row 
 static void answer_again(struct apply *apply, const struct operation_result *answer)
 {
     if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
-        apply_answer_detail(
-            apply, OUTCOME_LEASE_OVER, NULL, NULL,
+        apply_reject(
+            apply, OUTCOME_LEASE_OVER,
             slice_text(DETAIL(apply, OLD_GRANT_ENDED,
                               "the grant that this Idempotency-Key received has ended, but the other effects "
                               "of the request remain; use a new key to request a new grant")));
@@ -367,11 +367,10 @@ static bool fence_holds(struct apply *apply, const struct guarded_args *args)
         return true;
     }
     if (!lookup.inspected && !access_allows(apply, MAY_READ, lookup.skipped)) return false;
-    apply_answer_detail(apply, OUTCOME_FENCED, NULL, NULL,
+    return apply_reject(apply, OUTCOME_FENCED,
                         arena_printf(apply->arena,
                                      "token %llu is not current on the lock %.*s; nothing was changed",
                                      (unsigned long long)args->fence_token, SLICE_ARGS(args->fence_lock)));
-    return false;
 }
 
 static void run_once(struct apply *apply, const struct guarded_args *args, const struct operation_item *item)

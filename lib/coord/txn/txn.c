@@ -376,16 +376,16 @@ static void take_back(struct apply *apply, const struct apply *before)
 static void refuse(struct apply *apply, const struct txn_refusal *refusal)
 {
     if (refusal == &too_large)
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
+        apply_invalid(
+            apply,
             slice_text(DETAIL(
                 apply, OLD_TXN_RESULTS,
                 "the results exceed 4 MiB in total, so nothing was changed; read less in one transaction")));
     else if (refusal == &too_much)
-        apply_answer_detail(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
-                            slice_text(DETAIL(apply, OLD_TXN_BUDGET,
-                                              "the transaction reads or changes too much data, so nothing "
-                                              "was changed; split it, or move lists and counts out of it")));
+        apply_reject(apply, OUTCOME_BUDGET_EXCEEDED,
+                     slice_text(DETAIL(apply, OLD_TXN_BUDGET,
+                                       "the transaction reads or changes too much data, so nothing "
+                                       "was changed; split it, or move lists and counts out of it")));
     else
         apply_answer(apply, OUTCOME_TXN_REFUSED, &refused_record, refusal);
 }
@@ -396,7 +396,7 @@ static void txn(struct apply *apply, const void *arguments)
     size_t count = 0;
     struct slice why = senseless(apply, args, 1, &count);
     if (why.size) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
+        apply_invalid(apply, why);
         return;
     }
     struct decisions decisions = {.count = 0};
@@ -426,7 +426,7 @@ bool txn_accepts(struct apply *apply, struct list together)
     const struct txn_args args = {.then = together};
     size_t count = 0;
     struct slice why = senseless(apply, &args, 1, &count);
-    if (why.size) apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
+    if (why.size) apply_invalid(apply, why);
     return !why.size && access_admits(apply, &txn_primitive.operations[OP_TXN], &args);
 }
 

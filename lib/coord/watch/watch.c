@@ -349,7 +349,7 @@ static void refuse(struct apply *apply, struct slice text)
     for (size_t i = 0; (kind = kind_at(i, apply->level)); i++)
         buffer_printf(&why, "%s:NAME:%s%s, ", kind->type, kind->what, behind[kind->takes]);
     buffer_add_text(&why, "revision:N");
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, arena_copy(apply->arena, buffer_slice(&why)));
+    apply_invalid(apply, arena_copy(apply->arena, buffer_slice(&why)));
     buffer_free(&why);
 }
 

@@ -10,7 +10,7 @@ void election_refuse(struct election *election, enum outcome outcome, uint64_t p
 
 void election_senseless(struct apply *apply, const char *why)
 {
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+    apply_invalid(apply, slice_text(why));
 }
 
 void election_proclaim_value(struct election *election, struct slice value)

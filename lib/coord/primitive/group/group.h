@@ -436,6 +436,13 @@ extern const struct record group_name_record, group_member_record;
 extern const struct record group_refused_record;
 void group_refuse(struct group *group, const struct member *member, enum outcome outcome,
                   struct slice detail);
+/* Loads the group. If it does not exist, responds with an error and returns false. */
+static inline bool group_require(struct group *group, struct apply *apply, struct slice name)
+{
+    group_load(group, apply, name);
+    if (!group->exists) group_refuse(group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
+    return group->exists;
+}
 /* Finds the member if this is its current token. If the member is unknown, fenced or gone, responds with
  * an error and returns false. */
 bool group_member_is(struct group *group, struct slice id, uint64_t token, struct member *member);

@@ -116,10 +116,8 @@ void group_broadcast_get(struct apply *apply, const void *arguments)
     const struct get_args *args = arguments;
     struct group group;
     struct broadcast broadcast;
-    group_load(&group, apply, args->group);
-    if (!group.exists)
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    else if (!broadcast_get(&group, args->number, &broadcast))
+    if (!group_require(&group, apply, args->group)) return;
+    if (!broadcast_get(&group, args->number, &broadcast))
         group_refuse(&group, NULL, OUTCOME_BROADCAST_NOT_FOUND, slice_of(NULL, 0));
     else
         apply_answer(apply,
@@ -166,11 +164,7 @@ void group_broadcasts(struct apply *apply, const void *arguments)
     const struct list_args *args = arguments;
     struct group group;
     struct broadcast broadcast;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     struct list_result *result = arena_alloc(apply->arena, sizeof *result);
     struct view *views = arena_alloc(apply->arena, group.row.broadcasts * sizeof *views);
     struct key from = broadcast_key(KEY_BROADCAST, args->group, 0);

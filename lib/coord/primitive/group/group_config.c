@@ -153,11 +153,7 @@ void group_patch(struct apply *apply, const void *arguments)
     struct put_args *args = arena_alloc(apply->arena, sizeof *args);
     struct group group;
     *args = *(const struct put_args *)arguments;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     record_complete(&group_patch_record, args, &(struct put_args){args->group, .config = group.config});
     group_put(apply, args);
 }
@@ -214,11 +210,9 @@ void group_delete(struct apply *apply, const void *arguments)
 {
     const struct delete_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
+    if (!group_require(&group, apply, args->group)) return;
     uint64_t up = group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT];
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    } else if (!args->force && up) {
+    if (!args->force && up) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY, slice_of(NULL, 0));
     } else if (!rejects_large_delete(&group, up)) {
         group.config.leader = false;
@@ -252,11 +246,7 @@ void group_force(struct apply *apply, const void *arguments)
 {
     const struct group_name_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     struct forced *result = arena_alloc(apply->arena, sizeof *result);
     *result = (struct forced){.group = args->group, .failed = group_force_guarded(&group)};
     result->left = group.row.guarded;

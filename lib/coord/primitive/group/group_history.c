@@ -319,11 +319,7 @@ void group_history(struct apply *apply, const void *arguments)
     struct member member;
     struct slice id;
     struct sums sums = {.below_3 = !rule_holds(apply, RULE_HISTORY_DAYS_EXACT)};
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     if (args->id.size && !member_find(&group, args->id, &member)) {
         group_refuse(&group, &(struct member){.id = args->id}, OUTCOME_MEMBER_UNKNOWN, slice_of(NULL, 0));
         return;

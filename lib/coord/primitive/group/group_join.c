@@ -272,8 +272,8 @@ void group_join(struct apply *apply, const void *arguments)
     struct group group;
     struct member member = {0};
     if (args->token && args->health) {
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
+        apply_invalid(
+            apply,
             SLICE("initial_health cannot be combined with token; report health in heartbeats instead"));
         return;
     }

@@ -185,10 +185,8 @@ void group_leader_ack(struct apply *apply, const void *arguments)
 {
     const struct ack_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    } else if (group.row.leader.size && args->token == group.row.leader_token) {
+    if (!group_require(&group, apply, args->group)) return;
+    if (group.row.leader.size && args->token == group.row.leader_token) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
                      SLICE("token belongs to the current group leader, which has not been asked to stop; "
                            "drain the member first, or have it leave"));

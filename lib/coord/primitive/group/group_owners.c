@@ -139,11 +139,7 @@ void group_owners(struct apply *apply, const void *arguments)
 {
     const struct owners_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     if (!apply->heartbeats) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
                      SLICE("only the Raft leader can compute owners; omit consistency=stale"));

@@ -403,10 +403,8 @@ void group_pick(struct apply *apply, const void *arguments)
 {
     const struct pick_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    } else if (!apply->heartbeats) {
+    if (!group_require(&group, apply, args->group)) return;
+    if (!apply->heartbeats) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
                      SLICE("only the Raft leader can pick members; omit consistency=stale"));
     } else if ((args->policy == POLICY_HASH) != (args->key.size > 0)) {

@@ -85,15 +85,10 @@ void group_report(struct apply *apply, const void *arguments)
     const struct result *results = args->results.items;
     struct group group;
     if (!apply->writable_heartbeats) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("only the Raft leader can record reports; omit consistency=stale"));
+        apply_invalid(apply, SLICE("only the Raft leader can record reports; omit consistency=stale"));
         return;
     }
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     struct reported *reported = arena_alloc(apply->arena, sizeof *reported);
     struct slice *unknown = arena_alloc(apply->arena, args->results.count * sizeof *unknown);
     struct refused *refused = arena_alloc(apply->arena, args->results.count * sizeof *refused);

@@ -360,11 +360,7 @@ void group_shards(struct apply *apply, const void *arguments)
     const struct shards_args *args = arguments;
     struct group group;
     struct shard shard;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     struct shards *result = arena_alloc(apply->arena, sizeof *result);
     struct shard_view *views = arena_alloc(apply->arena, group.row.shards * sizeof *views);
     *result = (struct shards){.group = args->group,
@@ -427,10 +423,8 @@ void group_shard_ack(struct apply *apply, const void *arguments)
     const struct ack_args *args = arguments;
     struct group group;
     struct shard shard;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    } else if (args->number >= group.row.shards) {
+    if (!group_require(&group, apply, args->group)) return;
+    if (args->number >= group.row.shards) {
         group_refuse(&group, NULL, OUTCOME_SHARD_NOT_FOUND, slice_of(NULL, 0));
     } else {
         CHECK(shard_get(&group, args->number, &shard));

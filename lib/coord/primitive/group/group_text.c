@@ -161,13 +161,6 @@ static void write_server(struct buffer *buffer, const struct member *member)
                       (unsigned long long)(member->weight ? member->weight : 1));
 }
 
-static bool find_group(struct group *group, struct apply *apply, struct slice name)
-{
-    group_load(group, apply, name);
-    if (!group->exists) group_refuse(group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    return group->exists;
-}
-
 void group_nginx(struct apply *apply, const void *arguments)
 {
     const struct group_name_args *args = arguments;
@@ -179,7 +172,7 @@ void group_nginx(struct apply *apply, const void *arguments)
         group_nginx_below_3(apply, arguments);
         return;
     }
-    if (!find_group(&group, apply, args->group)) return;
+    if (!group_require(&group, apply, args->group)) return;
     enum standing until = listed_until(&group);
     struct upstream upstream = upstream_of(&group);
     while (next(&upstream, &member)) {
@@ -236,7 +229,7 @@ void group_http_sd(struct apply *apply, const void *arguments)
         group_http_sd_below_3(apply, arguments);
         return;
     }
-    if (!find_group(&group, apply, args->group)) return;
+    if (!group_require(&group, apply, args->group)) return;
     json_open(&json, '[');
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         struct key from = member_first(args->group, states[i], slice_of(NULL, 0));

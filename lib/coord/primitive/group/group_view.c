@@ -68,11 +68,8 @@ void group_get(struct apply *apply, const void *arguments)
 {
     const struct group_name_args *args = arguments;
     struct group group;
-    group_load(&group, apply, args->group);
-    if (group.exists)
+    if (group_require(&group, apply, args->group))
         apply_answer(apply, OUTCOME_OK, &group_view_record, group_view_of(&group));
-    else
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
 }
 
 const struct record group_list_args_record = PAGE_ARGS("group_list_args");
@@ -207,10 +204,8 @@ void group_get_member(struct apply *apply, const void *arguments)
     const struct group_member_args *args = arguments;
     struct group group;
     struct member member;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    } else if (!member_find(&group, args->id, &member)) {
+    if (!group_require(&group, apply, args->group)) return;
+    if (!member_find(&group, args->id, &member)) {
         group_refuse(&group, &(struct member){.id = args->id}, OUTCOME_MEMBER_UNKNOWN, slice_of(NULL, 0));
     } else {
         struct member_view *view = arena_alloc(apply->arena, sizeof *view);
@@ -294,11 +289,7 @@ void group_members(struct apply *apply, const void *arguments)
     struct group group;
     struct member member;
     struct slice id;
-    group_load(&group, apply, args->group);
-    if (!group.exists) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-        return;
-    }
+    if (!group_require(&group, apply, args->group)) return;
     struct members *members = arena_alloc(apply->arena, sizeof *members);
     *members = (struct members){
         .page = *page_new(apply, &args->page, key_named(KEY_MEMBER, args->group), sizeof(struct member_view)),

@@ -55,15 +55,9 @@ static const struct field put_result_fields[] = {
 };
 static const struct record put_result_record = RECORD("kv_put_result", kv_put_result, put_result_fields);
 
-static bool refuse(struct apply *apply, struct slice why)
-{
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
-    return false;
-}
-
 bool kv_refuse_second_change(struct apply *apply)
 {
-    return refuse(
+    return apply_invalid(
         apply,
         slice_text(DETAIL(
             apply, OLD_DUPLICATE_KEY,
@@ -73,18 +67,20 @@ bool kv_refuse_second_change(struct apply *apply)
 static bool sensible(struct apply *apply, const struct kv_put_args *args)
 {
     if (args->ttl_ms && args->lease)
-        return refuse(apply, slice_text(DETAIL(apply, OLD_KEY_TTL,
+        return apply_invalid(apply,
+                             slice_text(DETAIL(apply, OLD_KEY_TTL,
                                                "lease and ttl cannot be combined, because a key expires with "
                                                "its lease; set only one of them")));
     if ((args->if_match || args->if_exists) && args->if_none_match)
-        return refuse(apply, slice_text(DETAIL(apply, OLD_KEY_CONDITIONS,
+        return apply_invalid(apply,
+                             slice_text(DETAIL(apply, OLD_KEY_CONDITIONS,
                                                "if_none_match requires a missing key, but if_match and "
                                                "if_exists require an existing one; set only one of them")));
     if (args->ignore_value && args->value.size)
-        return refuse(apply, SLICE("ignore_value keeps the current value; send no value with it"));
+        return apply_invalid(apply, SLICE("ignore_value keeps the current value; send no value with it"));
     if (args->ignore_lease && (args->lease || args->ttl_ms))
-        return refuse(apply,
-                      SLICE("ignore_lease keeps the current lease; send neither lease nor ttl with it"));
+        return apply_invalid(
+            apply, SLICE("ignore_lease keeps the current lease; send neither lease nor ttl with it"));
     return true;
 }
 

@@ -222,7 +222,7 @@ void kv_compare(struct apply *apply, const void *arguments)
     args->revision = not_lost(apply, args, args->revision);
     args->create_revision = not_lost(apply, args, args->create_revision);
     if (why.size)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
+        apply_invalid(apply, why);
     else if (args->key.size)
         compare_key(apply, args, target);
     else

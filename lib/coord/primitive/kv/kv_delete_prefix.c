@@ -109,9 +109,8 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
     const struct kv_delete_prefix_args *args = arguments;
     struct kv_delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
     if (!args->prefix.size && !args->from.size && !args->to.size) {
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
-            slice_text(DETAIL(apply, OLD_NO_KEYS, "no keys are selected; set prefix, from or to")));
+        apply_invalid(apply,
+                      slice_text(DETAIL(apply, OLD_NO_KEYS, "no keys are selected; set prefix, from or to")));
         return;
     }
     if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))

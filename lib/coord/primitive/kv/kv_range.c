@@ -253,8 +253,7 @@ void kv_range(struct apply *apply, const void *arguments)
 {
     const struct kv_range_args *args = arguments;
     if (args->key.size && (args->prefix.size || args->from.size || args->to.size)) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("set either key, or a range with prefix, from and to, but not both"));
+        apply_invalid(apply, SLICE("set either key, or a range with prefix, from and to, but not both"));
         return;
     }
     if (!is_readable(apply, args)) return;

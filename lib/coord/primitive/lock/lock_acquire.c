@@ -91,7 +91,7 @@ static bool sensible(struct apply *apply, const struct acquire_args *args)
     else if (args->reentrant && !args->lease)
         why = DETAIL(apply, OLD_REENTRANT, "reentrant requires lease; create a lease and pass its ID");
     if (why)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+        apply_invalid(apply, slice_text(why));
     else if (semaphore && args->permits > args->limit)
         apply_answer(apply, OUTCOME_PERMITS_EXCEED_LIMIT, NULL, NULL);
     else
@@ -418,8 +418,8 @@ void lock_acquire(struct apply *apply, const void *arguments)
     struct lock_request request = request_of(apply, args);
     if (!sensible(apply, args) || (args->lease && !object_lease_usable(apply, args->lease))) return;
     if (request.takes_over && !request.attributes.owner.size) {
-        apply_answer_detail(
-            apply, OUTCOME_SENSELESS, NULL, NULL,
+        apply_invalid(
+            apply,
             slice_text(DETAIL(apply, OLD_TAKEOVER,
                               "on_conflict=takeover requires owner; pass the owner of the hold to replace")));
         return;

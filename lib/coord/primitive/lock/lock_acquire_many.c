@@ -114,10 +114,9 @@ static bool common_timer(struct apply *apply, const struct holds *holds, const s
             return false;
         if (!*timer) *timer = holder->max_hold_timer;
         if (!holder->max_hold_timer || holder->max_hold_timer == *timer) continue;
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("names lists locks that this lease acquired separately, each with its own "
-                                  "max_hold; request them separately"));
-        return false;
+        return apply_invalid(apply,
+                             SLICE("names lists locks that this lease acquired separately, each with its own "
+                                   "max_hold; request them separately"));
     }
     return true;
 }
@@ -346,7 +345,7 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
     const struct acquire_args *args = arguments;
     const char *why = senseless(apply, args);
     if (why) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+        apply_invalid(apply, slice_text(why));
         return;
     }
     if (args->lease && !object_lease_usable(apply, args->lease)) return;

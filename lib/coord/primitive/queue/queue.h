@@ -218,6 +218,13 @@ struct queue {
 
 /* --- queue_row.c --- */
 void queue_load(struct queue *queue, struct apply *apply, struct slice name);
+/* Loads the queue. If it does not exist, responds with an error and returns false. */
+static inline bool queue_require(struct queue *queue, struct apply *apply, struct slice name)
+{
+    queue_load(queue, apply, name);
+    if (!queue->exists) apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
+    return queue->exists;
+}
 /* Saves the queue and the statistics of the current minute, if the queue has changed. */
 void queue_save(struct queue *queue);
 uint64_t queue_live(const struct queue_row *row);  /* Counts the tasks that are not in a terminal state. */

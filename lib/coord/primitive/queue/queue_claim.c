@@ -195,10 +195,9 @@ const struct operation_result *queue_finished_only(struct apply *apply, const st
 static bool usable(struct apply *apply, const struct claim_ask *request)
 {
     if (request->lease && request->ttl_ms)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply, OLD_CLAIM_TTL,
-                                              "lease and ttl cannot be combined, because a claim lasts as "
-                                              "long as its lease; specify only one of them")));
+        apply_invalid(apply, slice_text(DETAIL(apply, OLD_CLAIM_TTL,
+                                               "lease and ttl cannot be combined, because a claim lasts as "
+                                               "long as its lease; specify only one of them")));
     else if (!request->lease)
         return true;
     else if (object_lease_usable(apply, request->lease)) {

@@ -136,11 +136,6 @@ const struct record queue_task_args_record = RECORD("queue_task", queue_task_arg
 
 /* --- put --- */
 
-static void refuse(struct apply *apply, enum outcome outcome, struct slice detail)
-{
-    apply_answer_detail(apply, outcome, NULL, NULL, detail);
-}
-
 /* Empty: it makes sense. */
 static struct slice senseless(const struct apply *apply, const struct put_args *args)
 {
@@ -215,14 +210,15 @@ static void put(struct apply *apply, const struct put_args *args, bool names_dea
     if (!object_settings_match(apply, args->if_match, queue.row.set_revision, queue.row.revision)) return;
     if (!may_send_to(&queue, args->config.dead_letter)) return;
     if (wrong.size) {
-        refuse(apply, OUTCOME_SENSELESS, wrong);
+        apply_invalid(apply, wrong);
     } else if (ages && queue.row.counts[TASK_READY] > AGAIN_MAX) {
-        refuse(apply, OUTCOME_QUEUE_NOT_EMPTY,
-               arena_printf(apply->arena,
-                            DETAIL(apply, OLD_AGING,
-                                   "aging can only be changed while at most %d tasks are ready; retry when "
-                                   "the backlog is smaller"),
-                            AGAIN_MAX));
+        apply_reject(
+            apply, OUTCOME_QUEUE_NOT_EMPTY,
+            arena_printf(apply->arena,
+                         DETAIL(apply, OLD_AGING,
+                                "aging can only be changed while at most %d tasks are ready; retry when "
+                                "the backlog is smaller"),
+                         AGAIN_MAX));
     } else {
         if (names_dead_letter) take_dead_letter_caller(&queue, args->config.dead_letter);
         set(&queue, args);
@@ -239,11 +235,7 @@ void queue_patch(struct apply *apply, const void *arguments)
 {
     struct put_args args = *(const struct put_args *)arguments;
     struct queue queue;
-    queue_load(&queue, apply, args.queue);
-    if (!queue.exists) {
-        apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-        return;
-    }
+    if (!queue_require(&queue, apply, args.queue)) return;
     bool names_dead_letter =
         args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
     record_complete(&queue_patch_record, &args, &(struct put_args){args.queue, .config = queue.config});
@@ -252,17 +244,10 @@ void queue_patch(struct apply *apply, const void *arguments)
 
 /* --- pause, resume, drain --- */
 
-static bool load(struct queue *queue, struct apply *apply, struct slice name)
-{
-    queue_load(queue, apply, name);
-    if (!queue->exists) apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-    return queue->exists;
-}
-
 static void turn(struct apply *apply, const struct queue_name_args *args, bool pause, bool drain)
 {
     struct queue queue;
-    if (!load(&queue, apply, args->queue)) return;
+    if (!queue_require(&queue, apply, args->queue)) return;
     if (queue.row.paused != pause || queue.row.draining != drain) {
         queue.row.paused = pause;
         queue.row.draining = drain;
@@ -365,10 +350,10 @@ void queue_delete(struct apply *apply, const void *arguments)
 {
     const struct delete_args *args = arguments;
     struct queue queue;
-    if (!load(&queue, apply, args->queue)) return;
+    if (!queue_require(&queue, apply, args->queue)) return;
     uint64_t count = queue_count(&queue.row);
     if (queue_live(&queue.row) && !args->force) {
-        refuse(apply, OUTCOME_QUEUE_NOT_EMPTY, (struct slice){0});
+        apply_reject(apply, OUTCOME_QUEUE_NOT_EMPTY, (struct slice){0});
         return;
     }
     struct slice why =
@@ -380,7 +365,7 @@ void queue_delete(struct apply *apply, const void *arguments)
                   (unsigned long long)count, QUEUE_MANY_MAX)
             : tied(&queue);
     if (why.size) {
-        refuse(apply, OUTCOME_QUEUE_NOT_EMPTY, why);
+        apply_reject(apply, OUTCOME_QUEUE_NOT_EMPTY, why);
         return;
     }
     queue_waiters_end(&queue, OUTCOME_QUEUE_NOT_FOUND);

@@ -417,11 +417,6 @@ static const char *senseless(const struct apply *apply, const struct task_spec *
     return NULL;
 }
 
-static void refuse_senseless(struct apply *apply, struct slice why)
-{
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
-}
-
 static struct task_spec spec_of(const struct enqueue_args *args)
 {
     struct task_spec spec = args->spec;
@@ -438,7 +433,7 @@ void queue_enqueue_one(struct apply *apply, const void *arguments)
     struct slice detail;
     struct queue queue;
     if (why) {
-        refuse_senseless(apply, slice_text(why));
+        apply_invalid(apply, slice_text(why));
         return;
     }
     queue_load(&queue, apply, args->queue);
@@ -521,8 +516,8 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
     const struct enqueue_args *items = args->tasks.items;
     size_t needed = 0;
     if (!args->tasks.count)
-        refuse_senseless(
-            apply, slice_text(DETAIL(apply, OLD_NO_TASKS, "tasks is empty; specify at least one task")));
+        apply_invalid(apply,
+                      slice_text(DETAIL(apply, OLD_NO_TASKS, "tasks is empty; specify at least one task")));
     for (size_t i = 0; i < args->tasks.count; i++) {
         const char *why = senseless(apply, &items[i].spec);
         needed += items[i].spec.after.count;
@@ -530,8 +525,7 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
             why = DETAIL(apply, OLD_AFTER_SIZE,
                          "the after lists of the batch have more than 10,000 IDs in total; split the batch");
         if (!why) continue;
-        refuse_senseless(apply, naming(apply, i, slice_text(why)));
-        return false;
+        return apply_invalid(apply, naming(apply, i, slice_text(why)));
     }
     return args->tasks.count;
 }

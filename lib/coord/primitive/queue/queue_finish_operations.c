@@ -187,10 +187,10 @@ void queue_fail(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     if (args->failing.permanent && args->failing.retry_after_ms) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply, OLD_PERMANENT,
-                                              "permanent and retry_after cannot be combined, because a "
-                                              "permanent failure is not retried; specify only one of them")));
+        apply_invalid(apply,
+                      slice_text(DETAIL(apply, OLD_PERMANENT,
+                                        "permanent and retry_after cannot be combined, because a "
+                                        "permanent failure is not retried; specify only one of them")));
         return;
     }
     if (!claim_load(apply, &args->claim, &queue, &task)) return;
@@ -353,8 +353,7 @@ void queue_cancel(struct apply *apply, const void *arguments)
     struct task task;
     queue_load(&queue, apply, args->queue);
     if (args->token && args->if_unclaimed) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("token and if_unclaimed cannot be combined; specify only one of them"));
+        apply_invalid(apply, SLICE("token and if_unclaimed cannot be combined; specify only one of them"));
     } else if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue.name)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_NOT_FOUND);
     } else if (task_is_terminal(task.state)) {

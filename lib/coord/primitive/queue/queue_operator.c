@@ -78,7 +78,7 @@ const struct record queue_redriven_record = RECORD("queue_redriven", many_result
 
 static void refuse(struct apply *apply, enum outcome outcome, const char *detail)
 {
-    apply_answer_detail(apply, outcome, NULL, NULL, slice_text(detail));
+    apply_reject(apply, outcome, slice_text(detail));
 }
 
 static struct many_result *result_of(struct apply *apply, const struct many_args *args)
@@ -158,11 +158,7 @@ void queue_purge(struct apply *apply, const void *arguments)
     const struct many_args *args = arguments;
     struct queue queue;
     struct task_scan scan;
-    queue_load(&queue, apply, args->queue);
-    if (!queue.exists) {
-        apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-        return;
-    }
+    if (!queue_require(&queue, apply, args->queue)) return;
     if (!task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
         refuse(apply, OUTCOME_SENSELESS,
                DETAIL(apply, OLD_PURGE_CURSOR,
@@ -363,11 +359,7 @@ void queue_redrive(struct apply *apply, const void *arguments)
     struct task_scan scan;
     struct redrive redrive = {.queue = &queue, .looked = &scan.looked, .force = args->force};
     struct many_result *result = result_of(apply, args);
-    queue_load(&queue, apply, args->queue);
-    if (!queue.exists) {
-        apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-        return;
-    }
+    if (!queue_require(&queue, apply, args->queue)) return;
     if (args->id.size && args->which) {
         refuse(apply, OUTCOME_SENSELESS, "id and state cannot be combined; specify only one of them");
         return;

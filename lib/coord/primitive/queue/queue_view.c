@@ -239,13 +239,6 @@ const void *queue_shown(struct queue *queue)
     return view_of(queue);
 }
 
-static bool find(struct queue *queue, struct apply *apply, struct slice name)
-{
-    queue_load(queue, apply, name);
-    if (!queue->exists) apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-    return queue->exists;
-}
-
 struct get_args {
     struct slice queue;
     bool minutes;
@@ -261,7 +254,7 @@ void queue_get(struct apply *apply, const void *arguments)
 {
     const struct get_args *args = arguments;
     struct queue queue;
-    if (!find(&queue, apply, args->queue)) return;
+    if (!queue_require(&queue, apply, args->queue)) return;
     struct queue_view *view = view_of(&queue);
     if (args->minutes) view->minutes = minutes_of(&queue);
     apply_answer(apply, OUTCOME_OK, &queue_view_record, view);
@@ -333,7 +326,7 @@ void queue_list_workers(struct apply *apply, const void *arguments)
     const struct worker_args *args = arguments;
     struct queue queue;
     struct slice name;
-    if (!find(&queue, apply, args->queue)) return;
+    if (!queue_require(&queue, apply, args->queue)) return;
     struct page *page =
         page_new(apply, &args->page, key_named(KEY_WORKER, args->queue), sizeof(struct worker_view));
     struct worker_view *views = page->items.items;

@@ -516,10 +516,9 @@ void queue_list_tasks(struct apply *apply, const void *arguments)
     if (!queue.exists) {
         apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
     } else if (!fill_page(page, &queue, args)) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            slice_text(DETAIL(apply, OLD_TASKS_CURSOR,
-                                              "cursor is not valid for this list; pass the cursor of the "
-                                              "previous page, with the same state")));
+        apply_invalid(apply, slice_text(DETAIL(apply, OLD_TASKS_CURSOR,
+                                               "cursor is not valid for this list; pass the cursor of the "
+                                               "previous page, with the same state")));
     } else {
         apply_answer(apply, OUTCOME_OK, &task_list_record, page);
     }

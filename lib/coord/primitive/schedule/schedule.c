@@ -158,7 +158,7 @@ static void put(struct apply *apply, const void *arguments)
     config->if_match = 0;
     const char *why = nonsense(apply, config);
     if (why) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+        apply_invalid(apply, slice_text(why));
         return;
     }
     struct slice queue = arena_printf(apply->arena, "/queues/%.*s", SLICE_ARGS(config->queue));
@@ -277,7 +277,7 @@ static void run(struct apply *apply, const void *arguments)
     enum outcome outcome = schedule_run_now(&schedule, &made, &detail);
     schedule_save(&schedule);
     if (outcome != OUTCOME_CREATED && outcome != OUTCOME_OK) {
-        apply_answer_detail(apply, outcome, NULL, NULL, detail);
+        apply_reject(apply, outcome, detail);
         return;
     }
     struct run_result *result = arena_alloc(apply->arena, sizeof *result);
