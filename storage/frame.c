@@ -62,14 +62,6 @@ void segment_header_encode(const struct segment_header *header, struct buffer *o
     memcpy(out->data + begin + HEADER_CRC_AT, &crc, sizeof crc);
 }
 
-static bool take_text(struct slice *from, char *text, size_t size)
-{
-    struct slice bytes;
-    if (!take_bytes(from, size, &bytes)) return false;
-    memcpy(text, bytes.data, size);
-    return memchr(text, 0, size) != NULL;
-}
-
 static bool take_config(struct slice *from, struct raft_config *config)
 {
     uint32_t size;
@@ -90,8 +82,8 @@ static bool take_header(struct slice rest, struct segment_header *header)
 {
     return take_u64le(&rest, &header->number) && take_u64le(&rest, &header->segment_bytes) &&
            take_u64le(&rest, &header->identity.cluster) && take_u64le(&rest, &header->identity.node) &&
-           take_text(&rest, header->identity.name, sizeof header->identity.name) &&
-           take_text(&rest, header->state_dir, sizeof header->state_dir) &&
+           take_padded_text(&rest, header->identity.name, sizeof header->identity.name) &&
+           take_padded_text(&rest, header->state_dir, sizeof header->state_dir) &&
            take_u64le(&rest, &header->frame_number) && take_u32le(&rest, &header->frame_crc) &&
            take_u32le(&rest, &header->base_chain) && take_u64le(&rest, &header->base_index) &&
            take_u64le(&rest, &header->base_term) && take_hard(&rest, &header->hard) &&

@@ -26,16 +26,10 @@ void chunk_add_head(struct buffer *chunk, const struct snapshot_place *place)
     raft_config_encode(&place->config, chunk);
 }
 
-static void add_sized(struct buffer *chunk, struct slice bytes)
-{
-    buffer_add_varint(chunk, bytes.size);
-    buffer_add_slice(chunk, bytes);
-}
-
 void chunk_add_row(struct buffer *chunk, struct slice key, struct slice value)
 {
-    add_sized(chunk, key);
-    add_sized(chunk, value);
+    buffer_add_sized(chunk, key);
+    buffer_add_sized(chunk, value);
 }
 
 void chunk_add_end(struct buffer *chunk, uint64_t rows, uint64_t digest)
@@ -76,12 +70,6 @@ bool chunk_take_head(struct slice chunk, struct snapshot_place *place)
         return false;
     place->chain = (uint32_t)chain;
     return place->index && place->term && raft_config_decode(chunk, &place->config);
-}
-
-static bool take_sized(struct slice *from, struct slice *bytes)
-{
-    uint64_t size;
-    return take_varint(from, &size) && size <= from->size && take_bytes(from, (size_t)size, bytes);
 }
 
 bool chunk_take_row(struct slice *chunk, struct slice *key, struct slice *value)

@@ -34,14 +34,6 @@ void peer_greeting_encode(const struct peer_greeting *greeting, struct buffer *o
     CHECK(out->size - begin == PEER_GREETING_SIZE);
 }
 
-static bool take_text(struct slice *from, char *text, size_t size)
-{
-    struct slice bytes;
-    if (!take_bytes(from, size, &bytes)) return false;
-    memcpy(text, bytes.data, size);
-    return memchr(text, 0, size) != NULL;
-}
-
 bool peer_greeting_begins(struct slice bytes)
 {
     return memcmp(bytes.data, magic, bytes.size < sizeof magic ? bytes.size : sizeof magic) == 0;
@@ -66,8 +58,8 @@ bool peer_greeting_decode(struct slice bytes, struct peer_greeting *greeting)
         !take_u32le(&rest, &flags) || flags > 1 || !take_u64le(&rest, &greeting->cluster) ||
         !take_u64le(&rest, &greeting->from) || !take_u64le(&rest, &greeting->to) ||
         !take_bytes(&rest, PEER_NONCE_SIZE, &nonce) ||
-        !take_text(&rest, greeting->name, sizeof greeting->name) ||
-        !take_text(&rest, greeting->address, sizeof greeting->address) || !take_u32le(&rest, &crc))
+        !take_padded_text(&rest, greeting->name, sizeof greeting->name) ||
+        !take_padded_text(&rest, greeting->address, sizeof greeting->address) || !take_u32le(&rest, &crc))
         return false;
     greeting->secret = flags == 1;
     greeting->level = bytes.data[LEVEL_AT];

@@ -55,6 +55,13 @@ static inline void buffer_add_varint(struct buffer *buffer, uint64_t value)
     buffer->size += (size_t)(at - start);
 }
 
+/* Appends the size as a varint, followed by the bytes. */
+static inline void buffer_add_sized(struct buffer *buffer, struct slice bytes)
+{
+    buffer_add_varint(buffer, bytes.size);
+    buffer_add_slice(buffer, bytes);
+}
+
 /* Appends the number in decimal digits. */
 void buffer_add_decimal(struct buffer *buffer, uint64_t value);
 
@@ -83,5 +90,21 @@ bool take_u32le(struct slice *from, uint32_t *value);
 bool take_u64le(struct slice *from, uint64_t *value);
 bool take_u64be(struct slice *from, uint64_t *value);
 bool take_bytes(struct slice *from, size_t size, struct slice *bytes);
+
+/* Reads what buffer_add_sized wrote. This and the next function may consume bytes even if they fail. */
+static inline bool take_sized(struct slice *from, struct slice *bytes)
+{
+    uint64_t size;
+    return take_varint(from, &size) && size <= from->size && take_bytes(from, (size_t)size, bytes);
+}
+
+/* Copies a string that is padded to `size` bytes. Fails if it has no NUL. */
+static inline bool take_padded_text(struct slice *from, char *text, size_t size)
+{
+    struct slice bytes;
+    if (!take_bytes(from, size, &bytes)) return false;
+    memcpy(text, bytes.data, size);
+    return memchr(text, 0, size) != NULL;
+}
 
 #endif

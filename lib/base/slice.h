@@ -69,6 +69,28 @@ static inline struct slice slice_take_until(struct slice *text, char end)
     return taken;
 }
 
+/* Consumes the first byte if it is one of `any`. */
+static inline bool slice_take_any(struct slice *text, const char *any)
+{
+    if (!text->size || !text->data[0] || !strchr(any, text->data[0])) return false;
+    *text = slice_skip(*text, 1);
+    return true;
+}
+
+static inline bool slice_starts_with_digit(struct slice text)
+{
+    return text.size && text.data[0] >= '0' && text.data[0] <= '9';
+}
+
+/* Consumes up to `digits` decimal digits and returns their value, or 0 if there are none. */
+static inline uint64_t slice_take_number(struct slice *text, size_t digits)
+{
+    uint64_t number = 0;
+    for (; digits && slice_starts_with_digit(*text); digits--, *text = slice_skip(*text, 1))
+        number = number * 10 + (uint64_t)(text->data[0] - '0');
+    return number;
+}
+
 /* Returns the value of a hexadecimal digit, or -1 for any other byte. */
 static inline int hex_value(uint8_t digit)
 {

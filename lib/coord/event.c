@@ -87,8 +87,7 @@ static void encode(const struct event *event, uint64_t level, struct buffer *out
 {
     buffer_add_byte(out, event->primitive->code);
     buffer_add_byte(out, event->kind->code);
-    buffer_add_varint(out, event->path.size);
-    buffer_add_slice(out, event->path);
+    buffer_add_sized(out, event->path);
     record_encode_sized(event->kind->kept, event->data, level, out);
 }
 
@@ -98,9 +97,7 @@ struct event *event_decode(struct arena *arena, struct slice *from)
 {
     struct event *event = arena_alloc(arena, sizeof *event);
     struct slice codes, record;
-    uint64_t size;
-    if (!take_bytes(from, 2, &codes) || !take_varint(from, &size) || !take_bytes(from, size, &event->path) ||
-        !take_varint(from, &size) || !take_bytes(from, size, &record))
+    if (!take_bytes(from, 2, &codes) || !take_sized(from, &event->path) || !take_sized(from, &record))
         event_row_damaged();
     event->primitive = primitive_by_code(codes.data[0]);
     for (size_t i = 0; event->primitive && i < event->primitive->event_count; i++)
@@ -157,11 +154,9 @@ uint64_t events_floor(struct rows *rows)
 static bool leaves_something(struct slice events)
 {
     struct slice codes, skipped;
-    uint64_t size;
     while (events.size) {
-        if (!take_bytes(&events, 2, &codes) || !take_varint(&events, &size) ||
-            !take_bytes(&events, size, &skipped) || !take_varint(&events, &size) ||
-            !take_bytes(&events, size, &skipped))
+        if (!take_bytes(&events, 2, &codes) || !take_sized(&events, &skipped) ||
+            !take_sized(&events, &skipped))
             event_row_damaged();
         const struct primitive *primitive = primitive_by_code(codes.data[0]);
         if (primitive && primitive->event_gone) return true;

@@ -55,10 +55,8 @@ bool event_cursor_next(struct event_cursor *cursor)
 {
     if (cursor->next.offset == cursor->part.size && !next_part(cursor)) return false;
     struct slice rest = slice_skip(cursor->part, cursor->next.offset), codes, record;
-    uint64_t size;
-    if (!take_bytes(&rest, 2, &codes) || !take_varint(&rest, &size) ||
-        !take_bytes(&rest, size, &cursor->event.path) || !take_varint(&rest, &size) ||
-        !take_bytes(&rest, size, &record))
+    if (!take_bytes(&rest, 2, &codes) || !take_sized(&rest, &cursor->event.path) ||
+        !take_sized(&rest, &record))
         event_row_damaged();
     set_kind(&cursor->event, codes.data[0], codes.data[1]);
     cursor->place = cursor->next;

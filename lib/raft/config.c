@@ -9,8 +9,7 @@
 static void add_text(struct buffer *out, const char *text)
 {
     struct slice bytes = slice_text(text);
-    buffer_add_varint(out, bytes.size);
-    buffer_add_slice(out, bytes);
+    buffer_add_sized(out, bytes);
 }
 
 void raft_config_encode(const struct raft_config *config, struct buffer *out)

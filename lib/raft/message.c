@@ -24,8 +24,7 @@ void raft_message_encode(const struct raft_message *message, struct buffer *out)
         buffer_add_varint(out, entry->term);
         buffer_add_byte(out, (uint8_t)entry->kind);
         buffer_add_u32le(out, entry->chain);
-        buffer_add_varint(out, entry->payload.size);
-        buffer_add_slice(out, entry->payload);
+        buffer_add_sized(out, entry->payload);
     }
 }
 

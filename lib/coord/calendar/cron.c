@@ -29,13 +29,9 @@ static const struct part parts[PARTS] = {
 
 static bool number_of(struct slice text, unsigned *number)
 {
-    *number = 0;
-    if (!text.size || text.size > 2) return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        *number = *number * 10 + (unsigned)(text.data[i] - '0');
-    }
-    return true;
+    bool found = text.size > 0;
+    *number = (unsigned)slice_take_number(&text, 2);
+    return found && !text.size;
 }
 
 /* A number, a name, or its first three letters. */

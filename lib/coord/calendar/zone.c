@@ -63,12 +63,9 @@ static bool take(struct slice *text, char c)
 
 static bool take_number(struct slice *text, unsigned max, unsigned *number)
 {
-    size_t size = 0;
-    *number = 0;
-    while (size < text->size && size < 4 && text->data[size] >= '0' && text->data[size] <= '9')
-        *number = *number * 10 + (unsigned)(text->data[size++] - '0');
-    *text = slice_skip(*text, size);
-    return size && *number <= max;
+    bool found = slice_starts_with_digit(*text);
+    *number = (unsigned)slice_take_number(text, 4);
+    return found && *number <= max;
 }
 
 /* [+-]hh[:mm[:ss]] */

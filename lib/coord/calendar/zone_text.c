@@ -55,12 +55,9 @@ uint64_t zone_level(struct slice stored)
 
 static bool take_digits(struct slice *text, unsigned max, unsigned *number)
 {
-    size_t size = 0;
-    for (*number = 0; size < 2 && size < text->size && text->data[size] >= '0' && text->data[size] <= '9';
-         size++)
-        *number = *number * 10 + (unsigned)(text->data[size] - '0');
-    *text = slice_skip(*text, size);
-    return size && *number <= max;
+    bool found = slice_starts_with_digit(*text);
+    *number = (unsigned)slice_take_number(text, 2);
+    return found && *number <= max;
 }
 
 /* Returns true if the text starts with "UTC" or "GMT" and has more after it. */

@@ -12,21 +12,9 @@ struct decimal {
     long count, point; /* The decimal point belongs before digits[point]. */
 };
 
-static bool take(struct slice *text, const char *one_of)
-{
-    if (!text->size || !text->data[0] || !strchr(one_of, text->data[0])) return false;
-    *text = slice_skip(*text, 1);
-    return true;
-}
-
-static bool starts_with_digit(struct slice text)
-{
-    return text.size && text.data[0] >= '0' && text.data[0] <= '9';
-}
-
 static void take_digits(struct slice *text, struct decimal *decimal)
 {
-    for (; starts_with_digit(*text) && decimal->count < DIGITS_MAX; *text = slice_skip(*text, 1))
+    for (; slice_starts_with_digit(*text) && decimal->count < DIGITS_MAX; *text = slice_skip(*text, 1))
         decimal->digits[decimal->count++] = (uint8_t)(text->data[0] - '0');
 }
 
@@ -34,14 +22,14 @@ static bool read_decimal(struct slice text, struct decimal *decimal)
 {
     take_digits(&text, decimal);
     decimal->point = decimal->count;
-    if (take(&text, ".")) take_digits(&text, decimal);
+    if (slice_take_any(&text, ".")) take_digits(&text, decimal);
     if (!decimal->count) return false;
-    if (!take(&text, "eE")) return !text.size;
-    bool minus = take(&text, "-");
+    if (!slice_take_any(&text, "eE")) return !text.size;
+    bool minus = slice_take_any(&text, "-");
     long exponent = 0;
-    if (!minus) take(&text, "+");
+    if (!minus) slice_take_any(&text, "+");
     if (!text.size) return false;
-    for (; starts_with_digit(text) && exponent <= EXPONENT_MAX; text = slice_skip(text, 1))
+    for (; slice_starts_with_digit(text) && exponent <= EXPONENT_MAX; text = slice_skip(text, 1))
         exponent = exponent * 10 + text.data[0] - '0';
     decimal->point += minus ? -exponent : exponent;
     return !text.size;

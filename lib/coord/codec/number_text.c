@@ -14,7 +14,7 @@ struct decimal {
 static size_t take_digits(struct slice *text, struct decimal *decimal)
 {
     size_t taken = 0;
-    for (; text->size && text->data[0] >= '0' && text->data[0] <= '9'; *text = slice_skip(*text, 1), taken++)
+    for (; slice_starts_with_digit(*text); *text = slice_skip(*text, 1), taken++)
         if (decimal->count <= DIGITS_MAX) decimal->digits[decimal->count++] = text->data[0];
     return taken;
 }

@@ -20,12 +20,6 @@ size_t record_item_size(const struct field *field)
 
 /* --- binary --- */
 
-static void encode_sized(struct buffer *out, struct slice bytes)
-{
-    buffer_add_varint(out, bytes.size);
-    buffer_add_slice(out, bytes);
-}
-
 /* The size is known only once the record is written. One byte is left for it, which is usually enough. */
 void record_encode_sized(const struct record *record, const void *data, uint64_t level, struct buffer *out)
 {
@@ -51,7 +45,7 @@ static void encode_operation(const struct operation_item *item, uint64_t level, 
     struct buffer bytes = {0};
     buffer_add_varint(&bytes, item->operation->code);
     record_encode_at(item->operation->args, item->args, level, &bytes);
-    encode_sized(out, buffer_slice(&bytes));
+    buffer_add_sized(out, buffer_slice(&bytes));
     buffer_free(&bytes);
 }
 
@@ -68,9 +62,9 @@ static void encode_result(const struct operation_result *result, uint64_t level,
     buffer_add_varint(&bytes, result->operation->code);
     buffer_add_varint(&bytes, result->outcome);
     buffer_add_varint(&bytes, shape);
-    encode_sized(&bytes, buffer_slice(&data));
-    encode_sized(&bytes, result->detail);
-    encode_sized(out, buffer_slice(&bytes));
+    buffer_add_sized(&bytes, buffer_slice(&data));
+    buffer_add_sized(&bytes, result->detail);
+    buffer_add_sized(out, buffer_slice(&bytes));
     buffer_free(&bytes);
     buffer_free(&data);
 }
@@ -78,7 +72,7 @@ static void encode_result(const struct operation_result *result, uint64_t level,
 static void encode_list(const struct field *field, struct list list, uint64_t level, struct buffer *out)
 {
     for (size_t i = 0; i < list.count; i++) {
-        if (field->type == FIELD_TEXTS) encode_sized(out, ((const struct slice *)list.items)[i]);
+        if (field->type == FIELD_TEXTS) buffer_add_sized(out, ((const struct slice *)list.items)[i]);
         if (field->type == FIELD_LEASES) buffer_add_varint(out, ((const uint64_t *)list.items)[i]);
         if (field->type == FIELD_LIST)
             record_encode_sized(field->record, item_at(field, list, i), level, out);
@@ -100,7 +94,7 @@ static void encode_list_field(const struct field *field, struct list list, uint6
     struct buffer items = BUFFER_ON(room);
     encode_list(field, list, level, &items);
     tag(field, true, out);
-    encode_sized(out, buffer_slice(&items));
+    buffer_add_sized(out, buffer_slice(&items));
     buffer_free(&items);
 }
 
@@ -122,7 +116,7 @@ static void encode_bytes(const struct field *field, struct slice bytes, uint64_t
     if (field->type == FIELD_JSON && (level < JSON_AS_SENT_LEVEL || level == RECORD_CANONICAL))
         bytes = json_shortest(bytes, &shortest);
     tag(field, true, out);
-    encode_sized(out, bytes);
+    buffer_add_sized(out, bytes);
     buffer_free(&shortest);
 }
 
@@ -161,12 +155,6 @@ void record_encode_at(const struct record *record, const void *data, uint64_t le
 void record_encode(const struct record *record, const void *data, struct buffer *out)
 {
     record_encode_at(record, data, UINT64_MAX, out);
-}
-
-static bool take_sized(struct slice *from, struct slice *bytes)
-{
-    uint64_t size;
-    return take_varint(from, &size) && size <= from->size && take_bytes(from, (size_t)size, bytes);
 }
 
 /* Walks the items once to count them, so that the list is one allocation of the right size. */

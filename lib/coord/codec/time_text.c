@@ -63,28 +63,12 @@ bool text_is(struct slice text, const char *word)
     return true;
 }
 
-static bool is_digit(struct slice text)
-{
-    return text.size && text.data[0] >= '0' && text.data[0] <= '9';
-}
-
-static bool take(struct slice *text, const char *any)
-{
-    if (!text->size || !text->data[0] || !strchr(any, text->data[0])) return false;
-    *text = slice_skip(*text, 1);
-    return true;
-}
-
 /* Consumes a number. Fails if it has no digits or more than `digits`. */
 static bool take_digits(struct slice *text, size_t digits, uint64_t *number)
 {
-    size_t size = 0;
-    *number = 0;
-    for (; is_digit(*text); *text = slice_skip(*text, 1), size++) {
-        if (size == digits) return false;
-        *number = *number * 10 + (uint64_t)(text->data[0] - '0');
-    }
-    return size > 0;
+    bool found = slice_starts_with_digit(*text);
+    *number = slice_take_number(text, digits);
+    return found && !slice_starts_with_digit(*text);
 }
 
 /* Consumes an optional fraction after a decimal point or comma, in billionths and rounded up. */
@@ -93,9 +77,9 @@ static bool take_fraction(struct slice *text, uint64_t *billionths)
     uint64_t scale = 100000000;
     bool more = false;
     *billionths = 0;
-    if (!take(text, ".,")) return true;
-    if (!is_digit(*text)) return false;
-    for (; is_digit(*text); *text = slice_skip(*text, 1), scale /= 10) {
+    if (!slice_take_any(text, ".,")) return true;
+    if (!slice_starts_with_digit(*text)) return false;
+    for (; slice_starts_with_digit(*text); *text = slice_skip(*text, 1), scale /= 10) {
         unsigned digit = (unsigned)(text->data[0] - '0');
         *billionths += digit * scale;
         more |= !scale && digit;
@@ -155,8 +139,9 @@ static size_t take_unit(struct slice *text)
 {
     char name[16] = " ";
     size_t size = 0, unit = 0;
-    while (size < text->size && size < 13 && text->data[size] && !is_digit(slice_skip(*text, size)) &&
-           !space_size(slice_skip(*text, size)) && text->data[size] != ',')
+    while (size < text->size && size < 13 && text->data[size] &&
+           !slice_starts_with_digit(slice_skip(*text, size)) && !space_size(slice_skip(*text, size)) &&
+           text->data[size] != ',')
         size++;
     if (!size || (size == 1 && text->data[0] == 'M')) return UNITS; /* "M" could mean minutes or months. */
     for (size_t i = 0; i < size; i++) name[i + 1] = (char)text_lower(text->data[i]);
@@ -170,9 +155,9 @@ static size_t take_unit(struct slice *text)
 static bool take_clock(struct slice *text, uint64_t hours, struct duration *duration)
 {
     uint64_t minutes, seconds, billionths;
-    return take(text, ":") && take_digits(text, 2, &minutes) && minutes < 60 && take(text, ":") &&
-           take_digits(text, 2, &seconds) && seconds < 60 && take_fraction(text, &billionths) &&
-           add(duration, hours, 0, units[2].ns) &&
+    return slice_take_any(text, ":") && take_digits(text, 2, &minutes) && minutes < 60 &&
+           slice_take_any(text, ":") && take_digits(text, 2, &seconds) && seconds < 60 &&
+           take_fraction(text, &billionths) && add(duration, hours, 0, units[2].ns) &&
            add(duration, minutes * 60 + seconds, billionths, units[4].ns);
 }
 
@@ -180,8 +165,8 @@ static bool take_clock(struct slice *text, uint64_t hours, struct duration *dura
 static bool is_thousands_separator(struct slice text)
 {
     size_t digits = 0;
-    if (!take(&text, ",")) return false;
-    while (is_digit(slice_skip(text, digits))) digits++;
+    if (!slice_take_any(&text, ",")) return false;
+    while (slice_starts_with_digit(slice_skip(text, digits))) digits++;
     return digits == 3;
 }
 
@@ -200,7 +185,7 @@ static bool parse_parts(struct slice text, struct duration *duration)
         if (unit < first_allowed || unit == UNITS || !add(duration, count, billionths, units[unit].ns))
             return false;
         first_allowed = unit;
-        bool more = take(&text, ",");
+        bool more = slice_take_any(&text, ",");
         skip_space(&text);
         if (more && !text.size) return false;
     }
@@ -214,7 +199,7 @@ static bool parse_iso_duration(struct slice text, struct duration *duration)
     uint64_t count, billionths = 0;
     bool time = false, any = false;
     for (size_t first_allowed = 0; text.size; any = true) {
-        if (!time && take(&text, "Tt")) time = true;
+        if (!time && slice_take_any(&text, "Tt")) time = true;
         if (billionths || !take_digits(&text, 16, &count) || !take_fraction(&text, &billionths) || !text.size)
             return false;
         const char *found = strchr(time ? times : days, text.data[0] & ~0x20);
@@ -250,7 +235,8 @@ bool duration_from_text(struct slice text, uint64_t *ms)
     if (take_digits(&rest, 16, ms) && !rest.size) return *ms <= duration_max_ms;
     rest = text;
     return text.size &&
-           (take(&rest, "Pp") ? parse_iso_duration(rest, &duration) : parse_parts(text, &duration)) &&
+           (slice_take_any(&rest, "Pp") ? parse_iso_duration(rest, &duration)
+                                        : parse_parts(text, &duration)) &&
            finish(&duration, ms);
 }
 
@@ -266,7 +252,7 @@ uint64_t time_from_number(uint64_t number)
 static bool take_two_digits(struct slice *text, const char *separator, uint64_t min, uint64_t max,
                             uint64_t *number)
 {
-    if (separator && !take(text, separator)) return false;
+    if (separator && !slice_take_any(text, separator)) return false;
     struct slice two = slice_of(text->data, text->size < 2 ? text->size : 2);
     if (two.size < 2 || !take_digits(&two, 2, number) || two.size) return false;
     *text = slice_skip(*text, 2);
@@ -293,7 +279,7 @@ static bool take_time_of_day(struct slice *text, uint64_t *seconds, uint64_t *bi
     if (!take_two_digits(text, NULL, 0, 23, &hours)) return false;
     const char *separator = text->size && text->data[0] == ':' ? ":" : NULL;
     if (!take_two_digits(text, separator, 0, 59, &minutes)) return false;
-    bool more = separator ? text->size && text->data[0] == ':' : is_digit(*text);
+    bool more = separator ? text->size && text->data[0] == ':' : slice_starts_with_digit(*text);
     if (more && (!take_two_digits(text, separator, 0, 60, &rest) || !take_fraction(text, billionths)))
         return false;
     *seconds = hours * 3600 + minutes * 60 + rest;
@@ -308,9 +294,9 @@ static bool parse_offset(struct slice text, int64_t *seconds)
     bool space = skip_space(&text);
     if (text_is(text, "z") || text_is(text, "utc") || text_is(text, "gmt")) return true;
     bool minus = text.size && text.data[0] == '-';
-    if (!take(&text, "+-") && !space) return false;
+    if (!slice_take_any(&text, "+-") && !space) return false;
     if (!take_two_digits(&text, NULL, 0, 23, &hours)) return false;
-    take(&text, ":");
+    slice_take_any(&text, ":");
     if (text.size && !take_two_digits(&text, NULL, 0, 59, &minutes)) return false;
     *seconds = (int64_t)(hours * 3600 + minutes * 60) * (minus ? -1 : 1);
     return !text.size;
@@ -332,7 +318,7 @@ bool time_from_text(struct slice text, uint64_t *ms)
     uint64_t seconds, billionths;
     text = text_trim(text);
     if (parse_unix_time(text, ms)) return true;
-    if (!take_date(&text, &days) || (!take(&text, "Tt") && !skip_space(&text)) ||
+    if (!take_date(&text, &days) || (!slice_take_any(&text, "Tt") && !skip_space(&text)) ||
         !take_time_of_day(&text, &seconds, &billionths) || !parse_offset(text, &offset))
         return false;
     int64_t at_s = days * 86400 + (int64_t)seconds - offset;

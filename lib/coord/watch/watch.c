@@ -239,12 +239,9 @@ struct wanted {
 
 static bool parse_number(struct slice text, uint64_t *number)
 {
-    *number = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return false;
-        *number = *number * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    return text.size && text.size <= 16;
+    bool found = text.size > 0;
+    *number = slice_take_number(&text, 16);
+    return found && !text.size;
 }
 
 static bool parse_signed(struct slice text, uint64_t *number)

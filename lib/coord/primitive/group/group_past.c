@@ -65,9 +65,8 @@ static struct kept kept_of(struct group *group, struct slice id)
 
 static struct slice take_item(struct slice *items)
 {
-    uint64_t size;
     struct slice item;
-    if (!take_varint(items, &size) || size > items->size || !take_bytes(items, (size_t)size, &item))
+    if (!take_sized(items, &item))
         fatal("the state is damaged: a row of a member's history cannot be read; restore this node from the "
               "others");
     return item;
@@ -84,8 +83,7 @@ static void add(struct buffer *items, const struct record *record, const void *d
 {
     struct buffer item = {0};
     record_encode(record, data, &item);
-    buffer_add_varint(items, item.size);
-    buffer_add_slice(items, buffer_slice(&item));
+    buffer_add_sized(items, buffer_slice(&item));
     buffer_free(&item);
 }
 

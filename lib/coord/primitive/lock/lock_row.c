@@ -125,9 +125,8 @@ void lock_save(struct lock *lock)
 
 static struct slice take_past(struct slice *history)
 {
-    uint64_t size;
     struct slice past;
-    CHECK(take_varint(history, &size) && take_bytes(history, (size_t)size, &past));
+    CHECK(take_sized(history, &past));
     return past;
 }
 

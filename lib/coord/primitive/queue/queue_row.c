@@ -420,13 +420,9 @@ struct slice task_id_text(struct apply *apply, uint64_t id)
 
 uint64_t task_id_of(struct slice text)
 {
-    uint64_t id = 0;
-    if (!text.size || text.size > 16 || text.data[0] == '0') return 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') return 0;
-        id = id * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    return id;
+    if (!text.size || text.data[0] == '0') return 0;
+    uint64_t id = slice_take_number(&text, 16);
+    return text.size ? 0 : id;
 }
 
 struct slice task_path(struct apply *apply, const struct task *task)
