@@ -20,7 +20,7 @@ enum {
     LOOKING_LONG_MS = 1000,
 };
 
-void target_drop(struct target *target)
+static void target_drop(struct target *target)
 {
     if (target->link) peer_link_end(target->link, "no longer a member");
     if (target->lookup) peer_lookup_end(target->lookup, &target->found);

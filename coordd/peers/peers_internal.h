@@ -99,7 +99,6 @@ void peer_keys_close(struct peer_keys *keys);
 void peers_keys_tick(struct peers *peers, uint64_t now_ms);
 
 /* peer_target.c */
-void target_drop(struct target *target);
 /* Resolves and dials the target when its backoff has passed. Returns when to call it again. */
 uint64_t target_tend(struct peers *peers, struct target *target, uint64_t now_ms);
 void target_up(struct peers *peers, struct peer_link *link);

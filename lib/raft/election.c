@@ -16,7 +16,7 @@ static void enter_term(struct raft *raft, uint64_t term, uint64_t vote)
     ring_drop_last(&raft->output_after, raft->output_after.count);
 }
 
-uint64_t raft_random(struct raft *raft)
+static uint64_t raft_random(struct raft *raft)
 {
     raft->random ^= raft->random << 13; /* Marsaglia, "Xorshift RNGs", 2003 */
     raft->random ^= raft->random >> 7;

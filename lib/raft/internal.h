@@ -111,6 +111,5 @@ uint64_t raft_quorum_reached(const struct raft *raft, uint64_t own, uint64_t (*o
 bool raft_hard_is_saved(const struct raft *raft);
 void raft_send_now(struct raft *raft, struct raft_message message);
 void raft_send_after(struct raft *raft, struct raft_message message);
-uint64_t raft_random(struct raft *raft);
 
 #endif

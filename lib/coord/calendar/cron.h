@@ -20,8 +20,6 @@
 
 #include "coord/calendar/zone.h"
 
-enum { CRON_TEXT_MAX = 255 };
-
 struct cron {
     uint64_t seconds, minutes, hours, days, months, weekdays; /* bit n is set if the value n matches */
     bool any_day, any_weekday;                                /* the field is not restricted */

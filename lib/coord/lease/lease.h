@@ -183,7 +183,6 @@ struct lease_id_args {
      * etcd API sets it. */
     uint64_t tags_of;
 };
-extern const struct record lease_id_record;
 /* Loads a lease that a client named. If clients cannot use it, responds with an error and returns false. */
 bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row);
 

@@ -73,7 +73,7 @@ static const struct field id_fields[] = {
     FIELD(1, LEASE, lease_id_args, id, "id", .flags = FIELD_REQUIRED, .about = "ID of the lease."),
     FIELD(2, UINT, lease_id_args, tags_of, "tags_of", .flags = FIELD_HIDDEN, .level = 5),
 };
-const struct record lease_id_record = {"lease_id", sizeof(struct lease_id_args), id_fields, 1};
+static const struct record lease_id_record = {"lease_id", sizeof(struct lease_id_args), id_fields, 1};
 static const struct record get_record = RECORD("lease_id", lease_id_args, id_fields);
 
 /* --- revoke --- */

@@ -14,14 +14,7 @@
 #include "coord/wall_time.h"
 
 enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };
-enum once_event {
-    ONCE_BEGUN = 1,
-    ONCE_COMPLETED,
-    ONCE_FAILED,
-    ONCE_ABANDONED,
-    ONCE_REOPENED,
-    ONCE_EVENTS = 5
-};
+enum once_event { ONCE_BEGUN = 1, ONCE_COMPLETED, ONCE_FAILED, ONCE_ABANDONED, ONCE_REOPENED };
 enum once_state { ONCE_OPEN = 1, ONCE_RUNNING, ONCE_DONE, ONCE_LOST };
 static const char *const state_choices[] = {"open", "running", "done", "lost", NULL};
 

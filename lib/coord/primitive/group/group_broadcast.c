@@ -64,7 +64,9 @@ bool broadcast_get(struct group *group, uint64_t number, struct broadcast *broad
     return row_get(group->apply, key_slice(&key), &row_record, broadcast);
 }
 
-bool broadcast_ack_get(struct group *group, uint64_t number, struct slice id, struct broadcast_ack *ack)
+/* Reads the row of one recipient. Returns false if the member is not a recipient. */
+static bool broadcast_ack_get(struct group *group, uint64_t number, struct slice id,
+                              struct broadcast_ack *ack)
 {
     struct key key = ack_key(group->name, number, id);
     return row_get(group->apply, key_slice(&key), &ack_record, ack);

@@ -21,8 +21,6 @@ struct key broadcast_key(enum key_kind kind, struct slice group, uint64_t number
 bool broadcast_get(struct group *group, uint64_t number, struct broadcast *broadcast);
 /* Iterates over the broadcasts, oldest first. `from` starts as broadcast_key(KEY_BROADCAST, name, 0). */
 bool broadcast_next(struct group *group, struct key *from, struct broadcast *broadcast);
-/* Reads the row of one recipient. Returns false if the member is not a recipient. */
-bool broadcast_ack_get(struct group *group, uint64_t number, struct slice id, struct broadcast_ack *ack);
 /* Iterates over the recipients by ID. `from` starts as broadcast_key(KEY_BROADCAST_ACK, name, number). */
 bool broadcast_next_ack(struct group *group, uint64_t number, struct key *from, struct slice *id,
                         struct broadcast_ack *ack);

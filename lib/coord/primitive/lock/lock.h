@@ -249,8 +249,6 @@ bool lock_fits(const struct lock *lock, const struct lock_request *request, cons
 bool lock_may_grant(const struct lock *lock);
 void lock_refuse_second_grant(struct lock *lock);
 bool lock_is_first(struct lock *lock, const struct lock_request *request);
-void lock_attach_holder(struct lock *lock, const struct holder_row *holder);
-void lock_detach_holder(struct lock *lock, const struct holder_row *holder);
 /* Grants the lock and responds to the request of entry request->answer_index. */
 void lock_grant(struct lock *lock, const struct lock_request *request);
 void lock_enqueue(struct lock *lock, const struct lock_request *request);

@@ -45,7 +45,7 @@ bool lock_is_first(struct lock *lock, const struct lock_request *request)
     return slice_compare(lock_place(lock->apply, request), place) <= 0;
 }
 
-void lock_attach_holder(struct lock *lock, const struct holder_row *holder)
+static void lock_attach_holder(struct lock *lock, const struct holder_row *holder)
 {
     struct slice token = lock_token_bytes(lock->apply, holder->token);
     lease_attach(lock->apply, holder->lease, LOCK_CODE,
@@ -55,7 +55,7 @@ void lock_attach_holder(struct lock *lock, const struct holder_row *holder)
                      object_tag(lock->apply, lock->name, LOCK_TAG_MAX_HOLD, token));
 }
 
-void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
+static void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
 {
     struct slice token = lock_token_bytes(lock->apply, holder->token);
     lease_detach(lock->apply, holder->lease, LOCK_CODE,

@@ -359,8 +359,6 @@ void task_store(struct queue *queue, struct task *task);
 void task_put_body(struct apply *apply, struct task *task, const struct task_body *body);
 /* Does nothing if the result is empty. */
 void task_put_result(struct apply *apply, uint64_t id, struct slice result);
-/* Releases the task's deduplication key, if it owns one. */
-void task_free_key(struct task *task, struct apply *apply);
 /* Finds the live task that owns this deduplication key. */
 bool task_key_owner(struct queue *queue, struct slice name, struct task *owner);
 /* Returns whether the task's worker has been asked to stop. The task will end soon and is not retried. */
@@ -440,8 +438,6 @@ void lane_renew(struct queue *queue, struct task *task);
 bool queue_blocks_group(const struct queue *queue);
 /* Lets a returning task keep its slots, as far as the current limits allow. */
 void lane_keep(struct queue *queue, struct task *task);
-/* Admits waiting tasks to a lane whose limits or rate allowance may have changed. */
-void lane_look(struct queue *queue, enum lane_kind kind, struct slice name);
 /* Does the same for all lanes after `after`, a limited number per entry. */
 void queue_look_at_lanes(struct queue *queue, struct slice after);
 void lanes_deferred(struct apply *apply, struct slice rest); /* Handles WORK_LANES. */
@@ -509,11 +505,7 @@ struct claim_ask {
     struct slice queue, worker; /* Only queue.claim sets `queue`. */
     uint64_t max, wait_ms, ttl_ms, lease;
 };
-extern const struct record claim_ask_record; /* The nested argument of queue.next. */
 
-/* Responds to the current request with tasks, or lets it wait. `finished` lists what queue.next has
- * finished, and is NULL for a plain claim. */
-void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished);
 /* Dispatches the available tasks to the waiting claims. Call it just before queue_save whenever a task may
  * have become ready. */
 void queue_hand_out(struct queue *queue);

@@ -25,7 +25,7 @@
               .about = "Existing lease to attach the claimed tasks to.")
 
 static const struct field ask_fields[] = {ASK_FIELDS(1)};
-const struct record claim_ask_record = RECORD("claim_ask", claim_ask, ask_fields);
+static const struct record claim_ask_record = RECORD("claim_ask", claim_ask, ask_fields);
 static const struct field claim_fields[] = {QUEUE_FIELD(claim_ask), ASK_FIELDS(2)};
 const struct record queue_claim_record = RECORD("queue_claim", claim_ask, claim_fields);
 
@@ -267,7 +267,9 @@ static uint64_t room_on(struct queue *queue, uint64_t lease)
     return QUEUE_LEASE_TASKS_MAX - count;
 }
 
-void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished)
+/* Responds to the current request with tasks, or lets it wait. `finished` lists what queue.next has
+ * finished, and is NULL for a plain claim. */
+static void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished)
 {
     struct apply *apply = queue->apply;
     struct queue_waiter waiter = new_waiter(apply, request, finished);

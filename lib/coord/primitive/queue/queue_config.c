@@ -128,12 +128,6 @@ const struct record queue_patch_record = RECORD("queue_patch", put_args, put_fie
 static const struct field name_fields[] = {QUEUE_FIELD(queue_name_args)};
 const struct record queue_name_record = RECORD("queue_name", queue_name_args, name_fields);
 
-static const struct field task_args_fields[] = {
-    QUEUE_FIELD(queue_task_args),
-    FIELD(2, NAME, queue_task_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "ID of the task."),
-};
-const struct record queue_task_args_record = RECORD("queue_task", queue_task_args, task_args_fields);
-
 /* --- put --- */
 
 /* Empty: it makes sense. */

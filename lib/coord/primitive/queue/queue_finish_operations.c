@@ -95,7 +95,8 @@ static void refuse(struct queue *queue, struct slice id, enum outcome outcome, s
     apply_answer_detail(apply, outcome, &claim_refused_record, refused, detail);
 }
 
-void claim_refuse(struct queue *queue, struct slice id, enum outcome outcome)
+/* Responds with an error such as OUTCOME_CLAIM_LOST or OUTCOME_TASK_NOT_FOUND. */
+static void claim_refuse(struct queue *queue, struct slice id, enum outcome outcome)
 {
     refuse(queue, id, outcome, slice_of(NULL, 0));
 }

@@ -296,7 +296,8 @@ static void advance(struct lane_hand *lane)
     }
 }
 
-void lane_look(struct queue *queue, enum lane_kind kind, struct slice name)
+/* Admits waiting tasks to a lane whose limits or rate allowance may have changed. */
+static void lane_look(struct queue *queue, enum lane_kind kind, struct slice name)
 {
     struct lane_hand lane = take(queue, kind, name);
     advance(&lane);

@@ -12,7 +12,6 @@ extern const struct record queue_name_record; /* Describes struct queue_name_arg
 struct queue_name_args {
     struct slice queue;
 };
-extern const struct record queue_task_args_record; /* Describes struct queue_task_args. */
 struct queue_task_args {
     struct slice queue, id;
 };
@@ -21,8 +20,6 @@ struct queue_task_args {
  *   state of the live task that owns the key.
  * - claim_refused_record has queue, id, state, attempt, worker and since. */
 extern const struct record queue_refused_record, claim_refused_record;
-/* Responds with an error such as OUTCOME_CLAIM_LOST or OUTCOME_TASK_NOT_FOUND. */
-void claim_refuse(struct queue *queue, struct slice id, enum outcome outcome);
 
 /* queue_enqueue.c */
 extern const struct record queue_enqueue_record, queue_enqueued_record, queue_enqueue_many_record,

@@ -46,7 +46,8 @@ uint64_t task_backoff_ms(const struct queue *queue, const struct task *task)
     return wait_ms + wait_ms * config->backoff_jitter * dice / 100000;
 }
 
-void task_free_key(struct task *task, struct apply *apply)
+/* Releases the task's deduplication key, if it owns one. */
+static void task_free_key(struct task *task, struct apply *apply)
 {
     if (!task->owns_key) return;
     struct key key = key_named(KEY_TASK_KEY, task->queue);
