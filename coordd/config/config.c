@@ -280,7 +280,7 @@ static bool read_file(struct reading *reading)
     if (config->config &&
         !config_file_read(config->config, &config->texts, &line, reading->error, reading->error_size))
         return false;
-    for (; line; line = line->next)
+    for (; line; line = line->link.next)
         if (!read_line(reading, seen, line)) return false;
     return true;
 }

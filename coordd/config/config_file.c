@@ -15,6 +15,7 @@ struct parser {
     unsigned number; /* the current line number */
     char *error;
     size_t error_size;
+    CHAIN(, config_line) lines;
 };
 
 static bool parse_error(struct parser *parser, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -86,7 +87,7 @@ static struct slice parse_value(struct slice text, bool after_blank)
     return trim_typographic(trim(slice_of(text.data, size)));
 }
 
-static bool parse_line(struct parser *parser, struct slice line, const struct config_line ***end)
+static bool parse_line(struct parser *parser, struct slice line)
 {
     if (memchr(line.data, 0, line.size))
         return parse_error(parser, "the line contains a NUL byte; save the file as UTF-8");
@@ -101,8 +102,7 @@ static bool parse_line(struct parser *parser, struct slice line, const struct co
                                    .key = copy_string(parser, trim(slice_of(line.data, size))),
                                    .value = copy_string(parser, parse_value(whole, whole.data > tail.data)),
                                    .whole = copy_string(parser, whole)};
-    **end = parsed;
-    *end = &parsed->next;
+    CHAIN_APPEND(&parser->lines, parsed, link);
     return true;
 }
 
@@ -116,7 +116,7 @@ static struct slice next_line(struct slice *text, uint8_t end)
     return line;
 }
 
-static bool parse_lines(struct parser *parser, struct slice text, const struct config_line **lines)
+static bool parse_lines(struct parser *parser, struct slice text)
 {
     if (slice_starts_with(text, SLICE("\xff\xfe")) || slice_starts_with(text, SLICE("\xfe\xff"))) {
         snprintf(parser->error, parser->error_size, "--config %s is UTF-16: save it as UTF-8", parser->path);
@@ -125,11 +125,10 @@ static bool parse_lines(struct parser *parser, struct slice text, const struct c
     text = utf8_skip_bom(text);
     /* A machine crash can leave zero bytes at the end of a file. */
     while (text.size && !text.data[text.size - 1]) text.size--;
-    *lines = NULL;
     /* Lines end with LF or CRLF. A lone CR ends a line only in a file that has no LF. */
     uint8_t end = text.size && memchr(text.data, '\n', text.size) ? '\n' : '\r';
     for (parser->number = 1; text.size; parser->number++)
-        if (!parse_line(parser, next_line(&text, end), &lines)) return false;
+        if (!parse_line(parser, next_line(&text, end))) return false;
     return true;
 }
 
@@ -155,9 +154,10 @@ bool config_file_read(const char *path, struct arena *arena, const struct config
     struct buffer text = {0};
     bool good = load(path, &text);
     if (good)
-        good = parse_lines(&parser, buffer_slice(&text), lines);
+        good = parse_lines(&parser, buffer_slice(&text));
     else
         snprintf(error, error_size, "cannot read --config %s: %s", path, strerror(errno));
     buffer_free(&text);
+    *lines = parser.lines.first;
     return good;
 }

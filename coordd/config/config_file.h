@@ -8,9 +8,10 @@
 #define COORDD_CONFIG_FILE_H
 
 #include "base/arena.h"
+#include "base/chain.h"
 
 struct config_line {
-    const struct config_line *next;
+    CHAIN_LINK(config_line) link;
     unsigned number;
     const char *key, *value;
     /* Everything after the equals sign, which the first release (cluster feature level 1) used as the

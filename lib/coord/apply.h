@@ -7,6 +7,7 @@
 #ifndef COORDD_COORD_APPLY_H
 #define COORDD_COORD_APPLY_H
 
+#include "base/chain.h"
 #include "coord/operation.h"
 #include "coord/object/scratch.h"
 
@@ -33,7 +34,6 @@ struct heartbeats;
 struct identity;
 struct caller;
 struct blocked_request;
-struct on_expire;
 struct retry_pass;
 struct ended_wait;
 
@@ -55,11 +55,12 @@ struct apply {
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;
-    struct on_expire *on_expire; /* The pending actions of leases that expired in this entry. */
-    bool storage_full;           /* The leader's disk is full, so schedules must not pile up tasks. */
-    bool node_stops;             /* This entry cancels a wait because the client's node is stopping. */
-    bool in_txn;                 /* A transaction is running, so no operation may wait. */
-    bool reads_only; /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
+    /* The pending actions of leases that expired in this entry. */
+    CHAIN(on_expire_chain, on_expire) on_expire;
+    bool storage_full; /* The leader's disk is full, so schedules must not pile up tasks. */
+    bool node_stops;   /* This entry cancels a wait because the client's node is stopping. */
+    bool in_txn;       /* A transaction is running, so no operation may wait. */
+    bool reads_only;   /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
     /* The blocked request that is being run again, or NULL for a new request. */
     const struct blocked_request *blocked_request;
     /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */

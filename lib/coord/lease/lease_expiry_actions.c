@@ -20,7 +20,7 @@ struct on_expire {
     struct list operations;  /* struct operation_item */
     const struct caller *by; /* The caller that stored the actions, or NULL if there was none. */
     uint64_t lease;
-    struct on_expire *next; /* The next lease that expired in the same entry. */
+    CHAIN_LINK(on_expire) link; /* The leases that expired in the same entry. */
 };
 static const struct field row_fields[] = {
     FIELD(1, TEXT, on_expire, owner, "owner"),
@@ -144,26 +144,24 @@ size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *key
  * attachments yet, and the actions must see those objects as free. */
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
-    struct on_expire *row = arena_alloc(apply->arena, sizeof *row), **end = &apply->on_expire;
+    struct on_expire *row = arena_alloc(apply->arena, sizeof *row);
     struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     (void)tag;
     CHECK(row_get(apply, key_slice(&key), &row_record, row));
     rows_delete(apply->rows, key_slice(&key));
     row->by = access_stored_caller(apply->arena, row->by);
     row->lease = lease;
-    row->next = NULL;
-    while (*end) end = &(*end)->next;
-    if (reason == END_EXPIRED) *end = row;
+    if (reason == END_EXPIRED) CHAIN_APPEND(&apply->on_expire, row, link);
 }
 
 void lease_expiry_actions_run(struct apply *apply)
 {
-    for (const struct on_expire *row = apply->on_expire; row; row = row->next) {
+    for (const struct on_expire *row = apply->on_expire.first; row; row = row->link.next) {
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
         apply->budget_spent = apply->bytes_moved = 0; /* The actions of each lease have a separate budget. */
         *done = (struct lease_done){row->lease, row->owner, txn_together(apply, row->by, row->operations)};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);
     }
-    apply->on_expire = NULL;
+    apply->on_expire = (struct on_expire_chain){0};
 }

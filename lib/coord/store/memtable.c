@@ -37,7 +37,7 @@ uint32_t memtable_hash(struct slice key, uint64_t seed)
 
 struct buffered *memtable_find(const struct memtable *table, struct slice key, uint32_t hash)
 {
-    if (!table->kinds[key.data[0]].first) return NULL;
+    if (!table->kinds[key.data[0]].rows.first) return NULL;
     size_t mask = table->capacity - 1;
     for (size_t at = hash & mask; table->hashes[at]; at = (at + 1) & mask)
         if (table->hashes[at] == hash && slice_equal(table->slots[at]->item.key, key))
@@ -85,24 +85,20 @@ static void empty_slot(struct memtable *table, const struct buffered *row)
 
 static void link_last(struct memtable_kind *kind, struct buffered *row)
 {
-    row->previous = kind->last;
-    row->next = NULL;
-    *(kind->last ? &kind->last->next : &kind->first) = row;
-    kind->last = row;
+    CHAIN_APPEND(&kind->rows, row, link);
     if (!kind->unsorted) kind->unsorted = row;
 }
 
-static void unlink_row(struct memtable_kind *kind, const struct buffered *row)
+static void unlink_row(struct memtable_kind *kind, struct buffered *row)
 {
-    if (kind->unsorted == row) kind->unsorted = row->next;
-    *(row->previous ? &row->previous->next : &kind->first) = row->next;
-    *(row->next ? &row->next->previous : &kind->last) = row->previous;
+    if (kind->unsorted == row) kind->unsorted = row->link.next;
+    CHAIN_REMOVE(&kind->rows, row, link);
 }
 
 const struct buffered *memtable_seek(struct memtable *table, struct slice key, enum direction direction)
 {
     struct memtable_kind *kind = &table->kinds[key.data[0]];
-    for (struct buffered *row = kind->unsorted; row; row = row->next) {
+    for (struct buffered *row = kind->unsorted; row; row = row->link.next) {
         row->sorted = !row->deleted;
         if (row->sorted) sorted_add(&kind->tree, &row->item);
     }
@@ -123,7 +119,7 @@ struct buffered *memtable_add(struct memtable *table, struct slice key, uint32_t
     struct memtable_kind *kind = &table->kinds[key.data[0]];
     struct buffered *row = kind->free_list;
     if (row && row->key_capacity >= key.size) {
-        kind->free_list = row->next;
+        kind->free_list = row->link.next;
         row->size = 0;
     } else {
         size_t bytes = round_capacity(offsetof(struct buffered, key) + key.size);
@@ -170,7 +166,7 @@ void memtable_delete(struct memtable *table, struct buffered *row)
     unlink_row(kind, row);
     empty_slot(table, row);
     table->count--;
-    row->next = kind->free_list;
+    row->link.next = kind->free_list;
     kind->free_list = row;
 }
 
@@ -246,9 +242,9 @@ void memtable_each(const struct memtable *table, void (*visit)(void *context, co
     size_t *ends = memory_resize(NULL, table->count * sizeof *ends);
     for (size_t kind = 0; kind < 256; kind++) {
         size_t count = 0, runs = 0;
-        for (const struct buffered *row = table->kinds[kind].first; row; row = row->next) {
+        for (const struct buffered *row = table->kinds[kind].rows.first; row; row = row->link.next) {
             rows[count++] = row;
-            if (!row->next || !comes_before(row, row->next)) ends[runs++] = count;
+            if (!row->link.next || !comes_before(row, row->link.next)) ends[runs++] = count;
         }
         const struct buffered **sorted = merge_runs(rows, rows + count, ends, runs);
         for (size_t i = 0; i < count; i++) visit(context, sorted[i]);

@@ -10,13 +10,14 @@
 #define COORDD_COORD_STORE_MEMTABLE_H
 
 #include "base/arena.h"
+#include "base/chain.h"
 #include "base/sorted.h"
 
 enum direction { BACKWARD, FORWARD };
 
 struct buffered {
-    struct sorted_item item;          /* holds the key */
-    struct buffered *previous, *next; /* the rows of a kind, oldest first; `next` also links the free list */
+    struct sorted_item item;   /* holds the key */
+    CHAIN_LINK(buffered) link; /* the rows of a kind, oldest first; `next` also links the free list */
     /* For seeks in each direction: a later row of this memtable up to which all rows of the layers below
      * are shadowed, or NULL. */
     struct buffered *skip_to[2];
@@ -38,7 +39,7 @@ struct seek_step {
 };
 
 struct memtable_kind {
-    struct buffered *first, *last;
+    CHAIN(, buffered) rows;
     struct buffered *unsorted;  /* this row and all newer ones have not been added to `tree` */
     struct buffered *free_list; /* removed rows, for reuse; most rows of a kind have the same size */
     struct sorted tree;         /* has no tombstones */

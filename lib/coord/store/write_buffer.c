@@ -196,7 +196,7 @@ void rows_drop_frozen(struct rows *rows)
 {
     struct memtable *frozen = rows->tables[FROZEN];
     for (size_t kind = 0; frozen->count && kind < 256; kind++)
-        if (frozen->kinds[kind].first) rows->last_keys[kind].known = false;
+        if (frozen->kinds[kind].rows.first) rows->last_keys[kind].known = false;
     memtable_clear(frozen);
 }
 
@@ -388,7 +388,7 @@ static bool seek_stored(struct rows *rows, struct slice from, enum direction dir
 static bool seek(struct rows *rows, enum layer layer, struct slice from, enum direction direction,
                  struct row *row)
 {
-    while (layer != STORED && !rows->tables[layer]->kinds[from.data[0]].first) layer++;
+    while (layer != STORED && !rows->tables[layer]->kinds[from.data[0]].rows.first) layer++;
     if (layer == STORED) return seek_stored(rows, from, direction, row);
     const struct buffered *own = memtable_seek(rows->tables[layer], from, direction);
     bool below = seek_below(rows, layer, from, direction, row);

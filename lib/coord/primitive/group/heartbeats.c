@@ -202,15 +202,7 @@ void heartbeats_gap(struct heartbeats *heartbeats, uint64_t gap_ms, uint64_t now
 
 void heartbeat_want(struct heartbeats *heartbeats, struct heartbeat *heartbeat, enum wanted what)
 {
-    if (!heartbeat->wants) {
-        heartbeat->wants_before = heartbeats->last_wanting;
-        heartbeat->wants_after = NULL;
-        if (heartbeats->last_wanting)
-            heartbeats->last_wanting->wants_after = heartbeat;
-        else
-            heartbeats->first_wanting = heartbeat;
-        heartbeats->last_wanting = heartbeat;
-    }
+    if (!heartbeat->wants) CHAIN_APPEND(&heartbeats->wanting, heartbeat, wanting);
     heartbeat->wants |= what;
 }
 
@@ -219,14 +211,7 @@ void heartbeat_want_no_more(struct heartbeats *heartbeats, struct heartbeat *hea
     if (!heartbeat->wants) return;
     heartbeat->wants &= ~what;
     if (heartbeat->wants) return;
-    if (heartbeat->wants_before)
-        heartbeat->wants_before->wants_after = heartbeat->wants_after;
-    else
-        heartbeats->first_wanting = heartbeat->wants_after;
-    if (heartbeat->wants_after)
-        heartbeat->wants_after->wants_before = heartbeat->wants_before;
-    else
-        heartbeats->last_wanting = heartbeat->wants_before;
+    CHAIN_REMOVE(&heartbeats->wanting, heartbeat, wanting);
 }
 
 /* --- hearing --- */
@@ -346,7 +331,7 @@ void heartbeats_hear(struct heartbeats *heartbeats, uint64_t lease, uint64_t arr
 uint64_t heartbeats_next_ms(struct heartbeats *heartbeats)
 {
     struct timer *first;
-    if (heartbeats->first_wanting) return 0;
+    if (heartbeats->wanting.first) return 0;
     while ((first = heap_first(&heartbeats->deadlines)) && first->at_ms <= heartbeats->now_ms) {
         struct heartbeat *heartbeat = CONTAINER_OF(first, struct heartbeat, deadline);
         uint64_t deadline_ms = heartbeat_deadline_ms(heartbeats, heartbeat);
@@ -385,8 +370,8 @@ static struct observe_item take_wish(struct heartbeats *heartbeats, struct heart
 size_t heartbeats_due(struct heartbeats *heartbeats, uint64_t by_ms, struct observe_item *items, size_t max)
 {
     size_t count = 0;
-    while (count < max && heartbeats->first_wanting)
-        items[count++] = take_wish(heartbeats, heartbeats->first_wanting);
+    while (count < max && heartbeats->wanting.first)
+        items[count++] = take_wish(heartbeats, heartbeats->wanting.first);
     for (struct timer *first;
          count < max && (first = heap_first(&heartbeats->deadlines)) && first->at_ms <= by_ms;) {
         struct heartbeat *heartbeat = CONTAINER_OF(first, struct heartbeat, deadline);

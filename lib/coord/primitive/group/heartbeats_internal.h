@@ -8,11 +8,12 @@
  * 2. The array is sorted by standing.
  * 3. The heap holds exactly the alive members. Each timer is set to the deadline or earlier, unless the
  *    member has already been reported as silent.
- * 4. Every member with a pending proposal is in the list that starts at `first_wanting`.
+ * 4. Every member with a pending proposal is in the list `wanting`.
  * 5. A node that does not lead has no members. */
 #ifndef COORDD_COORD_BEATS_INTERNAL_H
 #define COORDD_COORD_BEATS_INTERNAL_H
 
+#include "base/chain.h"
 #include "base/heap.h"
 #include "base/map.h"
 #include "coord/primitive/group/heartbeats.h"
@@ -60,7 +61,7 @@ struct heartbeat {
     struct timer deadline;
     bool reported_silent; /* The member was reported as silent, and the timer is set to report it again. */
     unsigned wants;       /* The pending proposals, as bits of enum wanted. */
-    struct heartbeat *wants_before, *wants_after;
+    CHAIN_LINK(heartbeat) wanting;
     struct trial *trial;
     uint64_t probing_ms, probes; /* The start of the current probe window, and its probes. */
 };
@@ -75,7 +76,7 @@ struct heartbeats {
     uint64_t now_ms, time_ms;
     struct map by_lease, by_name, live_groups; /* by_name is keyed by group and member ID. */
     struct heap deadlines;
-    struct heartbeat *first_wanting, *last_wanting;
+    CHAIN(heartbeat_chain, heartbeat) wanting;
     struct gap gaps[GAPS_KEPT]; /* Sorted by increasing time and decreasing length. */
     size_t gap_count;
 };

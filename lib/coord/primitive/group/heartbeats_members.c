@@ -274,7 +274,7 @@ void heartbeats_forget_all(struct heartbeats *heartbeats)
     map_free(&heartbeats->by_name);
     map_free(&heartbeats->by_lease);
     heap_free(&heartbeats->deadlines);
-    heartbeats->first_wanting = heartbeats->last_wanting = NULL;
+    heartbeats->wanting = (struct heartbeat_chain){0};
 }
 
 /* --- for queries --- */
@@ -340,9 +340,7 @@ void heartbeats_check(const struct heartbeats *heartbeats)
                 wanting += heartbeat_at(live_group, k)->wants != 0;
             }
         }
-    for (const struct heartbeat *heartbeat = heartbeats->first_wanting; heartbeat;
-         heartbeat = heartbeat->wants_after)
-        chained++;
+    CHAIN_EACH (heartbeat, &heartbeats->wanting, wanting) chained++;
     CHECK(alive == heartbeats->deadlines.count && wanting == chained);
 }
 

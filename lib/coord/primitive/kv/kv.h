@@ -91,7 +91,7 @@ void kv_write(struct apply *apply, struct slice key, const struct kv_version *ol
 /* Deletes a key. `reason` is one of kv_end_choices. */
 void kv_erase(struct apply *apply, struct slice key, const struct kv_version *old, uint64_t reason);
 struct kv_found {
-    const struct kv_found *next;
+    CHAIN_LINK(kv_found) link;
     struct slice key;
     struct kv_version version; /* without its value */
 };

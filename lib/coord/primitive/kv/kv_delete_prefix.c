@@ -42,6 +42,7 @@ const struct record kv_delete_prefix_result_record =
 static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
                    struct kv_delete_prefix_result *result, const struct kv_found **found)
 {
+    CHAIN(, kv_found) keys = {0};
     bool guards = kv_any_guard(apply);
     struct kv_version version;
     struct slice key;
@@ -53,10 +54,10 @@ static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
         if (version.revision == apply->index) return kv_refuse_second_change(apply);
         struct kv_found *one = arena_alloc(apply->arena, sizeof *one);
         *one = (struct kv_found){.key = arena_copy(apply->arena, key), .version = version};
-        *found = one;
-        found = &one->next;
+        CHAIN_APPEND(&keys, one, link);
         result->deleted++;
     }
+    *found = keys.first;
     return true;
 }
 
@@ -74,7 +75,7 @@ static uint64_t deleted_before(const struct apply *apply)
 static bool keys_fit(struct apply *apply, const struct kv_found *found)
 {
     uint64_t bytes = 0;
-    for (; found; found = found->next) bytes += found->key.size;
+    for (; found; found = found->link.next) bytes += found->key.size;
     if (bytes <= KV_DELETE_KEY_BYTES_MAX || !rule_holds(apply, RULE_ENTRY_BYTES)) return true;
     kv_refuse_limit(apply, KV_DELETE_KEY_BYTES_MAX,
                     SLICE("the keys of the range exceed 8 MiB in total, not counting their values, so "
@@ -87,7 +88,8 @@ static bool collect_prev(struct apply *apply, const struct kv_found *found,
                          struct kv_delete_prefix_result *result)
 {
     uint64_t bytes = 0;
-    for (const struct kv_found *one = found; one; one = one->next) bytes += one->key.size + one->version.size;
+    for (const struct kv_found *one = found; one; one = one->link.next)
+        bytes += one->key.size + one->version.size;
     if (bytes > KV_PREV_BYTES_MAX) {
         kv_refuse_limit(apply, KV_PREV_BYTES_MAX,
                         SLICE("the previous keys and values exceed 8 MiB, so nothing was deleted; delete a "
@@ -96,7 +98,7 @@ static bool collect_prev(struct apply *apply, const struct kv_found *found,
     }
     struct kv_item *item = arena_alloc(apply->arena, result->deleted * sizeof *item);
     result->prev = (struct list){item, result->deleted};
-    for (; found; found = found->next, item++) {
+    for (; found; found = found->link.next, item++) {
         *item = kv_item_of(found->key, &found->version);
         item->value = kv_value(apply, item->key, item->revision);
     }

@@ -213,7 +213,7 @@ void kv_erase(struct apply *apply, struct slice key, const struct kv_version *ol
 void kv_delete_all(struct apply *apply, const struct kv_found *found, uint64_t count)
 {
     uint64_t space_revision = count ? advance(apply, 0, count) : 0;
-    for (; found; found = found->next) {
+    for (; found; found = found->link.next) {
         if (found->version.lease) kv_detach(apply, found->key, found->version.lease);
         erase(apply, found->key, &found->version, KV_END_DELETED, space_revision);
     }
