@@ -111,16 +111,13 @@ static void check_leader(struct group *group)
 static void check_former(struct group *group, struct group_totals *totals)
 {
     const struct group_row *row = &group->row;
-    struct key key = key_of(KEY_ATTACHMENT);
     struct member former;
     CHECK((row->former.size != 0) == (row->former_lease != 0));
     if (!row->former_lease) return;
     /* The tokens are equal if one transaction appointed the leader and retired it. */
     CHECK(!row->leader.size && row->former_token <= row->leader_token);
     CHECK(member_get(group, row->former, &former) && former.lease);
-    key_number(&key, row->former_lease);
-    key_byte(&key, GROUP_CODE);
-    key_bytes(&key, group_former_tag(group));
+    struct key key = key_tagged(KEY_ATTACHMENT, row->former_lease, GROUP_CODE, group_former_tag(group));
     CHECK(rows_has(group->apply->rows, key_slice(&key)));
     totals->formers++;
 }

@@ -12,9 +12,6 @@ extern const struct record queue_name_record; /* Describes struct queue_name_arg
 struct queue_name_args {
     struct slice queue;
 };
-struct queue_task_args {
-    struct slice queue, id;
-};
 /* The details of error responses. Each operation uses one of these records:
  * - queue_refused_record (queue_enqueue.c) has queue, paused, draining, len and max_len, and the id and
  *   state of the live task that owns the key.
