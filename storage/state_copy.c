@@ -13,7 +13,6 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
 
 enum {
     FREE_BYTES_MIN = 64 * 1024 * 1024,

@@ -1,7 +1,6 @@
 #include "coordd/client/table.h"
 
 #include "base/json.h"
-#include "base/memory.h"
 
 #include <jansson.h>
 

@@ -8,8 +8,6 @@
 #include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
-#include <stdlib.h>
-
 enum { BODY_MAX = 3 << 19 /* 1.5 MiB, the same limit as on a node */, WAIT_MAX_MS = 600000 };
 
 static const struct usage generic_usage = {

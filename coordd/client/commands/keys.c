@@ -5,7 +5,6 @@
 #include "coordd/commands.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 
 /* Sends one request for the key in the first operand. Prints any error and returns the exit code. */
 static int send_key_request(struct cli_args *args, struct request *request, struct response *response)

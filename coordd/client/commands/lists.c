@@ -5,8 +5,6 @@
 #include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
-#include <jansson.h>
-
 const struct list listed_locks = {.title = "locks",
                                   .prefix = "/locks/",
                                   .order = "waiter_count",

@@ -6,7 +6,6 @@
 #include "coord/access/access_admins.h"
 #include "coord/legacy/details.h"
 #include "coord/wall_time.h"
-#include "coord/level.h"
 #include "coord/issuer/issuer.h"
 #include "coord/lease/lease.h"
 #include "coord/watch/watch.h"

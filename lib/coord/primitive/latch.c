@@ -4,7 +4,6 @@
  * A latch is stored in the row KEY_LATCH name. A latch that was never set is closed. A latch with a TTL has
  * a timer that deletes it, after which it is closed like one that was never set. */
 #include "coord/object/simple_object.h"
-#include "coord/watch/watch.h"
 
 enum { LATCH_CODE = 22, LATCH_COUNT_MAX = 1000000000 };
 enum latch_event { LATCH_SET = 1, LATCH_DOWN, LATCH_OPENED, LATCH_DELETED, LATCH_EXPIRED };
