@@ -109,6 +109,10 @@ struct key {
 
 struct key key_of(enum key_kind kind);
 struct key key_with(enum key_kind kind, struct slice rest);
+struct key key_numbered(enum key_kind kind, uint64_t number);
+struct key key_named(enum key_kind kind, struct slice name);
+/* Returns the key of a timer, whose number is a time, or of an attachment, whose number is a lease. */
+struct key key_tagged(enum key_kind kind, uint64_t number, uint8_t primitive, struct slice tag);
 void key_number(struct key *key, uint64_t number);
 void key_byte(struct key *key, uint8_t byte);
 /* Appends the name and its terminating zero byte. */
@@ -122,30 +126,6 @@ struct key key_after(struct slice key);
 static inline struct slice key_slice(const struct key *key)
 {
     return slice_of(key->bytes, key->size);
-}
-
-static inline struct key key_numbered(enum key_kind kind, uint64_t number)
-{
-    struct key key = key_of(kind);
-    key_number(&key, number);
-    return key;
-}
-
-static inline struct key key_named(enum key_kind kind, struct slice name)
-{
-    struct key key = key_of(kind);
-    key_name(&key, name);
-    return key;
-}
-
-/* Returns the key of a timer, whose number is a time, or of an attachment, whose number is a lease. */
-static inline struct key key_tagged(enum key_kind kind, uint64_t number, uint8_t primitive, struct slice tag)
-{
-    struct key key = key_of(kind);
-    key_number(&key, number);
-    key_byte(&key, primitive);
-    key_bytes(&key, tag);
-    return key;
 }
 
 #endif
