@@ -41,11 +41,6 @@ void node_state_replaced(struct node *node)
     node->rows = state_rows(node->contents.state);
 }
 
-void node_set_first_index(struct node *node, uint64_t index)
-{
-    node->view.first_index = index;
-}
-
 void node_begin_stopping(struct node *node)
 {
     node->stopping = true;
@@ -123,15 +118,19 @@ struct peers *node_peers(const struct node *node)
     return node->peers;
 }
 
+const struct raft_member *node_member(const struct node *node, uint64_t id)
+{
+    return raft_config_member(raft_config_in_force(node->raft), id);
+}
+
 bool node_is_alone(const struct node *node)
 {
     return node->raft && raft_config_in_force(node->raft)->member_count == 1 &&
-           raft_config_member(raft_config_in_force(node->raft), node->identity.node);
+           node_member(node, node->identity.node);
 }
 
 const char *node_member_name(const struct node *node, uint64_t id)
 {
-    const struct raft_member *member =
-        node->raft ? raft_config_member(raft_config_in_force(node->raft), id) : NULL;
+    const struct raft_member *member = node->raft ? node_member(node, id) : NULL;
     return member ? member->name : "";
 }

@@ -74,10 +74,21 @@ uint64_t node_hold_ms(const struct node *node);
 /* Returns the time at which reads are evaluated. Unlike the time of the last entry, it advances without
  * writes. */
 uint64_t node_read_time_ms(const struct node *node);
+/* Returns NULL if the configuration in force has no such member. */
+const struct raft_member *node_member(const struct node *node, uint64_t id);
 /* Returns "" if the configuration has no such member. */
 const char *node_member_name(const struct node *node, uint64_t id);
 /* Records that the node fails to start because of its settings. Always returns false. */
 bool node_misconfigured(const struct node *node);
+
+/* Sends a frame to every other member. */
+static inline void node_broadcast(struct node *node, enum wire_kind kind, const void *data)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    for (size_t i = 0; i < config->member_count; i++)
+        if (config->members[i].node != node->identity.node)
+            node_send(node, config->members[i].node, kind, data);
+}
 
 /* Makes the next turn start without waiting for input. */
 static inline void node_run_again(struct node *node)
@@ -109,8 +120,6 @@ void node_refresh_status(struct node *node);
 void node_publish_state(struct node *node);
 /* Called after a snapshot or a compacted copy has replaced contents.state. */
 void node_state_replaced(struct node *node);
-/* Records the index of the oldest entry in the log. */
-void node_set_first_index(struct node *node, uint64_t index);
 /* Makes the node behave as if it had been started without --join and --initial-cluster. */
 void node_ignore_cluster_flags(struct node *node);
 void node_begin_stopping(struct node *node);

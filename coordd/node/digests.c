@@ -113,19 +113,18 @@ static void check_divergence(struct node *node, uint64_t index)
     const struct raft_config *config = raft_config_in_force(node->raft);
     const struct digest *own = &node->apply.digests.own[slot(index)];
     uint64_t differing[RAFT_MEMBERS_MAX];
-    size_t count = 0, voters = 0;
+    size_t count = 0;
     struct buffer names = {0};
     if (own->index != index) return;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER) continue;
-        voters++;
         const struct digest *other = reported_by(node, member->node, index);
         if (!other || other->digest == own->digest) continue;
         buffer_printf(&names, "%s%s", count ? ", " : "", member->name);
         differing[count++] = other->digest;
     }
-    if (largest_agreement(differing, count) >= voters / 2 + 1) exit_diverged(node, index);
+    if (largest_agreement(differing, count) >= raft_config_quorum(config)) exit_diverged(node, index);
     buffer_add_byte(&names, 0);
     if (count) log_mismatch(node, index, (const char *)names.data);
     buffer_free(&names);
@@ -133,16 +132,15 @@ static void check_divergence(struct node *node, uint64_t index)
 
 static void record_report(struct node *node, uint64_t from, struct digest reported)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct digests *digests = &node->apply.digests;
     size_t position = RAFT_MEMBERS_MAX;
-    if (!raft_config_member(config, from)) return;
+    if (!node_member(node, from)) return;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         if (digests->others[i].node == from) {
             position = i;
             break;
         }
-        if (!raft_config_member(config, digests->others[i].node)) position = i;
+        if (!node_member(node, digests->others[i].node)) position = i;
     }
     if (position == RAFT_MEMBERS_MAX) return;
     if (digests->others[position].node != from)
@@ -161,12 +159,9 @@ void digests_receive(struct node *node, uint64_t from, const struct wire_digest 
 
 void digests_send(struct node *node)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     const struct digest *newest = &node->apply.digests.own[slot(node->apply.index)];
     struct wire_digest wire = {newest->index, newest->digest};
-    for (size_t i = 0; newest->index && i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node)
-            node_send(node, config->members[i].node, WIRE_DIGEST, &wire);
+    if (newest->index) node_broadcast(node, WIRE_DIGEST, &wire);
 }
 
 void digests_compare(struct node *node, const struct digest_args *args)

@@ -67,7 +67,7 @@ static void start_raft(struct node *node, const struct raftlog_found *found)
     node->raft = raft_new(&settings, &restored, boottime_ms());
     saving_start_at(node, found->hard);
     node_refresh_status(node);
-    node_set_first_index(node, found->base_index + 1);
+    node->view.first_index = found->base_index + 1;
 }
 
 static bool names_other_nodes(const struct node *node)

@@ -17,8 +17,7 @@
 static const char *role(const struct node *node)
 {
     static const char *const roles[] = {"follower", "candidate", "candidate", "leader"};
-    const struct raft_member *self =
-        raft_config_member(raft_config_in_force(node->raft), node->identity.node);
+    const struct raft_member *self = node_member(node, node->identity.node);
     if (self && self->membership == RAFT_VOTER) return roles[node->status.role];
     return self && self->membership == RAFT_OBSERVER ? "observer" : "learner";
 }

@@ -101,16 +101,15 @@ const char *addresses_advertised(const struct node *node, uint64_t member)
  * non-members. */
 static struct known_address *slot_of(struct node *node, uint64_t member)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct known_address *slot = NULL;
-    if (member == node->identity.node || !raft_config_member(config, member)) return NULL;
+    if (member == node->identity.node || !node_member(node, member)) return NULL;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         struct known_address *each = &node->cluster.addresses.known[i];
         if (each->node == member) return each;
-        if (!slot && !raft_config_member(config, each->node)) slot = each;
+        if (!slot && !node_member(node, each->node)) slot = each;
     }
     if (slot) *slot = (struct known_address){.node = member};
-    if (slot) memcpy(slot->config, raft_config_member(config, member)->address, RAFT_ADDRESS_SIZE);
+    if (slot) memcpy(slot->config, node_member(node, member)->address, RAFT_ADDRESS_SIZE);
     return slot;
 }
 
@@ -118,12 +117,11 @@ static struct known_address *slot_of(struct node *node, uint64_t member)
  * different one, the member has moved since and told another node. The advertised address is then stale. */
 static void forget_stale(struct node *node)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     if (node->cluster.addresses.change_index == node->status.change_index) return;
     node->cluster.addresses.change_index = node->status.change_index;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         struct known_address *each = &node->cluster.addresses.known[i];
-        const struct raft_member *member = raft_config_member(config, each->node);
+        const struct raft_member *member = node_member(node, each->node);
         if (!member || strcmp(member->address, each->config) == 0) continue;
         if (strcmp(each->advertised, each->config) == 0) each->advertised[0] = 0;
         memcpy(each->config, member->address, RAFT_ADDRESS_SIZE);
@@ -171,9 +169,7 @@ void addresses_broadcast(struct node *node)
             continue;
         items[moved.members.count++] = (struct wire_address){member->node, slice_text(advertised)};
     }
-    for (size_t i = 0; moved.members.count && i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node)
-            node_send(node, config->members[i].node, WIRE_ADDRESSES, &moved);
+    if (moved.members.count) node_broadcast(node, WIRE_ADDRESSES, &moved);
 }
 
 /* --- addresses to dial --- */

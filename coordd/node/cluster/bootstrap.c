@@ -28,6 +28,7 @@
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/reports.h"
 #include "coordd/node/cluster/restored.h"
@@ -127,10 +128,7 @@ static bool is_self(const struct node *node, const char *name)
 /* Returns the member of the existing cluster that has this node's name, or NULL. */
 static const struct raft_member *same_name_member(const struct node *node)
 {
-    const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
-    for (size_t i = 0; i < cluster->member_count; i++)
-        if (is_self(node, cluster->members[i].name)) return &cluster->members[i];
-    return NULL;
+    return cluster_view_find_member(&node->cluster.bootstrap->cluster, slice_text(node->identity.name));
 }
 
 /* --- choosing the founder --- */

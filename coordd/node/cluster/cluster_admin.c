@@ -452,9 +452,7 @@ static bool tick_transfer(struct node *node, const struct cluster_request *call)
  * for the result. */
 static bool was_removed(struct node *node, struct cluster_request *call)
 {
-    if (!call->removes || !is_settled(node) ||
-        raft_config_member(raft_config_in_force(node->raft), call->member.node))
-        return false;
+    if (!call->removes || !is_settled(node) || node_member(node, call->member.node)) return false;
     call->index = node->status.change_index;
     struct cluster_changed result = change_result(node, call);
     respond(node, call, OUTCOME_OK, &result, "");

@@ -66,17 +66,16 @@ static const struct incarnation_report *report_of(const struct node *node, uint6
  * has more slots than a configuration has members, so one can always be assigned. */
 static size_t slot_of(struct node *node, uint64_t id)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct incarnation_state *state = &node->cluster.incarnation;
     size_t slot = 0;
     unsigned best = 0;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         uint64_t occupant = state->incarnations.met[i].node;
         if (occupant == id) return i;
-        unsigned priority = !occupant                              ? 3
-                            : raft_config_member(config, occupant) ? 0
-                            : state->reports[i].vouches            ? 1
-                                                                   : 2;
+        unsigned priority = !occupant                     ? 3
+                            : node_member(node, occupant) ? 0
+                            : state->reports[i].vouches   ? 1
+                                                          : 2;
         if (priority > best) {
             best = priority;
             slot = i;

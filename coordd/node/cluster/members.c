@@ -58,11 +58,6 @@ const char *members_missing(struct node *node)
 
 /* --- removed members --- */
 
-static const struct raft_member *self_in(const struct node *node, const struct raft_config *config)
-{
-    return raft_config_member(config, node->identity.node);
-}
-
 /* A peer that is behind does not know the members that were added since, so its notice counts only if it
  * refers to a later configuration than this node's. A new node passes through configurations without
  * itself while it catches up, which is why `was_member` is required. */
@@ -70,15 +65,15 @@ bool members_removed(const struct node *node)
 {
     const struct members *members = &node->cluster.members;
     uint64_t index = node->status.change_index;
-    if (self_in(node, raft_config_in_force(node->raft))) return members->removed_index > index;
+    if (node_member(node, node->identity.node)) return members->removed_index > index;
     return members->was_member && (index <= node->status.commit || members->removed_index >= index);
 }
 
 void members_notify_if_removed(struct node *node, uint64_t to)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_removed removed = {node->status.change_index};
-    if (removed.index <= node->status.commit && self_in(node, config) && !raft_config_member(config, to))
+    if (removed.index <= node->status.commit && node_member(node, node->identity.node) &&
+        !node_member(node, to))
         node_send(node, to, WIRE_REMOVED, &removed);
 }
 
@@ -96,7 +91,7 @@ static void log_removal(struct node *node)
     if (!members->links_set && index)
         /* At startup, check the previous configuration, because the newest one may have removed this node. */
         config = raft_config_at(node->raft, index - 1);
-    members->was_member |= self_in(node, config) != NULL;
+    members->was_member |= raft_config_member(config, node->identity.node) != NULL;
     bool removed = members_removed(node);
     if (removed && !members->logged_removal)
         LOG(WARN, MEMBERS_REMOVED, {"name", node->identity.name}, {"node", log_hex(node->identity.node)},
@@ -110,7 +105,7 @@ static void log_removal(struct node *node)
 static void log_if_not_observer(struct node *node)
 {
     if (!node->settings.observer || node->cluster.members.logged_not_observer) return;
-    const struct raft_member *self = self_in(node, raft_config_in_force(node->raft));
+    const struct raft_member *self = node_member(node, node->identity.node);
     if (!self || self->membership == RAFT_OBSERVER) return;
     node->cluster.members.logged_not_observer = true;
     LOG(WARN, "--observer has no effect: this node is already a voter or a learner",
@@ -248,6 +243,5 @@ void members_tick(struct node *node)
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {
     members_send_configuration(node, from);
-    return !raft_config_member(raft_config_in_force(node->raft), from) &&
-           levels_may_join(node, from, join->name);
+    return !node_member(node, from) && levels_may_join(node, from, join->name);
 }

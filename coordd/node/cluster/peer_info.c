@@ -19,12 +19,11 @@ const struct peer_info *peer_info_find(const struct node *node, uint64_t id)
  * longest ago. */
 static struct peer_info *slot_of(struct node *node, uint64_t id)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct peer_info *oldest = NULL;
     for (size_t i = 0; i < PEER_INFO_MAX; i++) {
         struct peer_info *each = &node->cluster.peer_infos.slots[i];
         if (each->node == id) return each;
-        if (each->node && raft_config_member(config, each->node)) continue;
+        if (each->node && node_member(node, each->node)) continue;
         if (!oldest || each->greeted_ms < oldest->greeted_ms) oldest = each;
     }
     *oldest = (struct peer_info){.node = id, .greeted_ms = node->now_ms};

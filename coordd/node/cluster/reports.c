@@ -45,14 +45,13 @@ void reports_greeted(struct node *node, uint64_t from)
 static void check_build(const struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    size_t voters = 0, differ = 0;
+    size_t differ = 0;
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].membership != RAFT_VOTER) continue;
         const struct peer_info *peer = peer_info_find(node, config->members[i].node);
-        voters++;
         differ += peer && peer->differs;
     }
-    if (differ < voters / 2 + 1) return;
+    if (differ < raft_config_quorum(config)) return;
     LOG(ERROR, "this node stops: its build has different operations or fields than the other members",
         {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)},
         {"do", INSTALL_ADVICE});

@@ -57,7 +57,7 @@ static void trim_log(struct node *node)
     if (copy && state_copy_from(copy) < index) index = state_copy_from(copy);
     uint64_t base = raftlog_trim(log, index);
     raft_trimmed(node->raft, base);
-    node_set_first_index(node, base + 1);
+    node->view.first_index = base + 1;
 }
 
 void committing_open(struct node *node)

@@ -137,7 +137,7 @@ void snapshot_receiver_install(struct node *node)
     node_state_replaced(node);
     applying_start_at(node, place.index, place.term);
     entry_time_follow(node, place.time_ms);
-    node_set_first_index(node, place.index + 1);
+    node->view.first_index = place.index + 1;
     node->view.snapshots++;
     forget_requests(node);
     contacts_discard(node);

@@ -114,7 +114,6 @@ bool contacts_add_renewal(struct node *node, uint64_t lease)
 static void announce(struct node *node, uint64_t round)
 {
     struct contacts *contacts = &node->leader.contacts;
-    const struct raft_config *config = raft_config_in_force(node->raft);
     size_t count = round > contacts->round ? contacts->renewed.size / sizeof(uint64_t) : 0;
     contacts->heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
     contacts->announced_ms = node->now_ms;
@@ -123,9 +122,7 @@ static void announce(struct node *node, uint64_t round)
                                      round,
                                      {contacts->renewed.data, count},
                                      node->now_ms - contacts->heard_ms};
-    for (size_t i = 0; count <= RENEWALS_MAX && i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node)
-            node_send(node, config->members[i].node, WIRE_RENEWALS, &renewals);
+    if (count <= RENEWALS_MAX) node_broadcast(node, WIRE_RENEWALS, &renewals);
     contacts->round = round;
     if (count) contacts->renewed.size = 0;
 }

@@ -67,8 +67,7 @@ static void start_leading(struct node *node, uint64_t term)
 
 static const char *step_down_reason(const struct node *node)
 {
-    const struct raft_member *self =
-        raft_config_member(raft_config_in_force(node->raft), node->identity.node);
+    const struct raft_member *self = node_member(node, node->identity.node);
     if (node->leader.succession.reason) return node->leader.succession.reason;
     /* Another node has started an election. */
     if (node->status.term > node->leader.term) return "later_term";

@@ -20,15 +20,12 @@ enum { FRAMES_MAX = 16, ITEMS_MAX = 4096 /* Leases per frame. */ };
 
 static void send_remaining_ttls(struct node *node, const struct raft_status *status)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct lease_silent_item *items = arena_alloc(&node->turn, ITEMS_MAX * sizeof *items);
     struct wire_remaining_ttls ttls = {status->last_index, status->last_term, {items, 0}};
     size_t cursor = 0;
     for (int frame = 0; frame < FRAMES_MAX; frame++) {
         ttls.items.count = lease_clock_remaining_ttls(node->leases, &cursor, node->now_ms, items, ITEMS_MAX);
-        for (size_t i = 0; ttls.items.count && i < config->member_count; i++)
-            if (config->members[i].node != node->identity.node)
-                node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &ttls);
+        if (ttls.items.count) node_broadcast(node, WIRE_REMAINING_TTLS, &ttls);
     }
 }
 

@@ -37,7 +37,8 @@ static uint64_t best_voter(const struct node *node, uint64_t flush_ms)
     return successor;
 }
 
-uint64_t succession_pick(const struct node *node)
+/* Prefers a voter with a fast disk. */
+static uint64_t pick_successor(const struct node *node)
 {
     uint64_t successor = best_voter(node, DISK_SLOW_MS);
     return successor ? successor : best_voter(node, ANY_MS);
@@ -58,9 +59,7 @@ static uint64_t successor_for_disk(const struct node *node)
         return disk->slow && !is_recent(node, node->leader.succession.received_ms)
                    ? best_voter(node, disk->median_ms / 2)
                    : 0;
-    if (node->now_ms < disk->full_ms + FULL_DELAY_MS) return 0;
-    uint64_t successor = best_voter(node, DISK_SLOW_MS);
-    return successor ? successor : best_voter(node, ANY_MS);
+    return node->now_ms < disk->full_ms + FULL_DELAY_MS ? 0 : pick_successor(node);
 }
 
 void succession_check_disk(struct node *node)
@@ -90,7 +89,7 @@ void succession_check_clock(struct node *node)
     }
     if (!clock->wrong || node->now_ms < succession->clock_due_ms || raft_transferring(node->raft)) return;
     succession->clock_due_ms = node->now_ms + CLOCK_RETRY_MS;
-    uint64_t successor = succession_pick(node);
+    uint64_t successor = pick_successor(node);
     if (!successor || raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
     node->leader.succession.reason = "clock_wrong";
     LOG(WARN, "the clock is wrong: transferring leadership to a node with a correct clock",
@@ -100,7 +99,7 @@ void succession_check_clock(struct node *node)
 void succession_at_shutdown(struct node *node)
 {
     node->leader.succession.tried_at_shutdown = true;
-    if (raft_transfer(node->raft, succession_pick(node)) == RAFT_ACCEPTED)
+    if (raft_transfer(node->raft, pick_successor(node)) == RAFT_ACCEPTED)
         node->leader.succession.reason = "stopping";
 }
 

@@ -21,8 +21,6 @@ struct succession {
     uint64_t clock_term, clock_due_ms; /* When to transfer in this term if the clock stays wrong. */
 };
 
-/* Returns a reachable voter with free space and a correct clock, preferably with a fast disk, or 0. */
-uint64_t succession_pick(const struct node *node);
 /* The leader calls these two in each turn. */
 void succession_check_disk(struct node *node);
 void succession_check_clock(struct node *node);

@@ -15,11 +15,11 @@ static struct follower_stream *stream_of(struct node *node, uint64_t from)
     struct follower_streams *streams = &node->request.follower_streams;
     for (size_t i = 0; i < streams->count; i++)
         if (streams->slots[i].node == from) return &streams->slots[i];
-    if (!raft_config_member(raft_config_in_force(node->raft), from)) return NULL;
+    if (!node_member(node, from)) return NULL;
     /* The table is full, so one stream belongs to a former member. */
     if (streams->count == RAFT_MEMBERS_MAX) {
         size_t gone = 0;
-        while (raft_config_member(raft_config_in_force(node->raft), streams->slots[gone].node)) gone++;
+        while (node_member(node, streams->slots[gone].node)) gone++;
         streams->slots[gone] = streams->slots[--streams->count];
     }
     struct follower_stream *stream = &streams->slots[streams->count++];
@@ -107,10 +107,7 @@ void follower_streams_receive(struct node *node, uint64_t from, const struct wir
 /* Commands that were sent before this node became the leader were dropped, so it requests them again. */
 void follower_streams_start_leading(struct node *node)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_expect expect = {.term = node->leader.term, .next = 1};
     node->request.follower_streams.count = 0;
-    for (size_t i = 0; i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node)
-            node_send(node, config->members[i].node, WIRE_EXPECT, &expect);
+    node_broadcast(node, WIRE_EXPECT, &expect);
 }
