@@ -116,7 +116,7 @@ slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget
 compute() {
     run compute build -L full -L compute -E '^(cluster\.released\.|sim\.seeds$)' -FA released
     run asan-compute build-asan -L quick -L compute -E "$slow_with_asan"
-    step build-fuzz build build-fuzz && run fuzz build-fuzz -L full -R '^fuzz\.'
+    step build-fuzz build build-fuzz
 }
 
 simulate() {
@@ -124,11 +124,12 @@ simulate() {
 }
 
 install_and_test() {
-    step packages bash deploy/setup.sh full proxy || return
+    step packages bash deploy/setup.sh full proxy deploy || return
     step rebuild build build || return # The new packages add targets.
     run released build -R '^cluster\.released\.'
     together nodes build_with_sanitizers
     together sanitized_nodes_and_deploy compute
+    run fuzz build-fuzz -L full -R '^fuzz\.' # Fuzzing ends after a fixed time, so it must not wait for the processor.
     return 0 # The steps record their own failures.
 }
 

@@ -29,12 +29,18 @@ def deploy_files():
     return [f"tests/deploy/test_{name}.py" for names in lists for name in names.split(",")]
 
 
+def sources_of(programs):
+    databases = [path for build in BUILDS for path in Path(build).glob("compile_commands.json")]
+    return [entry["file"] for path in databases for entry in json.loads(path.read_bytes())
+            if re.search(r"CMakeFiles/([^/]+)\.dir/", entry["command"])[1] in programs]
+
+
 def files_without_test(tests):
     commands = [test["command"] for test in tests if "command" in test]  # A program that was not built has no command.
     programs = {Path(command[0]).name for command in commands}
-    arguments = {Path(word).resolve() for words in [*commands, deploy_files()] for word in words}
+    used = {Path(word).resolve() for words in [*commands, deploy_files(), sources_of(programs)] for word in words}
     files = sorted(path for pattern in TEST_FILES for path in Path("tests").rglob(pattern))
-    return [path for path in files if not (path.stem in programs if path.suffix == ".c" else path.resolve() in arguments)]
+    return [path for path in files if path.resolve() not in used]
 
 
 def tests_without_result(tests, directories):

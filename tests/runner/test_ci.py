@@ -1,8 +1,11 @@
 """.ci/run succeeds only if every test ran, or was skipped for a listed reason."""
 
+import re
 import subprocess
 
 import pytest
+
+from tests.support.node import TOP
 
 TESTS = ("unit.a quick compute", "api.limits quick nodes", "cluster.released.a full compute", "cluster.a full nodes",
          "tidy.a full compute", "fuzz.a full compute", "cluster.a.timing full timing", "long campaign nodes")
@@ -64,3 +67,17 @@ def test_a_file_without_a_test_and_a_test_without_a_step_fail(project):
     status, output = project.run("bash .ci/run")
     assert status == 1 and output.endswith(" 1 failed\n") and "forgotten: no step has run" in output, output
     assert all(f"{name}: no configured test" in output for name in files), output
+
+
+def test_a_marker_that_cmake_cannot_see_is_rejected(project):
+    project.append("tests/conftest.py", (TOP / "tests/conftest.py").read_text())
+    project.append("tests/support/node.py", "launched = []\n")
+    add_pytest(project, "hidden", "@getattr(pytest.mark, 'timing')\ndef test_a(): pass")
+    status, output = project.run("/usr/bin/python3 -B -m pytest tests/test_hidden.py")
+    assert status != 0 and "in the file of the test" in output, output
+
+
+def test_the_files_that_run_sh_selects_for_tsan_exist():
+    lists = re.findall(r"(api|process)\\\.\(([\w|]+)\)", (TOP / "tests/run.sh").read_text())
+    files = [TOP / "tests" / folder / f"test_{name}.py" for folder, names in lists for name in names.split("|")]
+    assert files and [file for file in files if not file.exists()] == []
