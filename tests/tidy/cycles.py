@@ -27,13 +27,13 @@ def dependencies(objects: Mapping[Path, Path], part_of: Callable[[Path], str]) -
     """Groups the source files into parts. A part uses another if it needs a function or variable that the other defines."""
     defined_by = {}
     needs = []
-    for source, compiled in objects.items():
-        listing = subprocess.run(["nm", "-gP", compiled], capture_output=True, text=True, check=True).stdout
-        for symbol, kind in re.findall(r"^(\S+) (\w)", listing, re.M):
-            if kind in "Uwv":
-                needs.append((part_of(source), symbol))
-            else:
-                defined_by[symbol] = part_of(source)
+    parts = {str(compiled): part_of(source) for source, compiled in objects.items()}
+    listing = subprocess.run(["nm", "-AgP", *parts], capture_output=True, text=True, check=True).stdout
+    for compiled, symbol, kind in re.findall(r"^(.*): (\S+) (\w)", listing, re.M):
+        if kind in "Uwv":
+            needs.append((parts[compiled], symbol))
+        else:
+            defined_by[symbol] = parts[compiled]
     graph: Graph = {part_of(source): {} for source in objects}
     for part, symbol in needs:
         if defined_by.get(symbol, part) != part:
