@@ -223,7 +223,7 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
     /* The access check for a page is exempt from the limits, so that an overloaded node can be monitored. */
     if (!call->request.page && !prepare_operation(exchange, call, info, problem)) return false;
     exchange->operation = call->request.operation;
-    LIST_INSERT_HEAD(&exchange->connection->exchanges, exchange, link);
+    CHAIN_PREPEND(&exchange->connection->exchanges, exchange, link);
     return true;
 }
 

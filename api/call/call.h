@@ -59,18 +59,18 @@ struct protocol {
 struct client_connection {
     struct dispatcher *dispatcher;
     const struct protocol *protocol;
-    uint64_t address;                /* from capacity_address */
-    char address_text[80];           /* for the audit log; empty until a request needs it */
-    uint64_t owner;                  /* the quota client that the connection counts against; 0: none */
-    LIST_HEAD(, exchange) exchanges; /* those that have passed call_prepare */
-    bool certificate_expired;        /* The client's certificate has expired, so no call is accepted. */
+    uint64_t address;            /* from capacity_address */
+    char address_text[80];       /* for the audit log; empty until a request needs it */
+    uint64_t owner;              /* the quota client that the connection counts against; 0: none */
+    CHAIN(, exchange) exchanges; /* those that have passed call_prepare */
+    bool certificate_expired;    /* The client's certificate has expired, so no call is accepted. */
 };
 
 /* One request and its response. Protocols may read this struct, but only the files of api/call/ change it. */
 struct exchange {
     struct client_connection *connection;
     const struct protocol *protocol; /* that of the connection, unless exchange_open_part gave another */
-    LIST_ENTRY(exchange) link;
+    CHAIN_LINK(exchange) link;
     /* The requested operation, once call_prepare has succeeded. It outlasts the call. */
     const struct operation *operation;
     struct call *call;        /* Set while the node has the call; call->exchange points back here. */

@@ -31,7 +31,7 @@ static void release_owner(struct client_connection *connection)
 
 void client_connection_close(struct client_connection *connection)
 {
-    while (!LIST_EMPTY(&connection->exchanges)) exchange_close(LIST_FIRST(&connection->exchanges));
+    while (connection->exchanges.first) exchange_close(connection->exchanges.first);
     release_owner(connection);
     connection->dispatcher->connection_count--;
 }
@@ -135,10 +135,11 @@ void exchange_open_part(struct exchange *exchange, const struct exchange *whole,
 
 void exchange_move(struct exchange *exchange, struct client_connection *connection)
 {
+    if (exchange->operation) {
+        CHAIN_REMOVE(&exchange->connection->exchanges, exchange, link);
+        CHAIN_PREPEND(&connection->exchanges, exchange, link);
+    }
     exchange->connection = connection;
-    if (!exchange->operation) return;
-    LIST_REMOVE(exchange, link);
-    LIST_INSERT_HEAD(&connection->exchanges, exchange, link);
 }
 
 bool exchange_take_waiting_slot(struct exchange *exchange, struct problem *problem)
@@ -173,6 +174,6 @@ void exchange_close(struct exchange *exchange)
         notify_node(dispatcher, &(struct notice){.kind = NOTICE_GONE, .number = exchange->backup_call});
     if (exchange->has_backup_slot) atomic_fetch_sub(&dispatcher->shared->backups, 1);
     if (exchange->has_waiting_slot) quota_release(dispatcher->shared->quota, exchange->client, QUOTA_WAITING);
-    LIST_REMOVE(exchange, link);
+    CHAIN_REMOVE(&exchange->connection->exchanges, exchange, link);
     exchange_open(exchange, exchange->connection);
 }

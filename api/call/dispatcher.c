@@ -139,7 +139,7 @@ void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_al
 uint64_t dispatcher_deadline_ms(const struct dispatcher *dispatcher)
 {
     const struct timer *first = heap_first(&dispatcher->deadlines);
-    uint64_t at_ms = LIST_EMPTY(&dispatcher->holds) ? UINT64_MAX : dispatcher->holds_check_ms;
+    uint64_t at_ms = dispatcher->holds.first ? dispatcher->holds_check_ms : UINT64_MAX;
     return first && first->at_ms < at_ms ? first->at_ms : at_ms;
 }
 

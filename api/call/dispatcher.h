@@ -23,8 +23,6 @@
 #include "api/metrics/node_view.h"
 #include "base/heap.h"
 
-#include <sys/queue.h>
-
 /* These limits apply to the whole node, except that the default for streams applies to each thread. */
 enum {
     CALLS_MAX = 64 * 1024,         /* calls in flight */
@@ -62,12 +60,12 @@ struct dispatcher {
     size_t waiting_count, waiting_max;
     struct heap deadlines; /* of the exchanges that wait for a response */
 
-    struct batch_chain batches;         /* received, but not yet distributed to their streams */
-    size_t batch_position;              /* the next stream of the first batch */
-    size_t stream_count, streams_max;   /* Abandoned streams count until the node ends them. */
-    size_t streams_peak;                /* the highest stream_count since the last malloc_trim */
-    LIST_HEAD(, stream) holds, watches; /* open streams that do and do not hold a grant */
-    uint64_t holds_check_ms;            /* when the session behind `holds` is checked next */
+    struct batch_chain batches;                 /* received, but not yet distributed to their streams */
+    size_t batch_position;                      /* the next stream of the first batch */
+    size_t stream_count, streams_max;           /* Abandoned streams count until the node ends them. */
+    size_t streams_peak;                        /* the highest stream_count since the last malloc_trim */
+    CHAIN(stream_chain, stream) holds, watches; /* open streams that do and do not hold a grant */
+    uint64_t holds_check_ms;                    /* when the session behind `holds` is checked next */
 
     struct notice_chain barriers, next_barriers; /* `next_barriers` arrived after the countdown began. */
     size_t barrier_passes;                       /* passes until `barriers` are answered */

@@ -27,9 +27,9 @@ enum {
 struct stream {
     struct dispatcher *dispatcher;
     struct exchange *exchange; /* NULL before the node accepts the stream and after the client has gone */
-    LIST_ENTRY(stream) link;   /* in dispatcher->holds or dispatcher->watches */
-    bool listed;
-    uint64_t number; /* of its call, which identifies the stream in notices */
+    CHAIN_LINK(stream) link;
+    struct stream_chain *list; /* dispatcher->holds, dispatcher->watches or NULL */
+    uint64_t number;           /* of its call, which identifies the stream in notices */
     enum stream_form form;
     bool ended;     /* The node has sent its last chunk and forgotten the stream. */
     bool lost;      /* The grant may have expired, so further chunks from the node are dropped. */
@@ -41,12 +41,12 @@ struct stream {
     uint64_t uncredited; /* bytes that were written but not yet reported to the node */
     size_t offset;       /* the bytes of the first chunk that have been written */
     size_t writing;      /* the bytes of the write in flight */
-    TAILQ_ENTRY(stream) paced_link;
+    CHAIN_LINK(stream) paced_link;
     bool paced; /* It is in `paced_streams`. */
 };
 
 /* The streams of this thread whose next write waits for a later pass, oldest first. */
-static __thread TAILQ_HEAD(, stream) paced_streams;
+static __thread struct stream_chain paced_streams;
 
 /* --- the queue --- */
 
@@ -81,17 +81,14 @@ static void pop(struct stream *stream, size_t count)
 
 static void postpone(struct stream *stream)
 {
-    if (TAILQ_EMPTY(&paced_streams)) {
-        TAILQ_INIT(&paced_streams);
-        dispatcher_wake(stream->dispatcher);
-    }
-    TAILQ_INSERT_TAIL(&paced_streams, stream, paced_link);
+    if (!paced_streams.first) dispatcher_wake(stream->dispatcher);
+    CHAIN_APPEND(&paced_streams, stream, paced_link);
     stream->paced = true;
 }
 
 static void stop_pacing(struct stream *stream)
 {
-    if (stream->paced) TAILQ_REMOVE(&paced_streams, stream, paced_link);
+    if (stream->paced) CHAIN_REMOVE(&paced_streams, stream, paced_link);
     stream->paced = false;
 }
 
@@ -149,7 +146,7 @@ static void flush(struct stream *stream)
     if (stream->in_flight || stream->finished || stream->paced) return;
     struct write write = next_write(stream);
     bool large = is_text(stream) && write.bytes >= STREAM_PACED_BYTES && !stream->cancelled;
-    if (large && (!TAILQ_EMPTY(&paced_streams) || !stream_pace_take(stream->dispatcher, write.bytes)))
+    if (large && (paced_streams.first || !stream_pace_take(stream->dispatcher, write.bytes)))
         postpone(stream);
     else if (write.count || write.last)
         start_write(stream, write);
@@ -157,7 +154,7 @@ static void flush(struct stream *stream)
 
 static void write_paced(struct dispatcher *dispatcher)
 {
-    for (struct stream *stream; (stream = TAILQ_FIRST(&paced_streams));) {
+    for (struct stream *stream; (stream = paced_streams.first);) {
         struct write write = next_write(stream);
         if (!stream_pace_take(dispatcher, write.bytes)) return;
         stop_pacing(stream);
@@ -229,10 +226,11 @@ void stream_free(struct stream *stream)
     trim_memory(dispatcher);
 }
 
-static void unlist(struct stream *stream)
+static void set_list(struct stream *stream, struct stream_chain *list)
 {
-    if (stream->listed) LIST_REMOVE(stream, link);
-    stream->listed = false;
+    if (stream->list) CHAIN_REMOVE(stream->list, stream, link);
+    stream->list = list;
+    if (list) CHAIN_PREPEND(list, stream, link);
 }
 
 void stream_attach(struct stream *stream, struct exchange *exchange)
@@ -240,12 +238,11 @@ void stream_attach(struct stream *stream, struct exchange *exchange)
     struct dispatcher *dispatcher = stream->dispatcher;
     stream->exchange = exchange;
     exchange->stream = stream;
-    stream->listed = true;
     if (exchange->operation->flags & OPERATION_WAITS) {
-        LIST_INSERT_HEAD(&dispatcher->holds, stream, link);
+        set_list(stream, &dispatcher->holds);
         dispatcher->holds_check_ms = dispatcher_view(dispatcher)->held_until_ms;
     } else {
-        LIST_INSERT_HEAD(&dispatcher->watches, stream, link);
+        set_list(stream, &dispatcher->watches);
     }
     exchange->protocol->stream_begin(exchange);
 }
@@ -253,7 +250,7 @@ void stream_attach(struct stream *stream, struct exchange *exchange)
 void stream_detach(struct stream *stream)
 {
     stream->exchange = NULL;
-    unlist(stream);
+    set_list(stream, NULL);
     stop_pacing(stream);
     pop(stream, stream->count);
     if (stream->ended)
@@ -264,7 +261,7 @@ void stream_detach(struct stream *stream)
 
 void stream_cancel(struct stream *stream)
 {
-    unlist(stream);
+    set_list(stream, NULL);
     stop_pacing(stream);
     stream->cancelled = true;
     flush(stream);
@@ -272,8 +269,8 @@ void stream_cancel(struct stream *stream)
 
 void streams_cancel_all(struct dispatcher *dispatcher)
 {
-    while (!LIST_EMPTY(&dispatcher->holds)) stream_cancel(LIST_FIRST(&dispatcher->holds));
-    while (!LIST_EMPTY(&dispatcher->watches)) stream_cancel(LIST_FIRST(&dispatcher->watches));
+    while (dispatcher->holds.first) stream_cancel(dispatcher->holds.first);
+    while (dispatcher->watches.first) stream_cancel(dispatcher->watches.first);
 }
 
 /* --- batches from the node --- */
@@ -309,7 +306,7 @@ void streams_receive(struct dispatcher *dispatcher, struct batch_chain batches)
         if (dispatcher->batch_position == batch->count) drop_first_batch(dispatcher);
     }
     write_paced(dispatcher);
-    if (dispatcher->batches.first || !TAILQ_EMPTY(&paced_streams)) dispatcher_wake(dispatcher);
+    if (dispatcher->batches.first || paced_streams.first) dispatcher_wake(dispatcher);
 }
 
 void streams_discard_batches(struct dispatcher *dispatcher)
@@ -341,19 +338,18 @@ static void report_lost(struct stream *stream)
 void stream_end_hold(struct stream *stream, struct slice detail)
 {
     if (stream->ended || stream->lost || stream->cancelled) return;
-    unlist(stream);
+    set_list(stream, NULL);
     end_with_event(stream, "end", detail);
 }
 
 void streams_expire_holds(struct dispatcher *dispatcher, uint64_t now_ms)
 {
-    if (LIST_EMPTY(&dispatcher->holds) || now_ms < dispatcher->holds_check_ms) return;
+    if (!dispatcher->holds.first || now_ms < dispatcher->holds_check_ms) return;
     dispatcher->holds_check_ms = dispatcher_view(dispatcher)->held_until_ms;
     if (now_ms < dispatcher->holds_check_ms) return;
-    while (!LIST_EMPTY(&dispatcher->holds)) {
-        struct stream *stream = LIST_FIRST(&dispatcher->holds);
-        LIST_REMOVE(stream, link);
-        LIST_INSERT_HEAD(&dispatcher->watches, stream, link);
+    while (dispatcher->holds.first) {
+        struct stream *stream = dispatcher->holds.first;
+        set_list(stream, &dispatcher->watches);
         if (!stream->ended) report_lost(stream);
     }
 }

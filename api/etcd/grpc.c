@@ -38,10 +38,7 @@ static void end_session(struct grpc *grpc)
     nghttp2_session_del(grpc->session);
     grpc->session = NULL;
     grpc->opening = NULL;
-    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams), *next; stream; stream = next) {
-        next = LIST_NEXT(stream, link);
-        grpc_stream_free(stream);
-    }
+    CHAIN_EACH (stream, &grpc->streams, link) grpc_stream_free(stream);
 }
 
 static void terminate(struct grpc *grpc, uint32_t error)
@@ -197,7 +194,6 @@ struct grpc *grpc_new(const struct grpc_options *options)
     struct grpc *grpc = memory_new(sizeof *grpc);
     grpc->options = *options;
     grpc->dispatcher = options->connection->dispatcher;
-    TAILQ_INIT(&grpc->uploads);
     grpc->session = new_session(grpc);
     CHECK(nghttp2_submit_settings(grpc->session, NGHTTP2_FLAG_NONE, settings,
                                   sizeof settings / sizeof *settings) == 0);
@@ -256,8 +252,7 @@ void grpc_tick(struct grpc *grpc)
     /* An unfinished header block stops the whole connection. */
     if (grpc->opening && now_ms >= grpc->opening->request_ms + GRPC_STALL_MS)
         terminate(grpc, NGHTTP2_ENHANCE_YOUR_CALM);
-    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams); stream; stream = LIST_NEXT(stream, link))
-        grpc_stream_tick(stream, now_ms);
+    CHAIN_EACH (stream, &grpc->streams, link) grpc_stream_tick(stream, now_ms);
     grpc_uploads_proceed(grpc);
 }
 

@@ -21,7 +21,7 @@ struct grpc_head {
 
 struct grpc_stream {
     struct grpc *grpc;
-    LIST_ENTRY(grpc_stream) link;
+    CHAIN_LINK(grpc_stream) link;
     int32_t id;
     struct rpc *rpc; /* NULL before the headers are complete, and once the RPC has finished */
 
@@ -31,7 +31,7 @@ struct grpc_stream {
     uint64_t request_ms; /* since when the stream has waited for the rest of a request; 0: it does not */
     size_t upload;       /* the size of its large message (grpc_upload.c), or 0 */
     bool upload_waits;   /* It is in grpc->uploads. */
-    TAILQ_ENTRY(grpc_stream) upload_link;
+    CHAIN_LINK(grpc_stream) upload_link;
 
     struct buffer output;
     size_t output_taken;
@@ -56,12 +56,12 @@ struct grpc {
     struct dispatcher *dispatcher;
     nghttp2_session *session; /* NULL after a connection error */
     uint32_t error;           /* the code of that error, until its GOAWAY has been written */
-    LIST_HEAD(, grpc_stream) streams;
+    CHAIN(, grpc_stream) streams;
     struct rpc_account account; /* It includes `bytes`. */
     size_t vital_streams;
-    TAILQ_HEAD(, grpc_stream) uploads; /* those that wait for their turn */
-    size_t uploading;                  /* the sizes of the other uploads */
-    uint64_t uploaded_ms;              /* when an upload last arrived completely */
+    CHAIN(, grpc_stream) uploads; /* those that wait for their turn */
+    size_t uploading;             /* the sizes of the other uploads */
+    uint64_t uploaded_ms;         /* when an upload last arrived completely */
     struct grpc_head head;
     struct grpc_stream *opening; /* the stream to which `head` belongs, or NULL */
     size_t bytes;                /* the buffers of all streams */

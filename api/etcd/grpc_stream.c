@@ -350,7 +350,7 @@ struct grpc_stream *grpc_stream_new(struct grpc *grpc, int32_t id)
     stream->grpc = grpc;
     stream->id = id;
     stream->request_ms = now_ms(stream);
-    LIST_INSERT_HEAD(&grpc->streams, stream, link);
+    CHAIN_PREPEND(&grpc->streams, stream, link);
     grpc->account.streams++;
     count_memory(stream, 0, STREAM_BYTES);
     return stream;
@@ -364,7 +364,7 @@ void grpc_stream_free(struct grpc_stream *stream)
     buffer_free(&stream->message);
     stream->token_bytes = 0;
     count_buffers(stream);
-    LIST_REMOVE(stream, link);
+    CHAIN_REMOVE(&stream->grpc->streams, stream, link);
     count_memory(stream, STREAM_BYTES, 0);
     stream->grpc->account.streams--;
     stream->grpc->vital_streams -= stream->vital;

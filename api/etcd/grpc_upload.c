@@ -18,10 +18,10 @@ _Static_assert((size_t)UPLOAD_WINDOW > RPC_REQUEST_MAX, "one update of the windo
 
 void grpc_uploads_proceed(struct grpc *grpc)
 {
-    for (struct grpc_stream *stream; grpc->session && (stream = TAILQ_FIRST(&grpc->uploads));) {
+    for (struct grpc_stream *stream; grpc->session && (stream = grpc->uploads.first);) {
         size_t limit = capacity_bytes_free(grpc->dispatcher->shared->capacity) / FREE_BYTES_DIVISOR;
         if (grpc->uploading && grpc->uploading + stream->upload > limit) return;
-        TAILQ_REMOVE(&grpc->uploads, stream, upload_link);
+        CHAIN_REMOVE(&grpc->uploads, stream, upload_link);
         stream->upload_waits = false;
         if (stream->request_ms) stream->request_ms = dispatcher_now_ms(grpc->dispatcher);
         grpc->uploading += stream->upload;
@@ -34,7 +34,7 @@ void grpc_upload_begin(struct grpc_stream *stream, size_t size)
 {
     stream->upload = size;
     stream->upload_waits = true;
-    TAILQ_INSERT_TAIL(&stream->grpc->uploads, stream, upload_link);
+    CHAIN_APPEND(&stream->grpc->uploads, stream, upload_link);
     grpc_uploads_proceed(stream->grpc);
 }
 
@@ -43,7 +43,7 @@ void grpc_upload_end(struct grpc_stream *stream)
     struct grpc *grpc = stream->grpc;
     if (!stream->upload) return;
     if (stream->upload_waits)
-        TAILQ_REMOVE(&grpc->uploads, stream, upload_link);
+        CHAIN_REMOVE(&grpc->uploads, stream, upload_link);
     else
         grpc->uploading -= stream->upload;
     stream->upload = 0;

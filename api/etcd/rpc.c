@@ -69,7 +69,7 @@ void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms)
 
 void rpc_schedule(struct rpc *rpc)
 {
-    if (!rpc->ready) TAILQ_INSERT_TAIL(&rpc->host->ready, rpc, ready_link);
+    if (!rpc->ready) CHAIN_APPEND(&rpc->host->ready, rpc, ready_link);
     rpc->ready = true;
 }
 
@@ -248,7 +248,7 @@ struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options)
     exchange_open(&rpc->admission, options->connection);
     rpc->account = options->account;
     count_bytes(rpc, RPC_BYTES);
-    LIST_INSERT_HEAD(&host->rpcs, rpc, link);
+    CHAIN_PREPEND(&host->rpcs, rpc, link);
     host->rpc_count++;
     host->leader_streams += is_leader_stream(rpc);
     /* The clock is truncated to milliseconds, so one is added to keep the deadline from passing early. */
@@ -401,15 +401,12 @@ struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes
     host->dispatcher = dispatcher;
     host->routes = routes;
     client_connection_open(&host->detached, dispatcher, &detached, 0);
-    TAILQ_INIT(&host->ready);
-    TAILQ_INIT(&host->ready_calls);
-    TAILQ_INIT(&host->starved);
     return host;
 }
 
 void rpc_host_free(struct rpc_host *host)
 {
-    while (!TAILQ_EMPTY(&host->ready)) rpc_host_run(host);
+    while (host->ready.first) rpc_host_run(host);
     client_connection_close(&host->detached);
     heap_free(&host->deadlines);
     heap_free(&host->timers);
@@ -425,7 +422,7 @@ static void free_rpc(struct rpc *rpc)
     if (rpc->method->close) rpc->method->close(rpc);
     rpc_free_calls(rpc);
     count_bytes(rpc, 0);
-    LIST_REMOVE(rpc, link);
+    CHAIN_REMOVE(&rpc->host->rpcs, rpc, link);
     rpc->host->rpc_count--;
     struct arena arena = rpc->arena; /* It contains the RPC. */
     arena_free(&arena);
@@ -433,7 +430,7 @@ static void free_rpc(struct rpc *rpc)
 
 static void run_ready(struct rpc *rpc)
 {
-    TAILQ_REMOVE(&rpc->host->ready, rpc, ready_link);
+    CHAIN_REMOVE(&rpc->host->ready, rpc, ready_link);
     rpc->ready = false;
     if (!rpc->transport) {
         if (!rpc->outliving) free_rpc(rpc);
@@ -455,7 +452,7 @@ static void check_leader(struct rpc_host *host, uint64_t now_ms)
     } else if (!host->leaderless_ms) {
         host->leaderless_ms = now_ms;
     } else if (now_ms >= host->leaderless_ms + LEADERLESS_MS) {
-        for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+        CHAIN_EACH (rpc, &host->rpcs, link)
             if (is_leader_stream(rpc))
                 rpc_fail_call(rpc, &(struct call){.response.outcome = OUTCOME_NO_LEADER});
     }
@@ -487,10 +484,10 @@ void rpc_host_run(struct rpc_host *host)
     rpc_feed_starved(host);
     rpc_shed_streams(host);
     for (size_t left = STEPS_PER_PASS; left; left--) {
-        if (!TAILQ_EMPTY(&host->ready_calls))
+        if (host->ready_calls.first)
             rpc_run_ready_call(host);
-        else if (!TAILQ_EMPTY(&host->ready))
-            run_ready(TAILQ_FIRST(&host->ready));
+        else if (host->ready.first)
+            run_ready(host->ready.first);
         else
             break;
     }
@@ -500,8 +497,8 @@ void rpc_host_run(struct rpc_host *host)
 uint64_t rpc_host_deadline_ms(const struct rpc_host *host)
 {
     const struct heap *heaps[] = {&host->deadlines, &host->timers, &host->throttled, &host->idle};
-    uint64_t at_ms = TAILQ_EMPTY(&host->starved) ? UINT64_MAX : host->starved_retry_ms;
-    if (!TAILQ_EMPTY(&host->ready) || !TAILQ_EMPTY(&host->ready_calls)) return 0;
+    uint64_t at_ms = host->starved.first ? host->starved_retry_ms : UINT64_MAX;
+    if (host->ready.first || host->ready_calls.first) return 0;
     if (host->leader_streams && host->leader_check_ms < at_ms) at_ms = host->leader_check_ms;
     for (size_t i = 0; i < sizeof heaps / sizeof(struct heap *); i++) {
         const struct timer *first = heap_first(heaps[i]);
@@ -517,6 +514,5 @@ bool rpc_host_is_full(const struct rpc_host *host)
 
 void rpc_host_drain(struct rpc_host *host)
 {
-    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
-        finish_now(rpc, rpc->commands ? ETCD_TIMED_OUT : ETCD_STOPPED);
+    CHAIN_EACH (rpc, &host->rpcs, link) finish_now(rpc, rpc->commands ? ETCD_TIMED_OUT : ETCD_STOPPED);
 }

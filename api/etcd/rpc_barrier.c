@@ -25,8 +25,7 @@ void rpc_check_barrier(struct rpc_host *host)
     uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
     bool first = !host->barrier_ms, waits = false;
     if (first) host->barrier_ms = now_ms;
-    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc && host->renewal_holders;
-         rpc = LIST_NEXT(rpc, link)) {
+    for (struct rpc *rpc = host->rpcs.first; rpc && host->renewal_holders; rpc = rpc->link.next) {
         rpc->delays_barrier = holds_renewals(rpc) && (first || rpc->delays_barrier);
         if (rpc->delays_barrier && now_ms >= host->barrier_ms + BARRIER_WAIT_MS)
             rpc_finish(rpc, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this stream sends renewals faster "

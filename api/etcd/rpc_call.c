@@ -21,9 +21,9 @@ struct held_chunks {
 struct rpc_call {
     struct exchange exchange;
     struct rpc *rpc;
-    LIST_ENTRY(rpc_call) link;
+    CHAIN_LINK(rpc_call) link;
     struct rpc_call_queue *queue; /* the host's queue that it is in, or NULL */
-    TAILQ_ENTRY(rpc_call) queue_link;
+    CHAIN_LINK(rpc_call) queue_link;
     rpc_done *done;
     const struct rpc_stream_handler *handler; /* NULL unless this is a stream */
     void *context;
@@ -41,12 +41,12 @@ static struct rpc_call *call_of(struct exchange *exchange)
 static void enqueue(struct rpc_call *call, struct rpc_call_queue *queue)
 {
     call->queue = queue;
-    TAILQ_INSERT_TAIL(queue, call, queue_link);
+    CHAIN_APPEND(queue, call, queue_link);
 }
 
 static void dequeue(struct rpc_call *call)
 {
-    if (call->queue) TAILQ_REMOVE(call->queue, call, queue_link);
+    if (call->queue) CHAIN_REMOVE(call->queue, call, queue_link);
     call->queue = NULL;
 }
 
@@ -55,7 +55,7 @@ static void destroy(struct rpc_call *call)
     exchange_close(&call->exchange);
     dequeue(call);
     if (call->outlives && --call->rpc->outliving == 0) rpc_schedule(call->rpc);
-    LIST_REMOVE(call, link);
+    CHAIN_REMOVE(&call->rpc->calls, call, link);
     if (call->rejected) call_free(call->rejected);
     free(call);
 }
@@ -85,22 +85,19 @@ void rpc_cancel(struct rpc_call *call)
 
 void rpc_cancel_calls(struct rpc *rpc)
 {
-    for (struct rpc_call *call = LIST_FIRST(&rpc->calls); call; call = LIST_NEXT(call, link)) silence(call);
+    CHAIN_EACH (call, &rpc->calls, link) silence(call);
 }
 
 bool rpc_awaits_command(const struct rpc *rpc)
 {
-    for (const struct rpc_call *call = LIST_FIRST(&rpc->calls); call; call = LIST_NEXT(call, link))
+    CHAIN_EACH (call, &rpc->calls, link)
         if (call->exchange.call && call->exchange.operation->kind == OPERATION_COMMAND) return true;
     return false;
 }
 
 void rpc_free_calls(struct rpc *rpc)
 {
-    for (struct rpc_call *call = LIST_FIRST(&rpc->calls), *next; call; call = next) {
-        next = LIST_NEXT(call, link);
-        destroy(call);
-    }
+    CHAIN_EACH (call, &rpc->calls, link) destroy(call);
 }
 
 /* --- responses --- */
@@ -188,8 +185,7 @@ static void stream_write(struct exchange *exchange, struct chunk *const *chunks,
         if (last) destroy(call);
         return;
     }
-    if (TAILQ_EMPTY(&host->starved))
-        host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
+    if (!host->starved.first) host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
     call->held = write;
     enqueue(call, &host->starved);
 }
@@ -202,8 +198,8 @@ void rpc_feed_starved(struct rpc_host *host)
     size_t count = 0;
     struct rpc_call *call;
     if (now_ms < host->starved_retry_ms) return;
-    for (call = TAILQ_FIRST(&host->starved); call; call = TAILQ_NEXT(call, queue_link)) count++;
-    for (; count && (call = TAILQ_FIRST(&host->starved)); count--) {
+    for (call = host->starved.first; call; call = call->queue_link.next) count++;
+    for (; count && (call = host->starved.first); count--) {
         struct held_chunks write = call->held;
         dequeue(call);
         if (has_capacity_for(call, &write))
@@ -224,8 +220,8 @@ void rpc_shed_streams(struct rpc_host *host)
         RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many events on this node wait "
                                 "for slow clients; resume the watch");
     host->shed_ms = now_ms;
-    while (!TAILQ_EMPTY(&host->starved)) rpc_finish(TAILQ_FIRST(&host->starved)->rpc, status);
-    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+    while (host->starved.first) rpc_finish(host->starved.first->rpc, status);
+    CHAIN_EACH (rpc, &host->rpcs, link)
         if (rpc->has_streams && (rpc->congested || (rpc->awaits_room && rpc_exceeds_share(rpc))))
             rpc_finish(rpc, status);
 }
@@ -237,7 +233,7 @@ void rpc_stream_written(struct rpc_call *call)
 
 void rpc_run_ready_call(struct rpc_host *host)
 {
-    struct rpc_call *call = TAILQ_FIRST(&host->ready_calls);
+    struct rpc_call *call = host->ready_calls.first;
     struct call *rejected = call->rejected;
     dequeue(call);
     if (!rejected) {
@@ -302,7 +298,7 @@ struct rpc_call *rpc_submit(struct rpc *rpc, struct call *call, rpc_done *done, 
     pending->rpc = rpc;
     pending->done = done;
     pending->context = context;
-    LIST_INSERT_HEAD(&rpc->calls, pending, link);
+    CHAIN_PREPEND(&rpc->calls, pending, link);
     if (rpc->finished) {
         call_free(call);
     } else if (!submit(rpc, &pending->exchange, call)) {
@@ -369,7 +365,7 @@ bool rpc_was_denied(const struct rpc *rpc)
 /* An RPC that awaits a command gets its result, and fails if it needs another call. */
 void rpc_host_end_expired(struct rpc_host *host)
 {
-    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+    CHAIN_EACH (rpc, &host->rpcs, link)
         if (!rpc->finished && rpc->admission.connection->certificate_expired && !rpc_awaits_command(rpc))
             rpc_fail_call(rpc, &(struct call){.response.outcome = OUTCOME_UNAUTHENTICATED});
 }

@@ -25,7 +25,7 @@ static bool needs_supervision(const struct rpc *rpc)
 
 static bool is_idle(const struct rpc *rpc)
 {
-    return needs_supervision(rpc) && LIST_EMPTY(&rpc->calls);
+    return needs_supervision(rpc) && !rpc->calls.first;
 }
 
 static void check_after(struct rpc *rpc, uint64_t delay_ms)

@@ -6,16 +6,16 @@
 
 enum { RPC_ROWS_CACHED = 64 };
 
-TAILQ_HEAD(rpc_call_queue, rpc_call);
+CHAIN(rpc_call_queue, rpc_call);
 
 struct rpc_host {
     struct dispatcher *dispatcher;
     const struct routes *routes;
     struct client_connection detached; /* for calls that outlive their client's connection */
 
-    LIST_HEAD(, rpc) rpcs;
+    CHAIN(, rpc) rpcs;
     size_t rpc_count;
-    TAILQ_HEAD(, rpc) ready;           /* RPCs that have a deferred callback */
+    CHAIN(, rpc) ready;                /* RPCs that have a deferred callback */
     struct rpc_call_queue ready_calls; /* calls that were rejected, and streams whose chunks were written */
     struct rpc_call_queue starved;     /* streams whose chunks wait for capacity */
     uint64_t starved_retry_ms, shed_ms;
@@ -45,9 +45,9 @@ struct rpc {
     struct request_info info;
     void *state;
 
-    LIST_ENTRY(rpc) link;
-    TAILQ_ENTRY(rpc) ready_link;
-    LIST_HEAD(, rpc_call) calls;
+    CHAIN_LINK(rpc) link;
+    CHAIN_LINK(rpc) ready_link;
+    CHAIN(, rpc_call) calls;
     size_t commands;             /* submitted commands that have, or may have, taken effect */
     size_t outliving;            /* calls for which `close` waits (rpc_outlive) */
     size_t reserved;             /* bytes that count against the node's capacity */

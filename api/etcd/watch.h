@@ -18,14 +18,14 @@
 
 enum { WATCH_ID_NONE = -1 }; /* in a response that concerns all watches of the RPC, or none */
 
-TAILQ_HEAD(watch_list, watch);
+CHAIN(watch_list, watch);
 
 struct watch {
     int64_t id;
     bool progress_notify, fragment;
     uint64_t number;       /* of its call */
     struct rpc_call *call; /* NULL once the node has ended the stream */
-    TAILQ_ENTRY(watch) of_all, of_queue;
+    CHAIN_LINK(watch) of_all, of_queue;
     struct watch_list *queue; /* `ready` or `held` while it has a delivery to process, or NULL */
     uint64_t complete;
     uint64_t sent_ms; /* when it last sent a response */

@@ -16,9 +16,9 @@ enum {
 
 void watch_enqueue(struct watch *watch, struct watch_list *queue)
 {
-    if (watch->queue) TAILQ_REMOVE(watch->queue, watch, of_queue);
+    if (watch->queue) CHAIN_REMOVE(watch->queue, watch, of_queue);
     watch->queue = queue;
-    if (queue) TAILQ_INSERT_TAIL(queue, watch, of_queue);
+    if (queue) CHAIN_APPEND(queue, watch, of_queue);
 }
 
 void watch_release_chunks(struct watch *watch)
@@ -265,7 +265,7 @@ void watch_deliver(struct watch_rpc *state)
 {
     for (;;) {
         if (!state->fragmenting) watch_progress_step(state);
-        struct watch *watch = state->fragmenting ? state->fragmenting : TAILQ_FIRST(&state->ready);
+        struct watch *watch = state->fragmenting ? state->fragmenting : state->ready.first;
         if (!watch || watch->queue != &state->ready || rpc_is_congested(state->rpc)) return;
         size_t bytes = bytes_to_copy(watch);
         if (rpc_wait_for_room(state->rpc, bytes)) return;

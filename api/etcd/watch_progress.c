@@ -35,7 +35,7 @@ static void stop_awaiting(struct watch_rpc *state, struct watch *watch)
 static void drop_target(struct watch_rpc *state)
 {
     state->target = 0;
-    while (!TAILQ_EMPTY(&state->held)) watch_enqueue(TAILQ_FIRST(&state->held), &state->ready);
+    while (state->held.first) watch_enqueue(state->held.first, &state->ready);
 }
 
 void watch_progress_request(struct watch_rpc *state)
@@ -44,8 +44,7 @@ void watch_progress_request(struct watch_rpc *state)
     if (state->in_round) return;
     state->in_round = true;
     state->starts_too_late = false;
-    for (struct watch *watch = TAILQ_FIRST(&state->all); watch; watch = TAILQ_NEXT(watch, of_all))
-        await(state, watch);
+    CHAIN_EACH (watch, &state->all, of_all) await(state, watch);
 }
 
 /* A new watch may already be above the target, so the round returns to its first step. */
@@ -84,10 +83,10 @@ void watch_progress_reached(struct watch_rpc *state, struct watch *watch, uint64
 
 static void choose_target(struct watch_rpc *state)
 {
-    if (TAILQ_EMPTY(&state->all)) state->target = dispatcher_view(rpc_dispatcher(state->rpc))->applied;
-    for (struct watch *watch = TAILQ_FIRST(&state->all); watch; watch = TAILQ_NEXT(watch, of_all))
+    if (!state->all.first) state->target = dispatcher_view(rpc_dispatcher(state->rpc))->applied;
+    CHAIN_EACH (watch, &state->all, of_all)
         if (watch->complete > state->target) state->target = watch->complete;
-    for (struct watch *watch = TAILQ_FIRST(&state->all); watch; watch = TAILQ_NEXT(watch, of_all))
+    CHAIN_EACH (watch, &state->all, of_all)
         if (watch->complete < state->target) await(state, watch);
 }
 

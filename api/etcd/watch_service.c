@@ -28,7 +28,7 @@ static void remove_watch(struct watch_rpc *state, struct watch *watch)
 {
     watch_progress_removed(state, watch);
     watch_enqueue(watch, NULL);
-    TAILQ_REMOVE(&state->all, watch, of_all);
+    CHAIN_REMOVE(&state->all, watch, of_all);
     map_remove(&state->by_id, map_key(watch->id));
     if (watch->call) rpc_cancel(watch->call);
     watch_release_chunks(watch);
@@ -112,7 +112,7 @@ static void add_watch(struct watch_rpc *state, struct watch *watch, uint64_t rev
     watch->replaying = watch->complete < revision;
     watch->sent_ms = dispatcher_now_ms(rpc_dispatcher(state->rpc));
     map_put(&state->by_id, map_key(watch->id), watch);
-    TAILQ_INSERT_TAIL(&state->all, watch, of_all);
+    CHAIN_APPEND(&state->all, watch, of_all);
     watch_progress_added(state, watch);
 }
 
@@ -206,9 +206,6 @@ static void receive(struct rpc *rpc, const void *message)
     struct watch_rpc *state = rpc_state(rpc);
     if (!state->rpc) {
         state->rpc = rpc;
-        TAILQ_INIT(&state->all);
-        TAILQ_INIT(&state->ready);
-        TAILQ_INIT(&state->held);
     }
     if (request->create) create(state, request->create);
     if (request->cancel) cancel(state, request->cancel->watch_id);
@@ -224,8 +221,7 @@ static void resume(struct rpc *rpc)
 static void close_rpc(struct rpc *rpc)
 {
     struct watch_rpc *state = rpc_state(rpc);
-    for (struct watch *watch = TAILQ_FIRST(&state->all), *next; watch; watch = next) {
-        next = TAILQ_NEXT(watch, of_all);
+    CHAIN_EACH (watch, &state->all, of_all) {
         watch_release_chunks(watch);
         free(watch);
     }

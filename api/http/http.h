@@ -11,6 +11,7 @@
 
 #include <h2o.h>
 #include <h2o/http1.h>
+#include <sys/queue.h>
 #include <sys/un.h>
 
 #include "api/api.h"

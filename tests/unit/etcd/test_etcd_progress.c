@@ -71,7 +71,7 @@ void rpc_send(struct rpc *rpc, const void *message)
     for (struct fake *fake = fakes; fake < fakes + WATCHES; fake++)
         if (fake->open) expect_no_events(fake, (uint64_t)response->header.revision);
     if ((uint64_t)response->header.revision >= requested) requested = 0;
-    held_rounds += !TAILQ_EMPTY(&service.held);
+    held_rounds += service.held.first != NULL;
 }
 
 /* --- the RPC layer --- */
@@ -208,7 +208,7 @@ static void open_watch(struct fake *fake)
                                  .complete = since,
                                  .replaying = since < view.applied};
     for (size_t i = 1; i <= REVISIONS; i++) fake->events[i] = below(rarity) ? 0 : (uint8_t)(1 + below(3));
-    TAILQ_INSERT_TAIL(&service.all, &fake->watch, of_all);
+    CHAIN_APPEND(&service.all, &fake->watch, of_all);
     watch_progress_added(&service, &fake->watch);
 }
 
@@ -216,7 +216,7 @@ static void close_watch(struct fake *fake)
 {
     watch_progress_removed(&service, &fake->watch);
     watch_enqueue(&fake->watch, NULL);
-    TAILQ_REMOVE(&service.all, &fake->watch, of_all);
+    CHAIN_REMOVE(&service.all, &fake->watch, of_all);
     watch_release_chunks(&fake->watch);
     while (fake->first < fake->end) chunk_release(fake->frames[fake->first++]);
     fake->open = false;
@@ -247,9 +247,6 @@ static void step(bool disturbed)
 static void open_rpc(void)
 {
     service = (struct watch_rpc){0};
-    TAILQ_INIT(&service.all);
-    TAILQ_INIT(&service.ready);
-    TAILQ_INIT(&service.held);
     view.applied = 1;
 }
 
