@@ -88,8 +88,9 @@ static void add_warning(struct argument *argument, const char *name, struct slic
     enum { WARNING_MAX = 400 };
     struct slice *warning = &argument->problem->warning, path = argument_path(argument, slice_text(name));
     if (warning->size > WARNING_MAX) return;
-    *warning = arena_printf(argument->setting.arena, "%.*s%s%.*s: %.*s", SLICE_ARGS(*warning),
-                            warning->size ? "; " : "", SLICE_ARGS(path), SLICE_ARGS(text));
+    struct arena *arena = argument->setting.arena;
+    *warning =
+        warning_join(arena, *warning, arena_printf(arena, "%.*s: %.*s", SLICE_ARGS(path), SLICE_ARGS(text)));
 }
 
 void argument_warn_of(struct argument *argument, const char *name, struct slice text)

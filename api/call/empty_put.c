@@ -31,9 +31,7 @@ void empty_put_warn(struct call *call, const struct argument *argument, uint64_t
         const struct field *field = &operation->args->fields[i];
         if ((given >> i & 1) && is_setting(field) && !is_membership_option(operation, field)) return;
     }
-    call->response.warning =
-        arena_printf(&call->arena, WARNING "%s%.*s", call->response.warning.size ? "; " : "",
-                     SLICE_ARGS(call->response.warning));
+    call->response.warning = warning_join(&call->arena, SLICE(WARNING), call->response.warning);
 }
 
 void empty_put_warn_nested(const struct operation *operation, struct argument *argument)

@@ -21,6 +21,13 @@ struct problem {
     struct slice warning; /* about input that was accepted but may be a mistake; printable ASCII */
 };
 
+/* Returns both warnings as one. Either may be empty. */
+static inline struct slice warning_join(struct arena *arena, struct slice first, struct slice second)
+{
+    return arena_printf(arena, "%.*s%s%.*s", SLICE_ARGS(first), first.size && second.size ? "; " : "",
+                        SLICE_ARGS(second));
+}
+
 /* Appends one JSON object and a newline. */
 void problem_json(const struct problem *problem, struct buffer *out);
 
