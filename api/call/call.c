@@ -227,14 +227,13 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
     return true;
 }
 
-void call_submit(struct exchange *exchange, struct call *call, size_t metrics_row)
+void call_submit(struct exchange *exchange, struct call *call)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
     CHECK(exchange->operation == call->request.operation && !exchange->call && !exchange->stream);
     if (call->request.operation->kind == OPERATION_STREAM)
         call->stream = stream_new(dispatcher, call->number, call->request.form);
     exchange->call = call;
-    exchange->metrics_row = metrics_row;
     exchange->started_ns = dispatcher_now_ns(dispatcher);
     call->exchange = exchange;
     call->home = &dispatcher->inbox;
@@ -266,7 +265,7 @@ static void unlink_call(struct exchange *exchange)
 static void count_request(const struct exchange *exchange, enum outcome outcome)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
-    metrics_request(dispatcher->metrics, exchange->metrics_row, outcome,
+    metrics_request(dispatcher->metrics, exchange->operation, outcome,
                     dispatcher_now_ns(dispatcher) - exchange->started_ns);
 }
 

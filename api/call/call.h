@@ -78,7 +78,6 @@ struct exchange {
     uint64_t stream_revision; /* the revision of the response with which the node accepted the stream */
     struct timer deadline;
     uint64_t started_ns;
-    size_t metrics_row;
     uint64_t client;      /* the quota client that the request counts against; 0: none */
     uint64_t backup_call; /* the number of the call whose backup file is being sent; 0: none */
     bool admitted;
@@ -156,9 +155,8 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
                   struct problem *problem);
 
 /* Queues the call for the node and starts its deadline. A stream needs call->form. The request's outcome and
- * duration are counted in that row of the metrics, which is the number of the operation's HTTP route or
- * metrics_row_of_none. */
-void call_submit(struct exchange *exchange, struct call *call, size_t metrics_row);
+ * duration are counted in the metrics of its operation. */
+void call_submit(struct exchange *exchange, struct call *call);
 
 /* Moves the deadline of a submitted call to `at_ms` (CLOCK_BOOTTIME) if that is earlier. */
 void call_shorten_deadline(struct exchange *exchange, uint64_t at_ms);

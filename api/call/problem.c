@@ -1,57 +1,12 @@
 #include "api/call/problem.h"
 
-#include "base/check.h"
-
 #include <ctype.h>
 
-enum { NUMBER_END = 256 };
-
-enum {
-#define X(name, number, status, code, retryable, title) POSITION_##name,
-    OUTCOMES(X)
-#undef X
-        OUTCOME_COUNT
-};
-
-static const struct outcome_facts table[] = {
-#define X(name, number, status, code, retryable, title) {OUTCOME_##name, status, code, retryable, title},
-    OUTCOMES(X)
-#undef X
-};
-
-static const uint8_t positions[NUMBER_END] = {
-#define X(name, number, status, code, retryable, title) [number] = POSITION_##name + 1,
-    OUTCOMES(X)
-#undef X
-};
-
 static const char *const actions[] = {
-#define ADVICE(name, cause, action) [POSITION_##name] = (action),
+#define ADVICE(name, cause, action) [OUTCOME_##name] = (action),
 #include "coord/outcome_advice.h"
 #undef ADVICE
 };
-
-size_t problem_outcome_count(void)
-{
-    return OUTCOME_COUNT;
-}
-
-const struct outcome_facts *problem_outcome_at(size_t position)
-{
-    CHECK(position < OUTCOME_COUNT);
-    return &table[position];
-}
-
-size_t problem_outcome_position(enum outcome outcome)
-{
-    CHECK((unsigned)outcome < NUMBER_END && positions[outcome]);
-    return positions[outcome] - 1u;
-}
-
-const struct outcome_facts *problem_facts(enum outcome outcome)
-{
-    return &table[problem_outcome_position(outcome)];
-}
 
 static void add_methods(struct json *json, const char *allow)
 {
@@ -91,7 +46,7 @@ static void add_edge_facts(struct json *json, const struct problem *problem)
  * details. An action that refers to the detail or links to the manual makes sense only in the reference. */
 static void add_default_detail(struct buffer *text, const struct outcome_facts *facts)
 {
-    const char *action = actions[problem_outcome_position(facts->outcome)];
+    const char *action = actions[facts->outcome];
     buffer_add_text(text, facts->title);
     if (!strstr(action, "`detail`") && !strstr(action, "](")) {
         buffer_printf(text, "; %c", tolower((unsigned char)action[0]));

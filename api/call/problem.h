@@ -2,8 +2,8 @@
 #ifndef COORDD_API_CALL_PROBLEM_H
 #define COORDD_API_CALL_PROBLEM_H
 
+#include "api/metrics/outcomes.h"
 #include "base/buffer.h"
-#include "coord/outcome.h"
 #include "coord/codec/record.h"
 
 struct problem {
@@ -30,12 +30,5 @@ static inline struct slice warning_join(struct arena *arena, struct slice first,
 
 /* Appends one JSON object and a newline. */
 void problem_json(const struct problem *problem, struct buffer *out);
-
-/* Like outcome_facts, but in constant time. */
-const struct outcome_facts *problem_facts(enum outcome outcome);
-/* These enumerate all outcomes in the order of their table, at the positions from 0 to the count minus 1. */
-size_t problem_outcome_count(void);
-const struct outcome_facts *problem_outcome_at(size_t position);
-size_t problem_outcome_position(enum outcome outcome);
 
 #endif

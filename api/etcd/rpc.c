@@ -394,12 +394,11 @@ static struct slice no_address(const struct client_connection *connection, struc
     return (struct slice){0};
 }
 
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes)
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher)
 {
     static const struct protocol detached = {.address = no_address};
     struct rpc_host *host = memory_new(sizeof *host);
     host->dispatcher = dispatcher;
-    host->routes = routes;
     client_connection_open(&host->detached, dispatcher, &detached, 0);
     return host;
 }

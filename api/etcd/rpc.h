@@ -166,7 +166,7 @@ struct rpc_transport {
 
 /* The RPCs of one API thread. */
 struct rpc_host;
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes);
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher);
 void rpc_host_free(struct rpc_host *host);
 /* Runs deferred callbacks and timers, and frees closed RPCs. Call it in each pass, before
  * dispatcher_end_pass. */

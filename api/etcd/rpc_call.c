@@ -1,7 +1,6 @@
 /* The calls and streams that an RPC has with the node. Each has its own exchange (api/call/call.h). */
 #include "api/etcd/rpc_internal.h"
 
-#include "api/http/route.h"
 #include "base/memory.h"
 #include "coord/codec/record_bounds.h"
 
@@ -255,17 +254,6 @@ static const struct protocol call_protocol = {
     .stream_write = stream_write,
 };
 
-/* A call is counted like the same operation of the native API. */
-static size_t metrics_row_of(struct rpc_host *host, const struct operation *operation)
-{
-    size_t slot = (uintptr_t)operation / sizeof *operation % RPC_ROWS_CACHED, count, row = 0;
-    if (host->rows[slot].operation == operation) return host->rows[slot].row;
-    for (count = routes_count(host->routes); row < count; row++)
-        if (routes_at(host->routes, row)->operation == operation) break;
-    host->rows[slot].operation = operation;
-    return host->rows[slot].row = row < count ? row : metrics_row_of_none(host->dispatcher->metrics);
-}
-
 struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 {
     struct call *call = call_new();
@@ -279,16 +267,15 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call)
 {
     struct problem problem = {0};
-    size_t row = metrics_row_of(rpc->host, call->request.operation);
     exchange_open_part(exchange, &rpc->admission, &call_protocol);
     if (!call_prepare(exchange, call, &rpc->info, &problem)) {
         call->response.outcome = problem.outcome;
         call->response.detail = problem.detail;
-        metrics_request(rpc->host->dispatcher->metrics, row, problem.outcome, 0);
+        metrics_request(rpc->host->dispatcher->metrics, call->request.operation, problem.outcome, 0);
         return false;
     }
     rpc->commands += call->request.operation->kind == OPERATION_COMMAND;
-    call_submit(exchange, call, row);
+    call_submit(exchange, call);
     return true;
 }
 

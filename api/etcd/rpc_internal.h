@@ -4,13 +4,10 @@
 
 #include "api/etcd/rpc.h"
 
-enum { RPC_ROWS_CACHED = 64 };
-
 CHAIN(rpc_call_queue, rpc_call);
 
 struct rpc_host {
     struct dispatcher *dispatcher;
-    const struct routes *routes;
     struct client_connection detached; /* for calls that outlive their client's connection */
 
     CHAIN(, rpc) rpcs;
@@ -29,10 +26,6 @@ struct rpc_host {
     uint64_t barrier_ms;    /* since when an expiry barrier has waited for them; 0: none waits */
 
     struct arena scratch; /* for the duration of one request message */
-    struct {
-        const struct operation *operation;
-        size_t row;
-    } rows[RPC_ROWS_CACHED]; /* a cache of the operations' rows in the metrics */
 };
 
 struct rpc {

@@ -128,7 +128,7 @@ static void open_loop(struct loop *loop)
 {
     struct api *api = loop->api;
     dispatcher_open(&loop->dispatcher, &api->shared, loop->metrics);
-    if (*api_etcd_url(api)) loop->rpcs = rpc_host_new(&loop->dispatcher, api->routes);
+    if (*api_etcd_url(api)) loop->rpcs = rpc_host_new(&loop->dispatcher);
     loop->evloop = h2o_evloop_create();
     h2o_context_init(&loop->context, loop->evloop, &api->config);
     loop->config = api->config;
@@ -281,7 +281,7 @@ static struct routes *all_routes(void)
 
 static void make_loop(struct api *api, struct loop *loop)
 {
-    loop->metrics = metrics_new(api->routes);
+    loop->metrics = metrics_new();
     loop->api = api;
     loop->spares_max = HTTP_SPARES_MAX / api->loop_count;
     if (loop->spares_max < 2) loop->spares_max = 2;
@@ -338,7 +338,7 @@ static struct api *make_api(const struct api_settings *settings)
                                 buffer_slice(&api->openapi),
                                 api->metrics,
                                 api->loop_count,
-                                stats_new(api->metrics, api->loop_count, api->routes, boottime_ms()),
+                                stats_new(api->metrics, api->loop_count, boottime_ms()),
                                 !settings->without_console};
     return api;
 }

@@ -327,8 +327,9 @@ struct reply gateway_reply_to_problem(const struct problem *problem, struct buff
 
 /* --- http_refuse.c --- */
 
-/* Rejects a request that has not reached the node, and counts it in that row of the metrics. */
-void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);
+/* Rejects a request that has not reached the node, and counts it for that operation (metrics_of). */
+void refuse(struct loop *loop, h2o_req_t *req, const struct operation *operation,
+            const struct problem *problem);
 /* Rejects a request on a spare connection and closes the connection. */
 void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
 /* Responds to a request that h2o has not read completely, and for whose rest the node has no capacity. It writes

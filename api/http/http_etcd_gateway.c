@@ -280,32 +280,31 @@ static void refuse_unimplemented(struct request *request, struct rpc_status stat
     loop->scratch.size = 0;
     struct reply reply = {.status = gateway_write_error(status, false, &loop->scratch),
                           .type = "application/json"};
-    metrics_request(loop->metrics, metrics_row_of_none(loop->metrics), OUTCOME_ROUTE_NOT_FOUND, 0);
+    metrics_request(loop->metrics, NULL, OUTCOME_ROUTE_NOT_FOUND, 0);
     send_refusal(loop, request->req, &reply, buffer_slice(&loop->scratch));
 }
 
 void serve_etcd_gateway(struct request *request, const struct request_head *head, struct slice path)
 {
     struct loop *loop = request->connection->loop;
-    size_t row = metrics_row_of_none(loop->metrics);
     const struct gateway_route *route = gateway_route_find(path);
     struct rpc_status status = {0};
     const struct rpc_method *method = route ? rpc_method_find(slice_text(route->grpc_path), &status) : NULL;
     if (!(method && method->flags & RPC_VITAL) && !connection_has_room(request->connection))
         refuse_over_limit(loop, request->req, request->connection->over_limit);
     else if (!route)
-        refuse(loop, request->req, row,
+        refuse(loop, request->req, NULL,
                &(struct problem){.outcome = OUTCOME_ROUTE_NOT_FOUND,
                                  .detail =
                                      SLICE("the etcd v3 API has no such path; coordd's own API is served at "
                                            "the address in --listen")});
     else if (!slice_is(head->method, "POST"))
-        refuse(loop, request->req, row,
+        refuse(loop, request->req, NULL,
                &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED,
                                  .detail = SLICE("this method is not allowed on this path; use POST"),
                                  .allow = "POST"});
     else if (head->conditions.repeated)
-        refuse(loop, request->req, row,
+        refuse(loop, request->req, NULL,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail =
                                      SLICE("Authorization or a conditional header occurs more than once")});

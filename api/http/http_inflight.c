@@ -139,7 +139,7 @@ void request_submit(struct request *request, const struct route *route, struct c
         request;
     request->route = route;
     request_watch(request);
-    call_submit(&request->exchange, call, route->number);
+    call_submit(&request->exchange, call);
 }
 
 /* --- the callbacks --- */

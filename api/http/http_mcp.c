@@ -47,7 +47,7 @@ static enum mcp_step reject_conditions(const struct conditions *conditions, stru
 struct parsed {
     enum mcp_step step;
     struct call *call;
-    const struct route *route; /* Only its row of the metrics is used. */
+    const struct operation *counted_as; /* in the metrics */
     struct problem problem;
     int status;
     bool vital;
@@ -65,15 +65,8 @@ static struct parsed parse(struct request *request, const struct request_head *h
                            &parsed.status, &loop->scratch);
     if (parsed.step == MCP_SUBMIT && request->mcp->tool)
         parsed.step = reject_conditions(&head->conditions, call, &parsed.problem);
-    if (call->request.operation && call->request.operation->path) {
-        parsed.route = routes_for(loop->api->routes, call->request.operation);
-        parsed.vital = call_is_vital(call->request.operation);
-    } else {
-        struct route *route = h2o_mem_alloc_pool(&request->req->pool, sizeof *route);
-        *route = (struct route){.operation = call->request.operation,
-                                .number = metrics_row_of_pages(loop->metrics)};
-        parsed.route = route;
-    }
+    parsed.counted_as = call->request.operation ? call->request.operation : METRICS_PAGES;
+    parsed.vital = call->request.operation && call_is_vital(call->request.operation);
     return parsed;
 }
 
@@ -90,7 +83,7 @@ static bool admit(struct request *request, const struct request_info *info, stru
 
 static void count_own_response(struct loop *loop, const struct parsed *parsed)
 {
-    metrics_request(loop->metrics, parsed->route->number,
+    metrics_request(loop->metrics, parsed->counted_as,
                     parsed->status < 400 ? OUTCOME_OK : OUTCOME_BAD_REQUEST, 0);
 }
 
@@ -105,7 +98,7 @@ static void serve_message(struct request *request, const struct request_head *he
     if (!parsed.vital && !connection_has_room(request->connection)) {
         refuse_over_limit(loop, req, request->connection->over_limit);
     } else if (!admit(request, info, &parsed)) {
-        refuse(loop, req, parsed.route->number, &parsed.problem);
+        refuse(loop, req, parsed.counted_as, &parsed.problem);
     } else if (parsed.step == MCP_RESPOND) {
         struct reply reply = {.status = parsed.status,
                               .type = loop->scratch.size ? json_reply.type : NULL,
@@ -113,7 +106,7 @@ static void serve_message(struct request *request, const struct request_head *he
         count_own_response(loop, &parsed);
         (parsed.status < 400 ? send_reply : send_refusal)(loop, req, &reply, buffer_slice(&loop->scratch));
     } else {
-        request_submit(request, parsed.route, parsed.call);
+        request_submit(request, NULL, parsed.call);
         return;
     }
     call_free(parsed.call);
@@ -233,12 +226,12 @@ static void continue_batch(struct request *request)
         struct parsed parsed = parse(request, &batch->head, &batch->info, message);
         if (parsed.step == MCP_SUBMIT) reject_in_batch(batch, &parsed);
         if (!admit(request, &batch->info, &parsed)) {
-            metrics_request(loop->metrics, parsed.route->number, parsed.problem.outcome, 0);
+            metrics_request(loop->metrics, parsed.counted_as, parsed.problem.outcome, 0);
             encode_batch_problem(request, &parsed.problem);
         } else if (parsed.step == MCP_RESPOND) {
             count_own_response(loop, &parsed);
         } else {
-            request_submit(request, parsed.route, parsed.call);
+            request_submit(request, NULL, parsed.call);
             return;
         }
         bool continues = keep_response(request); /* An error response can point into the call. */
@@ -267,7 +260,7 @@ void serve_mcp(struct request *request, const struct request_head *head, struct 
     struct request_info info = request_info_of(request, head, path);
     struct slice messages;
     if (!slice_is(head->method, "POST")) {
-        refuse(loop, req, metrics_row_of_pages(loop->metrics),
+        refuse(loop, req, METRICS_PAGES,
                &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED, .allow = "POST"});
     } else if (!mcp_is_batch(&head->mcp, slice_of_iovec(req->entity), &messages)) {
         serve_message(request, head, &info);

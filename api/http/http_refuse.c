@@ -76,9 +76,10 @@ void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, 
     delay(connection, req, reply, body);
 }
 
-void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem)
+void refuse(struct loop *loop, h2o_req_t *req, const struct operation *operation,
+            const struct problem *problem)
 {
-    metrics_request(loop->metrics, row, problem->outcome, 0);
+    metrics_request(loop->metrics, operation, problem->outcome, 0);
     if (wants_error_event(req, problem->outcome)) {
         send_problem(loop, req, problem);
         return;
@@ -92,7 +93,7 @@ void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal w
     bool address = why == REFUSED_ADDRESS;
     metric_add(&loop->metrics->refused[why], 1);
     req->http1_is_persistent = 0;
-    refuse(loop, req, metrics_row_of_none(loop->metrics),
+    refuse(loop, req, NULL,
            &(struct problem){
                .outcome = OUTCOME_OVERLOADED,
                .limit = address ? loop->api->address_max : loop->api->connections_max,
@@ -109,7 +110,7 @@ void refuse_unfinished(struct connection *connection)
     struct buffer body = {0}, text = {0};
     struct reply reply = (connection->etcd ? gateway_reply_to_problem : reply_to_problem)(&problem, &body);
     metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
-    metrics_request(loop->metrics, metrics_row_of_none(loop->metrics), problem.outcome, 0);
+    metrics_request(loop->metrics, NULL, problem.outcome, 0);
     loop_view(loop);
     buffer_printf(
         &text,

@@ -44,9 +44,8 @@ bool request_admit(struct request *request, const struct caller *caller, size_t 
 void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method,
                 struct slice path, struct slice if_none_match)
 {
-    size_t row = metrics_row_of_pages(loop->metrics);
     if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
-        refuse(loop, req, row,
+        refuse(loop, req, METRICS_PAGES,
                &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED,
                                  .detail = SLICE("this method is not allowed on this path; use GET or HEAD"),
                                  .allow = "GET, HEAD"});
@@ -56,7 +55,7 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     enum { METRICS_BYTES_PER_PASS = 8 * 1024 * 1024 };
     if (page->metrics && loop->metrics_bytes >= METRICS_BYTES_PER_PASS) {
         metric_add(&loop->metrics->refused[REFUSED_BACKLOG], 1);
-        refuse(loop, req, row,
+        refuse(loop, req, METRICS_PAGES,
                &(struct problem){.outcome = OUTCOME_OVERLOADED,
                                  .detail = SLICE("too many clients are reading the metrics; retry later")});
         return;
@@ -70,10 +69,10 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     if (page->metrics) loop->metrics_bytes += loop->scratch.size;
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
-        refuse(loop, req, row, &(struct problem){.outcome = OUTCOME_OVERLOADED});
+        refuse(loop, req, METRICS_PAGES, &(struct problem){.outcome = OUTCOME_OVERLOADED});
         return;
     }
-    metrics_request(loop->metrics, row, request.outcome, 0);
+    metrics_request(loop->metrics, METRICS_PAGES, request.outcome, 0);
     send_reply(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 
@@ -91,15 +90,13 @@ static void serve_protected_page(struct request *request, const struct request_h
     call->request.page = page;
     call->request.stale = true;
     if (!call_prepare(&request->exchange, call, &info, &problem)) {
-        refuse(loop, request->req, metrics_row_of_pages(loop->metrics), &problem);
+        refuse(loop, request->req, METRICS_PAGES, &problem);
         call_free(call);
         return;
     }
-    struct route *route = h2o_mem_alloc_pool(&request->req->pool, sizeof *route);
-    *route =
-        (struct route){.operation = call->request.operation, .number = metrics_row_of_pages(loop->metrics)};
+    static const struct route route = {.operation = &operation_metrics_read};
     request->form = REPLY_JSON;
-    request_submit(request, route, call);
+    request_submit(request, &route, call);
 }
 
 /* --- arguments --- */
@@ -217,7 +214,7 @@ static void serve_operation(struct request *request, const struct request_head *
         problem.detail = match.detail ? slice_text(match.detail) : no_route_detail(&match, &call->arena);
         problem.allow = match.allow;
     }
-    refuse(loop, req, found ? match.route->number : metrics_row_of_none(loop->metrics), &problem);
+    refuse(loop, req, found ? match.route->operation : NULL, &problem);
     call_free(call);
 }
 
@@ -245,7 +242,6 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
                                                          : page_find(&loop->api->pages, path);
     const struct origin_check *hosts =
         connection->etcd ? loop->api->etcd_origin_check : loop->api->origin_check;
-    size_t none = metrics_row_of_none(loop->metrics);
     struct problem problem = {0};
     begin_request(connection, req);
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
@@ -254,15 +250,15 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     if (connection->plaintext_on_tls && !(page && page->open)) {
         metric_add(&loop->metrics->wrong_plain, 1);
         req->http1_is_persistent = 0;
-        refuse(loop, req, none,
+        refuse(loop, req, NULL,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail = SLICE("this address requires TLS; use https:// in the URL")});
     } else if (!origin_check_admits(hosts, &head, page && page->open, &problem)) {
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
-        refuse(loop, req, none, &problem);
+        refuse(loop, req, NULL, &problem);
     } else if (req->entity.len > BODY_MAX && !connection->etcd) { /* The gateway limits each message. */
-        refuse(loop, req, none,
+        refuse(loop, req, NULL,
                &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE,
                                  .detail = SLICE(BODY_TOO_LARGE_DETAIL),
                                  .limit = BODY_MAX});
@@ -270,13 +266,13 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         refuse_over_limit(loop, req, connection->over_limit);
     } else if (page && !page->vital && !page->console &&
                !request_admit(request, NULL, req->entity.len, &problem)) {
-        refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
+        refuse(loop, req, METRICS_PAGES, &problem);
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
         serve_protected_page(request, &head, page);
     } else if (page) {
         serve_page(loop, req, page, head.method, path, head.conditions.if_none_match);
     } else if (loop->draining) {
-        refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
+        refuse(loop, req, NULL, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
     } else if (connection->etcd) {
         serve_etcd_gateway(request, &head, path);
     } else if (slice_is(path, "/mcp")) {

@@ -345,7 +345,7 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
     struct replacement *replacement = (struct replacement *)h2o_add_ostream(req, sizeof *replacement, slot);
     replacement->super.do_send = send_replacement;
     replacement->body = h2o_strdup(&req->pool, (const char *)loop->scratch.data, loop->scratch.size);
-    metrics_request(loop->metrics, metrics_row_of_none(loop->metrics), problem.outcome, 0);
+    metrics_request(loop->metrics, NULL, problem.outcome, 0);
 }
 
 static void on_setup_ostream(h2o_filter_t *filter, h2o_req_t *req, h2o_ostream_t **slot)

@@ -116,8 +116,8 @@ static struct reply write_version(struct page_request *request, struct buffer *b
 
 static struct reply write_metrics(struct page_request *request, struct buffer *body)
 {
-    metrics_text(request->pages->metrics, request->pages->metrics_count, request->pages->routes,
-                 request->view, request->pages->node, body);
+    metrics_text(request->pages->metrics, request->pages->metrics_count, request->view, request->pages->node,
+                 body);
     return (struct reply){.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
 }
 

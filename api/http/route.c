@@ -162,8 +162,8 @@ static const struct field *list_of(const struct record *record)
 static void add_array(struct routes *routes, struct route *route, const struct primitive *const *all)
 {
     struct slice name = slice_text(route->operation->array);
-    struct route *array = &routes->table[routes->count];
-    *array = (struct route){.operation = operation_among(all, 0, &name), .number = routes->count++};
+    struct route *array = &routes->table[routes->count++];
+    *array = (struct route){.operation = operation_among(all, 0, &name)};
     CHECK(array->operation && !array->operation->path);
     for (size_t i = 0; i < route->part_count; i++) {
         array->parts[i] = record_field(array->operation->args, slice_text(route->parts[i]->name));
@@ -194,9 +194,8 @@ struct routes *routes_new(const struct primitive *const *all)
     for (const struct primitive *const *each = all; *each; each++)
         for (size_t i = 0; i < (*each)->operation_count; i++) {
             if (!(*each)->operations[i].path) continue;
-            struct route *route = &routes->table[routes->count];
+            struct route *route = &routes->table[routes->count++];
             route->operation = &(*each)->operations[i];
-            route->number = routes->count++;
             insert(routes, route);
             look_up_fields(route);
         }
@@ -236,13 +235,6 @@ size_t routes_count(const struct routes *routes)
 const struct route *routes_at(const struct routes *routes, size_t number)
 {
     CHECK(number < routes->count);
-    return &routes->table[number];
-}
-
-const struct route *routes_for(const struct routes *routes, const struct operation *operation)
-{
-    size_t number = 0;
-    while (routes_at(routes, number)->operation != operation) number++;
     return &routes->table[number];
 }
 

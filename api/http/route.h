@@ -11,7 +11,6 @@ enum { ROUTE_PARTS_MAX = 4, ROUTE_DEPTH_MAX = 12 };
  * look up. */
 struct route {
     const struct operation *operation;
-    size_t number; /* the position in the table, which is also its row in the metrics */
     size_t part_count;
     const struct field *parts[ROUTE_PARTS_MAX]; /* the arguments that appear in the path, in order */
     /* The route that applies instead if the body is a JSON array, or NULL. It has its own `parts`. */
@@ -34,8 +33,6 @@ struct routes *routes_new(const struct primitive *const *all);
 void routes_free(struct routes *routes);
 size_t routes_count(const struct routes *routes);
 const struct route *routes_at(const struct routes *routes, size_t number);
-/* Returns the route of an operation that has one. */
-const struct route *routes_for(const struct routes *routes, const struct operation *operation);
 
 struct route_match {
     enum outcome outcome;      /* OK, BAD_PATH, ROUTE_NOT_FOUND or METHOD_NOT_ALLOWED */

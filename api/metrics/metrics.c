@@ -3,9 +3,7 @@
 #include "api/metrics/disk.h"
 #include "api/metrics/figures.h"
 #include "base/memory.h"
-#include "api/call/problem.h"
 #include "api/etcd/rpc.h"
-#include "api/http/route.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -16,10 +14,10 @@
 static const uint64_t bounds_us[METRICS_BUCKETS - 1] = {100,   250,   500,    1000,    2500,   5000,
                                                         10000, 50000, 250000, 1000000, 5000000};
 
-struct metrics *metrics_new(const struct routes *routes)
+struct metrics *metrics_new(void)
 {
     struct metrics *metrics = memory_new(sizeof *metrics);
-    metrics->operation_count = routes_count(routes) + 2;
+    metrics->operation_count = metrics_operation_count() + 2;
     metrics->operations = memory_new(metrics->operation_count * sizeof *metrics->operations);
     for (size_t i = 0; i < metrics->operation_count; i++)
         metrics->operations[i].by_outcome = memory_new(problem_outcome_count() * sizeof(metric));
@@ -31,16 +29,6 @@ void metrics_free(struct metrics *metrics)
     for (size_t i = 0; i < metrics->operation_count; i++) free((void *)metrics->operations[i].by_outcome);
     free(metrics->operations);
     free(metrics);
-}
-
-size_t metrics_row_of_pages(const struct metrics *metrics)
-{
-    return metrics->operation_count - 2;
-}
-
-size_t metrics_row_of_none(const struct metrics *metrics)
-{
-    return metrics->operation_count - 1;
 }
 
 /* Four between a power of two and the next. */
@@ -59,9 +47,10 @@ uint64_t metrics_slot_us(size_t slot)
     return ((uint64_t)(slot % 4 + 5) << (slot / 4 - 1)) - 1;
 }
 
-void metrics_request(struct metrics *metrics, size_t row, enum outcome outcome, uint64_t duration_ns)
+void metrics_request(struct metrics *metrics, const struct operation *requested, enum outcome outcome,
+                     uint64_t duration_ns)
 {
-    struct operation_metrics *operation = &metrics->operations[row];
+    struct operation_metrics *operation = metrics_of(metrics, requested);
     uint64_t duration_us = duration_ns / 1000;
     size_t bucket = 0;
     while (bucket < METRICS_BUCKETS - 1 && duration_us > bounds_us[bucket]) bucket++;
@@ -82,7 +71,6 @@ void metrics_request(struct metrics *metrics, size_t row, enum outcome outcome, 
 struct exposition {
     struct metrics *const *all;
     size_t count;
-    const struct routes *routes;
     struct buffer *out;
 };
 
@@ -95,13 +83,6 @@ static void one(struct buffer *out, const char *name, const char *type, const ch
 {
     figure_head(out, name, type, help);
     buffer_printf(out, "coordd_%s %llu\n", name, (unsigned long long)value);
-}
-
-static const char *row_name(const struct exposition *exposition, size_t row)
-{
-    size_t routes = routes_count(exposition->routes);
-    if (row < routes) return routes_at(exposition->routes, row)->operation->name;
-    return row == routes ? "page" : "none";
 }
 
 static uint64_t outcome_sum(const struct exposition *exposition, size_t row, size_t position)
@@ -121,8 +102,7 @@ static void requests(const struct exposition *exposition)
             uint64_t sum = outcome_sum(exposition, row, position);
             if (!sum) continue;
             buffer_printf(out, "coordd_requests_total{operation=\"%s\",code=\"%s\"} %llu\n",
-                          row_name(exposition, row), problem_outcome_at(position)->code,
-                          (unsigned long long)sum);
+                          metrics_row_name(row), problem_outcome_at(position)->code, (unsigned long long)sum);
         }
 }
 
@@ -136,7 +116,7 @@ static void duration_of(const struct exposition *exposition, size_t row)
     }
     for (size_t b = 0; b < METRICS_BUCKETS; b++) total += buckets[b];
     if (!total) return;
-    const char *name = row_name(exposition, row), *metric_name = "coordd_request_duration_seconds";
+    const char *name = metrics_row_name(row), *metric_name = "coordd_request_duration_seconds";
     uint64_t below = 0;
     for (size_t b = 0; b < METRICS_BUCKETS - 1; b++) {
         below += buckets[b];
@@ -358,10 +338,10 @@ static uint64_t time_of_day_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-void metrics_text(struct metrics *const *all, size_t count, const struct routes *routes,
-                  const struct node_view *view, const char *node, struct buffer *out)
+void metrics_text(struct metrics *const *all, size_t count, const struct node_view *view, const char *node,
+                  struct buffer *out)
 {
-    struct exposition exposition = {all, count, routes, out};
+    struct exposition exposition = {all, count, out};
     figure_head(out, "info", "gauge", "Always 1. The labels give the version and the name of this node.");
     buffer_printf(out, "coordd_info{version=\"%s\",node=", COORDD_VERSION);
     label_value(slice_text(node), out);

@@ -4,11 +4,11 @@
 #define COORDD_API_METRICS_H
 
 #include "api/metrics/node_view.h"
+#include "api/metrics/outcomes.h"
+#include "coord/access/metrics_access.h"
 #include "coord/operation.h"
 
 #include <stdatomic.h>
-
-struct routes; /* api/http/route.h */
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2 };
 enum { METRICS_ETCD_METHODS = 32, METRICS_ETCD_CODES = 17 };
@@ -43,10 +43,8 @@ struct operation_metrics {
 
 struct metrics {
     size_t operation_count;
-    struct operation_metrics
-        /* Indexed by route number. Two more rows follow: one for pages such as /metrics, and one for
-         * requests that matched no operation. */
-        *operations;
+    /* One row for each operation, then one for pages and one for all other requests. */
+    struct operation_metrics *operations;
     metric connections, connections_max, under_way, waiting, streams; /* gauges */
     metric bytes_in_flight, bytes_in_flight_max;                      /* gauges */
     metric accepted, body_bytes_in, body_bytes_out, gone, undelivered;
@@ -60,11 +58,16 @@ struct metrics {
 /* Returns the name of the limit, as it appears in /metrics and in the log. */
 const char *metrics_limit(enum metrics_refusal refusal);
 
-struct metrics *metrics_new(const struct routes *routes);
+struct metrics *metrics_new(void);
 void metrics_free(struct metrics *metrics);
 
-size_t metrics_row_of_pages(const struct metrics *metrics);
-size_t metrics_row_of_none(const struct metrics *metrics);
+/* This takes the place of the operation in a request that an API thread serves by itself, such as /metrics. */
+#define METRICS_PAGES (&operation_metrics_read)
+
+size_t metrics_operation_count(void);
+const char *metrics_row_name(size_t row);
+/* `operation` is NULL for a request that matched none. */
+struct operation_metrics *metrics_of(struct metrics *metrics, const struct operation *operation);
 
 /* Only the thread that owns the counter may call this, because the increment is not atomic. */
 static inline void metric_add(metric *counter, uint64_t value)
@@ -78,7 +81,8 @@ static inline void metric_set(metric *gauge, uint64_t value)
     atomic_store_explicit(gauge, value, memory_order_relaxed);
 }
 
-void metrics_request(struct metrics *metrics, size_t row, enum outcome outcome, uint64_t duration_ns);
+void metrics_request(struct metrics *metrics, const struct operation *requested, enum outcome outcome,
+                     uint64_t duration_ns);
 
 /* Returns the longest duration in microseconds that falls into `slot`. The width of a slot is at most a
  * quarter of its lower bound. */
@@ -86,7 +90,7 @@ uint64_t metrics_slot_us(size_t slot);
 
 /* Appends the whole /metrics page: the sums over all API threads, the node's metrics from `view`, and the
  * kernel's statistics of the process. */
-void metrics_text(struct metrics *const *all, size_t count, const struct routes *routes,
-                  const struct node_view *view, const char *node, struct buffer *out);
+void metrics_text(struct metrics *const *all, size_t count, const struct node_view *view, const char *node,
+                  struct buffer *out);
 
 #endif

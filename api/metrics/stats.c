@@ -1,7 +1,5 @@
 #include "api/metrics/stats.h"
 
-#include "api/call/problem.h"
-#include "api/http/route.h"
 #include "base/json.h"
 #include "base/memory.h"
 
@@ -32,7 +30,6 @@ struct ring {
 struct stats {
     struct metrics *const *all;
     size_t count, rows, width;
-    const struct routes *routes;
     _Atomic uint64_t due_ms;
     pthread_mutex_t mutex; /* protects `rings` */
     struct ring rings[METRICS_WINDOWS];
@@ -117,15 +114,13 @@ void stats_tick(struct stats *stats, uint64_t now_ms)
     pthread_mutex_unlock(&stats->mutex);
 }
 
-struct stats *stats_new(struct metrics *const *all, size_t count, const struct routes *routes,
-                        uint64_t now_ms)
+struct stats *stats_new(struct metrics *const *all, size_t count, uint64_t now_ms)
 {
     struct stats *stats = memory_new(sizeof *stats);
     *stats = (struct stats){.all = all,
                             .count = count,
-                            .rows = routes_count(routes),
-                            .width = COLUMN_OUTCOMES + problem_outcome_count(),
-                            .routes = routes};
+                            .rows = metrics_operation_count(),
+                            .width = COLUMN_OUTCOMES + problem_outcome_count()};
     pthread_mutex_init(&stats->mutex, NULL);
     for (size_t w = 0; w < METRICS_WINDOWS; w++) take_snapshot(stats, w, now_ms);
     return stats;
@@ -183,8 +178,7 @@ static void add_number(struct json *json, const char *key, uint64_t number)
     json_uint(json, number);
 }
 
-static void add_operation(const struct stats *stats, size_t row, const uint64_t *values, uint64_t passed_ms,
-                          struct json *json)
+static void add_operation(size_t row, const uint64_t *values, uint64_t passed_ms, struct json *json)
 {
     const uint64_t *slots = values + COLUMN_SLOTS, *outcomes = values + COLUMN_OUTCOMES;
     uint64_t count = 0, hundredths, most_us = values[COLUMN_LONGEST];
@@ -195,7 +189,7 @@ static void add_operation(const struct stats *stats, size_t row, const uint64_t 
     hundredths = count * 100000 / (passed_ms ? passed_ms : 1);
     json_open(json, '{');
     json_key(json, "operation");
-    json_text(json, slice_text(routes_at(stats->routes, row)->operation->name));
+    json_text(json, slice_text(metrics_row_name(row)));
     add_number(json, "count", count);
     json_key(json, "rate");
     buffer_printf(json->out, "%llu.%02llu", (unsigned long long)(hundredths / 100),
@@ -233,7 +227,7 @@ void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct b
         json_key(&json, "operations");
         json_open(&json, '[');
         for (size_t row = 0; row < stats->rows; row++)
-            add_operation(stats, row, values + row * stats->width, passed_ms, &json);
+            add_operation(row, values + row * stats->width, passed_ms, &json);
         json_close(&json, ']');
         json_close(&json, '}');
     }

@@ -10,8 +10,7 @@
 
 struct stats;
 
-struct stats *stats_new(struct metrics *const *all, size_t count, const struct routes *routes,
-                        uint64_t now_ms);
+struct stats *stats_new(struct metrics *const *all, size_t count, uint64_t now_ms);
 void stats_free(struct stats *stats);
 /* Every API thread calls stats_tick at least this often. It takes a snapshot when one is due. */
 enum { STATS_TICK_MS = 10000 };

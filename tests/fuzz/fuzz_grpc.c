@@ -1,7 +1,6 @@
 /* One gRPC connection, with the real services behind it. The first byte of the input selects the size of the
  * pieces in which the rest arrives after the HTTP/2 preface, and the second selects how the node responds. */
 #include "api/etcd/grpc.h"
-#include "api/http/route.h"
 #include "base/check.h"
 #include "coord/lease/lease.h"
 
@@ -10,7 +9,6 @@
 enum { CAPACITY_BYTES = 2 * 1024 * 1024, OUTPUT_BYTES = 4096 };
 enum { NODE_IS_SLOW = 1, CLIENT_IS_SLOW = 2, OVER_LIMIT = 4, SHUTS_DOWN = 8, TIME_PASSES = 16 };
 
-static struct routes *routes;
 static struct dispatcher_shared shared;
 static struct dispatcher dispatcher;
 static struct rpc_host *host;
@@ -98,13 +96,12 @@ static void serve(struct client_connection *connection, struct slice input, size
 
 static void set_up(void)
 {
-    routes = routes_new(primitives);
     shared.mailbox = mailbox_new();
     shared.admin = admin_new();
     shared.quota = quota_new(&(struct quota_limits){0});
     shared.capacity = capacity_new(&(struct capacity_limits){.bytes = CAPACITY_BYTES});
     shared.threads = 1;
-    dispatcher_open(&dispatcher, &shared, metrics_new(routes));
+    dispatcher_open(&dispatcher, &shared, metrics_new());
     dispatcher.now_ns = 1000000000;
 }
 
@@ -113,10 +110,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const struct protocol protocol = {.address = address};
     struct client_connection connection;
     if (size < 2) return 0;
-    if (!routes) set_up();
+    if (!dispatcher.shared) set_up();
     mode = data[1];
     responses = mode >> 6;
-    host = rpc_host_new(&dispatcher, routes);
+    host = rpc_host_new(&dispatcher);
     client_connection_open(&connection, &dispatcher, &protocol, 1);
     serve(&connection, slice_of(data + 2, size - 2), data[0] ? data[0] + size / 64 : size);
     client_connection_close(&connection);

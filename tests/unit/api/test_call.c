@@ -20,8 +20,7 @@ enum { FREE_BYTES = 1024 * 1024 };
 static struct {
     struct dispatcher_shared shared;
     struct dispatcher dispatcher;
-    struct metrics metrics;
-    struct operation_metrics row;
+    struct metrics *metrics;
     struct client_connection connection;
     struct rpc {
         struct exchange exchange;
@@ -101,7 +100,7 @@ static void submit(size_t index, const struct operation *operation, const void *
     if ((call_is_vital(operation) ||
          exchange_admit(&rpc->exchange, call->request.caller, 0, &problem) == QUOTA_OK) &&
         call_prepare(&rpc->exchange, call, &info, &problem)) {
-        call_submit(&rpc->exchange, call, 0);
+        call_submit(&rpc->exchange, call);
         return;
     }
     finish(&rpc->exchange, problem.outcome);
@@ -188,9 +187,8 @@ static int set_up(void **state)
     world.shared.quota = quota_new(&(struct quota_limits){0});
     world.shared.capacity = capacity_new(&(struct capacity_limits){.bytes = FREE_BYTES});
     world.shared.threads = 1;
-    world.row.by_outcome = memory_new(problem_outcome_count() * sizeof(metric));
-    world.metrics.operations = &world.row;
-    dispatcher_open(&world.dispatcher, &world.shared, &world.metrics);
+    world.metrics = metrics_new();
+    dispatcher_open(&world.dispatcher, &world.shared, world.metrics);
     client_connection_open(&world.connection, &world.dispatcher, &protocol, 7);
     return 0;
 }
@@ -207,7 +205,7 @@ static int tear_down(void **state)
     assert_true(dispatcher_deadline_ms(&world.dispatcher) == UINT64_MAX);
     for (size_t i = 0; i < sizeof world.rpcs / sizeof *world.rpcs; i++) buffer_free(&world.rpcs[i].received);
     dispatcher_close(&world.dispatcher);
-    free((void *)world.row.by_outcome);
+    metrics_free(world.metrics);
     capacity_free(world.shared.capacity);
     quota_free(world.shared.quota);
     admin_free(world.shared.admin);
@@ -230,7 +228,8 @@ static void calls_of_one_connection_finish_in_any_order(void **state)
     node_respond(0, OUTCOME_NO_LEADER);
     node_respond(1, OUTCOME_OK);
     assert_true(world.rpcs[0].outcome == OUTCOME_NO_LEADER && world.rpcs[1].outcome == OUTCOME_OK);
-    assert_int_equal(world.row.by_outcome[problem_outcome_position(OUTCOME_CREATED)], 1);
+    assert_int_equal(metrics_of(world.metrics, take)->by_outcome[problem_outcome_position(OUTCOME_CREATED)],
+                     1);
 }
 
 static void an_abandoned_call_stops_waiting_and_the_others_continue(void **state)
@@ -359,7 +358,7 @@ static void waits_are_rejected_first_and_renewals_never_for_lack_of_memory(void 
     (void)state;
     capacity_free(world.shared.capacity);
     world.shared.capacity = capacity_new(&(struct capacity_limits){.overhead_bytes = 4000});
-    capacity_resize(world.shared.capacity, &world.metrics, 0, 3000);
+    capacity_resize(world.shared.capacity, world.metrics, 0, 3000);
     start(0, take, 1000);
     start(1, get, 0);
     start(2, get, 0);

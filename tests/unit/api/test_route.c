@@ -81,10 +81,8 @@ static void operations_without_a_path_are_not_reachable(void **state)
 {
     const struct tools *tools = *state;
     assert_int_equal(routes_count(tools->routes), 13);
-    for (size_t i = 0; i < routes_count(tools->routes); i++) {
-        assert_int_equal(routes_at(tools->routes, i)->number, i);
+    for (size_t i = 0; i < routes_count(tools->routes); i++)
         assert_string_not_equal(routes_at(tools->routes, i)->operation->name, "thing.internal");
-    }
 }
 
 static void parts_are_decoded_once(void **state)
@@ -220,7 +218,7 @@ static void an_array_is_an_operation_of_its_own(void **state)
     assert_string_equal(many->items->name, "parts");
     assert_int_equal(many->part_count, 1);
     assert_ptr_equal(many->parts[0], &give_many_fields[0]);
-    assert_int_not_equal(many->number, one->number);
+    assert_ptr_not_equal(many, one);
     assert_null(many->array);
     assert_null(many->token);
     assert_non_null(many->revision);

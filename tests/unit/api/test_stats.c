@@ -1,6 +1,5 @@
 // links: api lib support
 /* What GET /v1/stats reports for the last minute and the last hour. */
-#include "api/http/route.h"
 #include "api/metrics/stats.h"
 
 #include "tests/unit/cmocka_all.h"
@@ -10,7 +9,6 @@
 enum { THREADS = 2 };
 
 struct shown {
-    struct routes *routes;
     struct metrics *all[THREADS];
     struct stats *stats;
     uint64_t now_ms;
@@ -20,10 +18,9 @@ struct shown {
 static int set_up(void **state)
 {
     struct shown *shown = calloc(1, sizeof *shown);
-    shown->routes = routes_new(primitives);
-    for (size_t i = 0; i < THREADS; i++) shown->all[i] = metrics_new(shown->routes);
+    for (size_t i = 0; i < THREADS; i++) shown->all[i] = metrics_new();
     shown->now_ms = 1000000;
-    shown->stats = stats_new(shown->all, THREADS, shown->routes, shown->now_ms);
+    shown->stats = stats_new(shown->all, THREADS, shown->now_ms);
     *state = shown;
     return 0;
 }
@@ -33,7 +30,6 @@ static int tear_down(void **state)
     struct shown *shown = *state;
     stats_free(shown->stats);
     for (size_t i = 0; i < THREADS; i++) metrics_free(shown->all[i]);
-    routes_free(shown->routes);
     buffer_free(&shown->text);
     free(shown);
     return 0;
@@ -41,7 +37,8 @@ static int tear_down(void **state)
 
 static void answered(struct shown *shown, size_t thread, enum outcome outcome, uint64_t us)
 {
-    metrics_request(shown->all[thread], 0, outcome, us * 1000);
+    metrics_request(shown->all[thread], operation_by_name(slice_text(metrics_row_name(0))), outcome,
+                    us * 1000);
 }
 
 static void pass(struct shown *shown, uint64_t seconds)
