@@ -1,5 +1,4 @@
-/* Starts, configures and stops the client-facing server. It serves HTTP/1.1 with Debian's libh2o-evloop
- * 2.2.5 on one or more API threads, each of which has its own event loop. */
+/* Starts, configures and stops the client-facing server (server/README.md). */
 #ifndef COORDD_API_API_H
 #define COORDD_API_API_H
 
@@ -12,21 +11,29 @@
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 struct ssl_st;     /* OpenSSL's SSL */
 
-enum { API_LISTENERS_MAX = 32 };
+enum { API_LISTENERS_MAX = 32, API_PORTS_MAX = 8 };
 
 struct api_tls {
     struct ssl_ctx_st *context; /* NULL without TLS */
     uint64_t ends_ms;           /* when the certificate expires, in Unix time */
 };
 
-struct api_settings {
+/* A front end and where it listens. */
+struct api_port {
+    const struct front_end *front_end;
     /* A comma-separated list of addresses such as "127.0.0.1:7400", "[::1]:7400", ":7400" and
      * "unix:/run/coordd/coordd.sock". Port 0 selects any free port. If TLS is configured, the prefix
-     * http:// turns it off for one address. Unix sockets never use TLS. */
+     * http:// turns it off for one address. Unix sockets never use TLS. NULL turns the front end off. */
     const char *listen;
-    /* The TCP address of the etcd API in the same format, or NULL, and the URL by which clients reach it. If
-     * the URL is NULL, it is derived from the address. */
-    const char *etcd_listen, *etcd_advertise;
+    const void *options; /* as the front end's header describes */
+};
+
+struct api_ports {
+    struct api_port list[API_PORTS_MAX + 1]; /* An entry without a front end ends it. */
+};
+
+struct api_settings {
+    struct api_ports ports;
     struct api_tls tls;
     unsigned socket_mode; /* the file mode of Unix sockets; 0 selects 0660 */
     unsigned threads;
@@ -53,13 +60,8 @@ struct api *api_start(const struct api_settings *settings, char *error, size_t e
 /* Returns false, with a message in `error`, if a TCP address or a socket path in the comma-separated list,
  * which may be NULL, is in use. All other problems with an address are left to api_start. */
 bool api_ports_are_free(const char *addresses, char *error, size_t error_size);
-/* Returns the first TCP port, or 0 if the server listens only on Unix sockets. */
-unsigned api_port(const struct api *api);
-/* Returns the listen addresses in the format of the settings, with the ports that were actually bound. */
-const char *api_listens(const struct api *api);
-/* These return the address of the etcd API in the same way, and its URL for clients. Both are "" if it is off. */
-const char *api_etcd_listens(const struct api *api);
-const char *api_etcd_url(const struct api *api);
+/* Returns a front end's addresses in the format of the settings, with the ports that were actually bound. */
+const char *api_listens(const struct api *api, const struct front_end *front_end);
 /* Returns the effective connection limit. It is below the setting if the process may not open enough
  * files. */
 size_t api_connections_max(const struct api *api);
@@ -74,14 +76,14 @@ const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRES
 /* Sets the TLS context for new connections. Open connections keep theirs. Any thread may call this. */
 void api_secure(struct api *api, struct api_tls tls);
 
-/* Returns true if the handshake of this connection may select HTTP/2. */
-bool api_offers_http2(const struct ssl_st *tls);
+/* Returns the `alpn` of the front end that accepted this connection (server/front_end.h). */
+const char *api_alpn(const struct ssl_st *tls);
 
 /* Counts the clients since the start that had a problem with TLS. */
 struct api_tls_trouble {
     uint64_t failed;      /* failed handshakes; `why` describes the last one */
     uint64_t wrong_tls;   /* TLS on a plaintext port */
-    uint64_t wrong_plain; /* plain HTTP on a TLS port */
+    uint64_t wrong_plain; /* plaintext on a TLS port */
     char why[120];
 };
 struct api_tls_trouble api_tls_trouble(struct api *api);

@@ -1,14 +1,16 @@
 /* The program: subcommands, signals, and the life of `coordd serve`. */
 #include "api/api.h"
+#include "api/etcd/etcd_front_end.h"
+#include "api/http/http_front_end.h"
 #include "api/metrics/figures.h"
 #include "base/memory_share.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
 #include "coordd/commands.h"
 #include "coordd/config/config.h"
-#include "coordd/config/config_check.h"
 #include "coordd/config/config_serve.h"
 #include "coordd/config/config_table.h"
+#include "coordd/process/front_ends.h"
 #include "coordd/process/limits.h"
 #include "coordd/process/log.h"
 #include "coordd/node/node.h"
@@ -96,9 +98,7 @@ static struct api *open_api(const struct config *config, const struct admin_toke
                             const struct node *node, struct mailbox *mailbox)
 {
     char error[1024] = "";
-    struct api_settings settings = {.listen = config->listen,
-                                    .etcd_listen = config->etcd_listen,
-                                    .etcd_advertise = config->etcd_advertise,
+    struct api_settings settings = {.ports = front_ends(config),
                                     .tls = api_tls_current(),
                                     .socket_mode = (unsigned)strtoul(config->socket_mode, NULL, 8),
                                     .threads = (unsigned)config->api_threads,
@@ -138,7 +138,7 @@ enum { ADDRESS_SIZE = 300 };
 static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
 {
     static const char *const wildcards[] = {"", "0.0.0.0", "[::]", "*"};
-    struct slice rest = slice_text(api_listens(api)), listen;
+    struct slice rest = slice_text(api_listens(api, &http_front_end)), listen;
     do listen = slice_take_until(&rest, ',');
     while (slice_starts_with(listen, SLICE("unix:")));
     if (!listen.size) return false;
@@ -159,7 +159,7 @@ static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
 /* Shows a user who started the node in a terminal how to call it. `console` is its URL, or empty. */
 static void greet(const struct config *config, const struct api *api, const char *console)
 {
-    const char *listens = api_listens(api);
+    const char *listens = api_listens(api, &http_front_end);
     char address[ADDRESS_SIZE], call[2 * ADDRESS_SIZE];
     if (!isatty(STDOUT_FILENO)) return;
     if (strncmp(listens, "unix:", 5) != 0 && local_address(api, address))
@@ -180,10 +180,10 @@ static void announce(const char *fact, const struct config *config, const struct
     if (config->ui && local_address(api, address))
         snprintf(console, sizeof console, "%s%s/ui/", strstr(address, "://") ? "" : "http://", address);
     if (config->etcd_listen)
-        LOG(INFO, "serving the etcd v3 API", {"etcd_listen", api_etcd_listens(api)},
-            {"url", api_etcd_url(api)});
-    LOG(INFO, fact, {"listen", api_listens(api)}, {"data_dir", config->data_dir}, {"version", COORDD_VERSION},
-        {"console", *console ? console : "off"});
+        LOG(INFO, "serving the etcd v3 API", {"etcd_listen", api_listens(api, &etcd_front_end)},
+            {"url", etcd_url(api)});
+    LOG(INFO, fact, {"listen", api_listens(api, &http_front_end)}, {"data_dir", config->data_dir},
+        {"version", COORDD_VERSION}, {"console", *console ? console : "off"});
     greet(config, api, console);
 }
 
@@ -197,12 +197,6 @@ static void check_peer_port(const struct config *config, struct peers *peers)
             "the peer port has no authentication: any local user can join the cluster and bypass access "
             "control",
             {"peer", peers_address(peers)}, {"do", "give all nodes a --cluster-secret-file"});
-}
-
-/* Returns true if clients on other machines may be able to connect. */
-static bool is_reachable(const struct config *config)
-{
-    return check_open(config->listen) || check_open(config->etcd_listen);
 }
 
 static int serve_node(const struct config *config, const struct admin_tokens *admin, struct node *node,
@@ -219,12 +213,12 @@ static int serve_node(const struct config *config, const struct admin_tokens *ad
     if (alone) wait_until_ready(mailbox);
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
-        node_set_etcd_url(node, api_etcd_url(api));
+        node_set_etcd_url(node, etcd_url(api));
         announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader", config,
                  api);
-        if (is_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
+        if (front_ends_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
             LOG(WARN, "access control is off: any client that can reach this node has full access",
-                {"listen", check_open(config->listen) ? api_listens(api) : api_etcd_listens(api)},
+                {"listen", api_listens(api, front_ends_reachable(config))},
                 {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
         wait_for_the_end(config, node, signals, &watchdog, api);
@@ -253,8 +247,7 @@ static int refuse(struct config *config, const char *why)
 static bool ports_allow_first_start(const struct config *config, char *error, size_t error_size)
 {
     return access(config->data_dir, F_OK) == 0 ||
-           (api_ports_are_free(config->listen, error, error_size) &&
-            api_ports_are_free(config->etcd_listen, error, error_size) &&
+           (front_ends_can_listen(config, error, error_size) &&
             api_ports_are_free(config->peer_listen, error, error_size));
 }
 
@@ -295,7 +288,7 @@ static int serve(int argc, char **argv)
                                      .observer = config.observer,
                                      .level = config.max_level,
                                      .misconfigured = &misconfigured,
-                                     .open = is_reachable(&config),
+                                     .open = front_ends_reachable(&config) != NULL,
                                      .admin = admin.first.size > 0,
                                      .cluster_secret_file = config.cluster_secret_file,
                                      .second_cluster_secret_file = config.second_cluster_secret_file,

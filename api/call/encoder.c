@@ -1,5 +1,7 @@
 #include "api/call/encoder.h"
 
+#include "base/check.h"
+
 /* --- the JSON objects that SSE and NDJSON share --- */
 
 /* A path can contain any bytes, so it is written like a FIELD_BYTES field. */
@@ -108,7 +110,7 @@ static void sse_keepalive(uint64_t revision, uint64_t expires_in_ms, uint64_t el
 
 /* --- the table --- */
 
-const struct stream_encoder stream_encoders[STREAM_FORMS] = {
+struct stream_encoder stream_encoders[STREAM_FORMS] = {
     [STREAM_SSE] = {.content_type = "text/event-stream",
                     .event = sse_event,
                     .control = sse_control,
@@ -119,13 +121,15 @@ const struct stream_encoder stream_encoders[STREAM_FORMS] = {
                        .event = ndjson_event,
                        .control = ndjson_control,
                        .keepalive = ndjson_keepalive},
-    [STREAM_ETCD] = {.event = etcd_frame_event,
-                     .control = etcd_frame_control,
-                     .header_size = ETCD_FRAME_HEADER_SIZE},
-    [STREAM_ETCD_PREV] = {.event = etcd_frame_event_with_prev,
-                          .control = etcd_frame_control,
-                          .header_size = ETCD_FRAME_HEADER_SIZE},
 };
+
+enum stream_form stream_form_add(const struct stream_encoder *encoder)
+{
+    static enum stream_form next = STREAM_NDJSON + 1;
+    CHECK(next < STREAM_FORMS);
+    stream_encoders[next] = *encoder;
+    return next++;
+}
 
 void stream_heartbeat(uint64_t revision, enum stream_form form, struct buffer *out)
 {

@@ -8,13 +8,8 @@
 #include "base/slice.h"
 #include "coord/event.h"
 
-enum stream_form {
-    STREAM_SSE,
-    STREAM_NDJSON,
-    STREAM_ETCD,      /* only for the events of keys */
-    STREAM_ETCD_PREV, /* the same, with each key's previous version */
-    STREAM_FORMS
-};
+/* Any front end can use the two text forms. The other numbers are for stream_form_add. */
+enum stream_form { STREAM_SSE, STREAM_NDJSON, STREAM_FORMS = 6 };
 
 /* Each function appends one message to `out`. The stream_* functions below describe the parameters. */
 struct stream_encoder {
@@ -33,14 +28,11 @@ struct stream_encoder {
     size_t header_size;
 };
 
-extern const struct stream_encoder stream_encoders[STREAM_FORMS];
+/* Read only the row of a form that a stream has, because the others may be empty or being added. */
+extern struct stream_encoder stream_encoders[STREAM_FORMS];
 
-/* api/etcd/watch_frame.c defines the encoders of etcd's forms. */
-enum { ETCD_FRAME_HEADER_SIZE = 2 + sizeof(uint64_t) }; /* kind, more, revision */
-void etcd_frame_event(const struct event *event, const char *type, bool more, struct buffer *out);
-void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more, struct buffer *out);
-void etcd_frame_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
-                        struct buffer *out);
+/* Adds a front end's own form. Call it before the API threads start. */
+enum stream_form stream_form_add(const struct stream_encoder *encoder);
 
 /* Encodes one event. Its JSON looks like this:
  *

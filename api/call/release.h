@@ -6,7 +6,7 @@
 #include "coord/operation.h"
 
 /* Returns true if the command gives up something that its client holds, or reports on it. A transaction does
- * if it contains such a command and no other write. kv.delete counts, because it is how etcd clients unlock. */
+ * if it contains such a command and no other write. kv.delete counts, because it is how locks on keys are released. */
 bool command_releases(const struct operation *operation, const void *args);
 
 #endif

@@ -2,9 +2,10 @@
  *
  * A write can make h2o dispose of the request and start the next one. The RPC's callbacks therefore only queue
  * their output, and gateway_proceed writes it. */
-#include "api/http/http.h"
+#include "api/etcd/gateway_transport.h"
 
 #include "api/etcd/gateway.h"
+#include "api/etcd/rpc.h"
 
 /* A body can hold a million messages, and other clients must not wait for all of them. */
 enum { MESSAGES_PER_PASS = 1024 };
@@ -14,9 +15,8 @@ struct gateway_request {
     struct request *request;
     const struct rpc_method *method;
     struct rpc *rpc;
-    LIST_ENTRY(gateway_request) link; /* in loop->gateway_requests while `scheduled` is set */
-    bool scheduled;
-    bool waits;
+    CHAIN_LINK(gateway_request) link;
+    struct gateway_chain *list; /* the chain that it is in, or NULL */
 
     struct slice body; /* the messages that have not been delivered */
     bool half_closed, malformed;
@@ -29,6 +29,10 @@ struct gateway_request {
     int error_status; /* the HTTP status if the RPC failed before its first response; otherwise 0 */
 };
 
+__thread struct rpc_host *etcd_rpcs;
+/* The requests that have work for the next gateway_proceed, and for the one that is running. */
+static __thread CHAIN(gateway_chain, gateway_request) scheduled, due;
+
 static bool is_stream(const struct gateway_request *gateway)
 {
     return gateway->method->flags & RPC_SERVER_STREAM;
@@ -36,15 +40,15 @@ static bool is_stream(const struct gateway_request *gateway)
 
 static void schedule(struct gateway_request *gateway)
 {
-    if (gateway->scheduled) return;
-    gateway->scheduled = true;
-    LIST_INSERT_HEAD(&gateway->request->connection->loop->gateway_requests, gateway, link);
+    if (gateway->list) return;
+    gateway->list = &scheduled;
+    CHAIN_PREPEND(&scheduled, gateway, link);
 }
 
 static void unschedule(struct gateway_request *gateway)
 {
-    if (gateway->scheduled) LIST_REMOVE(gateway, link);
-    gateway->scheduled = false;
+    if (gateway->list) CHAIN_REMOVE(gateway->list, gateway, link);
+    gateway->list = NULL;
 }
 
 /* --- requests --- */
@@ -161,7 +165,7 @@ static void write_output(struct gateway_request *gateway);
 
 static void on_written(h2o_generator_t *generator, h2o_req_t *req)
 {
-    struct gateway_request *gateway = CONTAINER_OF(generator, struct request, generator)->gateway;
+    struct gateway_request *gateway = CONTAINER_OF(generator, struct request, generator)->guest;
     (void)req;
     gateway->written += gateway->unacknowledged;
     gateway->unacknowledged = 0;
@@ -176,7 +180,7 @@ static void write_head(struct gateway_request *gateway)
     struct reply reply = {.status = 200, .type = "application/json", .live = is_stream(gateway)};
     gateway->started = true;
     request->generator = (h2o_generator_t){on_written, NULL};
-    if (is_stream(gateway)) request_begin_stream(request, gateway->waits);
+    if (is_stream(gateway)) request_begin_stream(request, request->guest_waits);
     send_head(request->connection->loop, request->req, &reply,
               is_stream(gateway) ? SIZE_MAX : gateway->writing.size, &request->generator);
     send_acknowledge_quickly(request->connection);
@@ -216,15 +220,13 @@ static void write_output(struct gateway_request *gateway)
                 gateway->ended ? H2O_SEND_STATE_FINAL : H2O_SEND_STATE_IN_PROGRESS);
 }
 
-bool gateway_proceed(struct loop *loop)
+bool gateway_proceed(void)
 {
-    struct gateway_request *first = LIST_FIRST(&loop->gateway_requests);
-    if (!first) return false;
+    if (!scheduled.first) return false;
     /* Requests that are scheduled from here on wait for the next pass. */
-    LIST_HEAD(, gateway_request) due = {first};
-    first->link.le_prev = &due.lh_first;
-    LIST_INIT(&loop->gateway_requests);
-    for (struct gateway_request *gateway; (gateway = LIST_FIRST(&due));) {
+    CHAIN_SPLICE(&due, &scheduled, link);
+    CHAIN_EACH (gateway, &due, link) gateway->list = &due;
+    for (struct gateway_request *gateway; (gateway = due.first);) {
         unschedule(gateway);
         deliver_requests(gateway);
         write_output(gateway);
@@ -234,14 +236,10 @@ bool gateway_proceed(struct loop *loop)
 
 /* --- the life of a request --- */
 
-bool gateway_waits(const struct request *request)
-{
-    return request->gateway->waits;
-}
-
 void gateway_abandon(struct request *request)
 {
-    rpc_finish(request->gateway->rpc, RPC_STATUS(CANCELLED, "the client has closed its connection"));
+    const struct gateway_request *gateway = request->guest;
+    rpc_finish(gateway->rpc, RPC_STATUS(CANCELLED, "the client has closed its connection"));
 }
 
 static void on_dispose(void *arg)
@@ -252,7 +250,7 @@ static void on_dispose(void *arg)
     unschedule(gateway);
     buffer_free(&gateway->queued);
     buffer_free(&gateway->writing);
-    gateway->request->gateway = NULL;
+    gateway->request->guest = NULL;
 }
 
 static void open_rpc(struct request *request, const struct request_head *head,
@@ -262,14 +260,15 @@ static void open_rpc(struct request *request, const struct request_head *head,
     struct gateway_request *gateway = h2o_mem_alloc_shared(&request->req->pool, sizeof *gateway, on_dispose);
     struct request_info info = request_info_of(request, head, slice_text(method->path));
     *gateway = (struct gateway_request){
-        .request = request, .method = method, .waits = waits, .body = slice_of_iovec(request->req->entity)};
-    request->gateway = gateway;
-    gateway->rpc = rpc_open(connection->loop->rpcs, &(struct rpc_options){.method = method,
-                                                                          .transport = &transport,
-                                                                          .context = gateway,
-                                                                          .connection = &connection->client,
-                                                                          .token = info.authorization,
-                                                                          .certificate = info.certificate});
+        .request = request, .method = method, .body = slice_of_iovec(request->req->entity)};
+    request->guest = gateway;
+    request->guest_waits = waits;
+    gateway->rpc = rpc_open(etcd_rpcs, &(struct rpc_options){.method = method,
+                                                             .transport = &transport,
+                                                             .context = gateway,
+                                                             .connection = &connection->client,
+                                                             .token = info.authorization,
+                                                             .certificate = info.certificate});
     request_watch(request);
     deliver_requests(gateway);
 }
@@ -284,7 +283,7 @@ static void refuse_unimplemented(struct request *request, struct rpc_status stat
     send_refusal(loop, request->req, &reply, buffer_slice(&loop->scratch));
 }
 
-void serve_etcd_gateway(struct request *request, const struct request_head *head, struct slice path)
+void gateway_serve(struct request *request, const struct request_head *head, struct slice path)
 {
     struct loop *loop = request->connection->loop;
     const struct gateway_route *route = gateway_route_find(path);

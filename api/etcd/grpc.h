@@ -15,7 +15,6 @@ enum {
     GRPC_STREAMS_MAX = 16 * 1024, /* concurrent streams of one connection */
     GRPC_HEADERS_MAX = 32 * 1024, /* the headers of one request, as HTTP/2 measures them */
     GRPC_STALL_MS = 10 * 1000,    /* for a request to arrive, and for a reader to make progress */
-    GRPC_TICK_MS = 5 * 1000,
 };
 
 struct grpc;
@@ -43,7 +42,7 @@ bool grpc_output(struct grpc *grpc, struct buffer *out, size_t limit);
 bool grpc_is_done(const struct grpc *grpc);
 size_t grpc_stream_count(const struct grpc *grpc);
 
-/* Ends stalled streams. Call it at least every GRPC_TICK_MS. */
+/* Ends stalled streams. Call it every few seconds. */
 void grpc_tick(struct grpc *grpc);
 /* Sends GOAWAY. The open streams may finish, and the connection is then done. */
 void grpc_go_away(struct grpc *grpc);

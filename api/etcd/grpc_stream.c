@@ -418,7 +418,7 @@ void grpc_stream_begin(struct grpc_stream *stream)
     bool vital = flags & RPC_VITAL;
     struct rpc_status error = head->error.code != RPC_OK ? head->error : check_limits(stream, flags);
     if (error.code != RPC_OK || !head->method) {
-        rpc_count(grpc->dispatcher->metrics, head->method, error.code);
+        rpc_count(grpc->options.host, head->method, error.code);
         finish(stream, error);
         return;
     }

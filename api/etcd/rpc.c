@@ -167,7 +167,7 @@ static void stop(struct rpc *rpc, enum rpc_code code)
     rpc->finished = true;
     rpc_set_holding(rpc, false);
     rpc->host->leader_streams -= is_leader_stream(rpc);
-    rpc_count(rpc->host->dispatcher->metrics, rpc->method, code);
+    rpc_count(rpc->host, rpc->method, code);
     rpc_cancel_calls(rpc);
     heap_remove(&rpc->host->timers, &rpc->timer);
     heap_remove(&rpc->host->throttled, &rpc->throttle);
@@ -394,11 +394,12 @@ static struct slice no_address(const struct client_connection *connection, struc
     return (struct slice){0};
 }
 
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher)
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, struct rpc_counts *counts)
 {
     static const struct protocol detached = {.address = no_address};
     struct rpc_host *host = memory_new(sizeof *host);
     host->dispatcher = dispatcher;
+    host->counts = counts;
     client_connection_open(&host->detached, dispatcher, &detached, 0);
     return host;
 }

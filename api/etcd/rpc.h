@@ -164,9 +164,15 @@ struct rpc_transport {
     void (*close_connection)(void *context);
 };
 
+/* The finished RPCs of one API thread, by method and status code. Any thread may read them. */
+enum { RPC_METHODS_MAX = 32 };
+struct rpc_counts {
+    metric finished[RPC_METHODS_MAX][RPC_CODES];
+};
+
 /* The RPCs of one API thread. */
 struct rpc_host;
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher);
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, struct rpc_counts *counts);
 void rpc_host_free(struct rpc_host *host);
 /* Runs deferred callbacks and timers, and frees closed RPCs. Call it in each pass, before
  * dispatcher_end_pass. */
@@ -185,9 +191,9 @@ void rpc_host_end_expired(struct rpc_host *host);
 const struct rpc_method *rpc_method_find(struct slice path, struct rpc_status *status);
 /* Counts an RPC in the metrics. A transport calls this only for a request that it rejects without rpc_open.
  * `method` may be NULL. */
-void rpc_count(struct metrics *metrics, const struct rpc_method *method, enum rpc_code code);
+void rpc_count(struct rpc_host *host, const struct rpc_method *method, enum rpc_code code);
 /* Appends the sums of those counts over all threads to the /metrics page. */
-void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *out);
+void rpc_metrics_text(const struct rpc_counts *all, size_t count, struct buffer *out);
 
 /* What the RPCs of one connection have in memory. The transport adds its own buffers. */
 struct rpc_account {

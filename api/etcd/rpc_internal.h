@@ -8,6 +8,7 @@ CHAIN(rpc_call_queue, rpc_call);
 
 struct rpc_host {
     struct dispatcher *dispatcher;
+    struct rpc_counts *counts;
     struct client_connection detached; /* for calls that outlive their client's connection */
 
     CHAIN(, rpc) rpcs;

@@ -1,19 +1,17 @@
 /* The list of all methods, the advice for those that coordd does not implement, and their metrics. */
-#include "api/etcd/rpc.h"
+#include "api/etcd/rpc_internal.h"
 
 #include "api/metrics/figures.h"
 #include "base/check.h"
 
 #include <pthread.h>
 
-_Static_assert((int)METRICS_ETCD_CODES == (int)RPC_CODES, "the metrics have a counter for each code");
-
 /* The position of a method is its row in the metrics. The row after the last one counts unknown methods. */
 static struct {
     pthread_once_t once;
     size_t count;
-    const struct rpc_method *methods[METRICS_ETCD_METHODS];
-    struct slice paths[METRICS_ETCD_METHODS];
+    const struct rpc_method *methods[RPC_METHODS_MAX];
+    struct slice paths[RPC_METHODS_MAX];
 } known = {.once = PTHREAD_ONCE_INIT};
 
 static void collect_methods(void)
@@ -23,7 +21,7 @@ static void collect_methods(void)
         etcd_maintenance_methods, etcd_auth_methods,  etcd_lock_methods,  etcd_election_methods};
     for (size_t i = 0; i < sizeof services / sizeof(const struct rpc_method *); i++)
         for (const struct rpc_method *method = services[i]; method->path; method++) {
-            CHECK(known.count + 1 < METRICS_ETCD_METHODS);
+            CHECK(known.count + 1 < RPC_METHODS_MAX);
             known.methods[known.count] = method;
             known.paths[known.count++] = slice_text(method->path);
         }
@@ -69,14 +67,14 @@ const struct rpc_method *rpc_method_find(struct slice path, struct rpc_status *s
     return NULL;
 }
 
-void rpc_count(struct metrics *metrics, const struct rpc_method *method, enum rpc_code code)
+void rpc_count(struct rpc_host *host, const struct rpc_method *method, enum rpc_code code)
 {
     size_t count = method_count(), row = 0;
     while (row < count && known.methods[row] != method) row++;
-    metric_add(&metrics->etcd_requests[row][code], 1);
+    metric_add(&host->counts->finished[row][code], 1);
 }
 
-void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *out)
+void rpc_metrics_text(const struct rpc_counts *all, size_t count, struct buffer *out)
 {
     figure_head(out, "etcd_requests_total", "counter",
                 "Completed requests and streams of the etcd API, by method and gRPC status code.");
@@ -84,7 +82,7 @@ void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *o
         for (enum rpc_code code = RPC_OK; code < RPC_CODES; code++) {
             uint64_t sum = 0;
             for (size_t i = 0; i < count; i++)
-                sum += atomic_load_explicit(&all[i]->etcd_requests[row][code], memory_order_relaxed);
+                sum += atomic_load_explicit(&all[i].finished[row][code], memory_order_relaxed);
             if (!sum) continue;
             buffer_printf(out, "coordd_etcd_requests_total{method=\"%s\",code=\"%s\"} %llu\n",
                           known.methods[row] ? strrchr(known.methods[row]->path, '.') + 1 : "unknown",

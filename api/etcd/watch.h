@@ -66,7 +66,7 @@ struct watch_rpc {
 
 /* --- watch_service.c --- */
 
-/* Returns a call of watch.keys in the form STREAM_ETCD, for a range as etcd specifies it. */
+/* Returns a call of watch.keys in watch_form, for a range as etcd specifies it. */
 struct call *watch_call_new(struct rpc *rpc, struct slice key, struct slice range_end);
 /* Ends a watch that has a gap, and tells the client the first revision from which it can watch again. */
 void watch_end_compacted(struct watch_rpc *state, struct watch *watch, uint64_t first, struct slice reason);

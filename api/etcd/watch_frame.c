@@ -79,7 +79,8 @@ void etcd_frame_event(const struct event *event, const char *type, bool more, st
     add_event(event, more, false, out);
 }
 
-void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more, struct buffer *out)
+static void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more,
+                                       struct buffer *out)
 {
     (void)type;
     add_event(event, more, true, out);
@@ -95,4 +96,15 @@ void etcd_frame_control(const char *type, uint64_t revision, bool resumable, str
     if (strcmp(type, "reset") == 0) kind = WATCH_FRAME_RESET;
     add_header(kind, false, revision, out);
     buffer_add_slice(out, detail);
+}
+
+enum stream_form watch_form, watch_form_with_prev;
+
+void watch_frame_add_forms(void)
+{
+    struct stream_encoder encoder = {
+        .event = etcd_frame_event, .control = etcd_frame_control, .header_size = ETCD_FRAME_HEADER_SIZE};
+    watch_form = stream_form_add(&encoder);
+    encoder.event = etcd_frame_event_with_prev;
+    watch_form_with_prev = stream_form_add(&encoder);
 }

@@ -1,4 +1,4 @@
-/* The chunks of the stream forms STREAM_ETCD and STREAM_ETCD_PREV. The node thread encodes each event once,
+/* The chunks of etcd's two stream forms. The node thread encodes each event once,
  * as an element of WatchResponse.events, and every watch on either transport builds its responses from the
  * same bytes. A small header, which never leaves the process, tells the services what a chunk contains. */
 #ifndef COORDD_API_ETCD_WATCH_FRAME_H
@@ -6,6 +6,15 @@
 
 #include "api/call/stream.h"
 #include "api/etcd/messages.h"
+
+/* These forms are only for the events of keys. The second includes each key's previous version. */
+extern enum stream_form watch_form, watch_form_with_prev;
+void watch_frame_add_forms(void);
+
+enum { ETCD_FRAME_HEADER_SIZE = 2 + sizeof(uint64_t) }; /* kind, more, revision */
+void etcd_frame_event(const struct event *event, const char *type, bool more, struct buffer *out);
+void etcd_frame_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                        struct buffer *out);
 
 enum watch_frame_kind {
     WATCH_FRAME_EVENT,

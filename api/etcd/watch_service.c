@@ -170,7 +170,7 @@ static void create(struct watch_rpc *state, const struct etcd_watch_create_reque
     }
     state->has_token =
         call->request.caller->kind != CALLER_NOBODY && call->request.caller->kind != CALLER_CERTIFICATE;
-    if (request->prev_kv) call->request.form = STREAM_ETCD_PREV;
+    if (request->prev_kv) call->request.form = watch_form_with_prev;
     call->request.since_given = request->start_revision > 0;
     call->request.since = call->request.since_given ? (uint64_t)request->start_revision - 1 : 0;
     struct watch *watch = memory_new(sizeof *watch);
@@ -194,7 +194,7 @@ struct call *watch_call_new(struct rpc *rpc, struct slice key, struct slice rang
                                  .prefix = arena_copy(&call->arena, keys.prefix),
                                  .from = arena_copy(&call->arena, keys.from),
                                  .to = arena_copy(&call->arena, keys.to)};
-    call->request.form = STREAM_ETCD;
+    call->request.form = watch_form;
     return call;
 }
 

@@ -14,8 +14,9 @@
 enum {
     PIECE_BYTES = 128 * 1024,
     PAUSE_MS = 2,
-    PAUSES = 8,                /* pieces that are delayed after the node has applied an entry */
-    READER_MS = 5 * 60 * 1000, /* This replaces HTTP_READER_MS, because the client may feed a slow pipe. */
+    PAUSES = 8, /* pieces that are delayed after the node has applied an entry */
+    READER_MS =
+        5 * 60 * 1000, /* This replaces CONNECTION_READER_MS, because the client may feed a slow pipe. */
 };
 
 /* This is stored in the pool of its request. */
@@ -35,22 +36,18 @@ struct file_body {
  * replies to any data with a reset, which hangs up the socket. */
 void file_probe_client(struct request *request)
 {
-    static const char interim[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct epoll_event event = {.events = EPOLLONESHOT, .data.ptr = request};
     int fd = h2o_socket_get_fd(request->connection->socket), unacknowledged = 0;
     ioctl(fd, SIOCOUTQ, &unacknowledged); /* Unacknowledged bytes of an earlier response are a probe too. */
-    bool probes = !unacknowledged && request->req->version >= HEAD_VERSION_1_1;
-    if (probes && request->connection->secure)
-        secure_write(request->connection, interim, sizeof interim - 1);
-    else if (probes)
-        send(fd, interim, sizeof interim - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-    epoll_ctl(request->connection->loop->hangup_epoll, EPOLL_CTL_MOD, fd, &event);
+    if (!unacknowledged && request->req->version >= HEAD_VERSION_1_1)
+        connection_write(request->connection, SLICE("HTTP/1.1 100 Continue\r\n\r\n"));
+    epoll_ctl(http_thread.hangup_epoll, EPOLL_CTL_MOD, fd, &event);
 }
 
 static void close_file(void *arg)
 {
     struct file_body *body = arg;
-    heap_remove(&body->loop->backup_pauses, &body->pause);
+    heap_remove(&http_thread.backup_pauses, &body->pause);
     close(body->file);
 }
 
@@ -83,8 +80,8 @@ static void send_piece(struct file_body *body)
 void file_expire(struct loop *loop)
 {
     uint64_t now_ms = loop_now_ms(loop);
-    for (struct timer *first; (first = heap_first(&loop->backup_pauses)) && first->at_ms <= now_ms;) {
-        heap_remove(&loop->backup_pauses, first);
+    for (struct timer *first; (first = heap_first(&http_thread.backup_pauses)) && first->at_ms <= now_ms;) {
+        heap_remove(&http_thread.backup_pauses, first);
         send_piece(CONTAINER_OF(first, struct file_body, pause));
     }
 }
@@ -103,7 +100,7 @@ static void send_next(h2o_generator_t *generator, h2o_req_t *req)
         return;
     }
     body->pauses--;
-    heap_set(&body->loop->backup_pauses, &body->pause, loop_now_ms(body->loop) + PAUSE_MS);
+    heap_set(&http_thread.backup_pauses, &body->pause, loop_now_ms(body->loop) + PAUSE_MS);
 }
 
 /* The connection is closed after the backup, so that the long timeout also covers the bytes that are still

@@ -8,15 +8,13 @@
  * soon as its rest no longer fits. That frees its memory for the requests that are closer to completion, and
  * unfinished requests never wait for each other.
  *
- * The timeouts of connections are here too, because the clock of h2o's timers can jump.
+ * The server's timeouts replace those of h2o, because the clock of h2o's timers can jump.
  *
- * If a request is rejected before it has been read completely, its client is still sending. Closing the
- * connection would reset it, and the client might never see the error. So the remaining input is discarded
- * for a while first (a lingering close). */
+ * If a request is rejected before it has been read completely, its client is still sending. Its connection
+ * therefore ends with connection_linger. */
 #include "api/http/http.h"
 
 #include <errno.h>
-#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -27,13 +25,6 @@ enum {
     READ_BYTES_MAX = 64 * 1024,
 };
 
-static void set_bytes_in_flight(struct connection *connection, size_t bytes)
-{
-    struct loop *loop = connection->loop;
-    capacity_resize(loop->api->shared.capacity, loop->metrics, connection->bytes, bytes);
-    connection->bytes = bytes;
-}
-
 /* The bytes that the connection already has in flight count as free. */
 static size_t bytes_available(const struct connection *connection)
 {
@@ -43,60 +34,27 @@ static size_t bytes_available(const struct connection *connection)
 
 void flight_begin(struct connection *connection)
 {
-    connection->begun = false;
-    connection->requests++;
+    http_of(connection)->begun = false;
+    http_of(connection)->requests++;
     connection->loop->served_others = true;
-    set_bytes_in_flight(connection, connection->socket->input->size);
+    connection_set_bytes(connection, connection->socket->input->size);
 }
 
 void flight_add(struct connection *connection, size_t bytes)
 {
-    set_bytes_in_flight(connection, connection->bytes + bytes);
+    connection_set_bytes(connection, connection->bytes + bytes);
 }
 
 void flight_set_unsent(struct connection *connection, size_t bytes)
 {
-    set_bytes_in_flight(connection, connection->socket->input->size + bytes);
+    connection_set_bytes(connection, connection->socket->input->size + bytes);
 }
 
 /* Returns how many bytes of a body with a Content-Length are still to come. h2o rejects an excessive length. */
 static size_t missing_bytes(const struct connection *connection)
 {
-    const struct framing *framing = &connection->framing;
+    const struct framing *framing = &http_of(connection)->framing;
     return framing->state == FRAMING_BODY && framing->remaining <= HTTP_ENTITY_MAX ? framing->remaining : 0;
-}
-
-/* --- lingering close --- */
-
-static void end_lingering(struct connection *connection)
-{
-    h2o_socket_t *socket = connection->socket;
-    h2o_socket_read_stop(socket);
-    connection->write(socket, NULL); /* This closes the connection. */
-}
-
-static void on_linger_read(h2o_socket_t *socket, const char *error)
-{
-    enum { READS_PER_PASS = 64 };
-    char discarded[64 * 1024];
-    (void)error;
-    for (int i = 0; i < READS_PER_PASS; i++) {
-        ssize_t got = recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT);
-        if (got > 0) continue;
-        if (got == 0 || (errno != EAGAIN && errno != EINTR)) end_lingering(socket->on_close.data);
-        return;
-    }
-}
-
-void flight_linger(struct connection *connection, h2o_socket_cb then)
-{
-    connection->write = then;
-    h2o_buffer_consume(&connection->socket->input, connection->socket->input->size);
-    set_bytes_in_flight(connection, 0);
-    shutdown(h2o_socket_get_fd(connection->socket), SHUT_WR);
-    struct loop *loop = connection->loop;
-    heap_set(&loop->timeouts, &connection->timeout, loop_now_ms(loop) + HTTP_LINGER_MS);
-    h2o_socket_read_start(connection->socket, on_linger_read);
 }
 
 /* --- the wrappers around h2o's callbacks --- */
@@ -105,22 +63,21 @@ static void wrap_callbacks(struct connection *connection);
 
 bool flight_is_malformed(const struct connection *connection)
 {
-    return framing_is_malformed(&connection->framing, connection->requests);
+    return framing_is_malformed(&http_of(connection)->framing, http_of(connection)->requests);
 }
 
 /* Sets h2o's body limit for the connection's next request. */
 static void set_body_limit(const struct connection *connection)
 {
-    struct loop *loop = connection->loop;
     if (flight_is_malformed(connection)) {
         /* A limit of 0 makes h2o reject any chunked body. http_send.c turns its 413 into a 400. */
-        loop->config.max_request_entity_size = 0;
+        http_thread.config.max_request_entity_size = 0;
         return;
     }
     size_t free_bytes = bytes_available(connection);
-    loop->config.max_request_entity_size = free_bytes > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
-                                           : free_bytes > CAPACITY_SMALL_BYTES ? free_bytes
-                                                                               : CAPACITY_SMALL_BYTES;
+    http_thread.config.max_request_entity_size = free_bytes > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
+                                                 : free_bytes > CAPACITY_SMALL_BYTES ? free_bytes
+                                                                                     : CAPACITY_SMALL_BYTES;
 }
 
 /* After a response, h2o continues with the next request if the client has pipelined it. Otherwise h2o may
@@ -129,16 +86,15 @@ static void set_body_limit(const struct connection *connection)
 static void on_write(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
-    struct loop *loop = connection->loop;
-    if (connection->still_sending && !error) {
-        flight_linger(connection, connection->write);
+    if (http_of(connection)->still_sending && !error) {
+        connection_linger(connection, http_of(connection)->write);
         return;
     }
     set_body_limit(connection);
-    loop->served = connection;
-    connection->write(socket, error);
-    if (!loop->served) return;
-    if (!socket->_cb.write && !socket->_cb.read) h2o_socket_read_stop(socket);
+    http_thread.served = connection;
+    http_of(connection)->write(socket, error);
+    if (!http_thread.served) return;
+    if (!H2O_WRITER(socket) && !H2O_READER(socket)) h2o_socket_read_stop(socket);
     wrap_callbacks(connection);
 }
 
@@ -149,11 +105,10 @@ static void grow_input(const struct connection *connection)
     h2o_buffer_t **input = &connection->socket->input, *larger;
     size_t size = (*input)->size, missing = missing_bytes(connection);
     if (!size || !missing) return;
-    size_t space = (*input)->capacity - size - (size_t)((*input)->bytes - (*input)->_buf);
-    int unread = 0;
+    size_t space = h2o_buffer_space(*input);
     if (space >= READ_BYTES_MIN + (missing < READ_BYTES_MAX ? missing : READ_BYTES_MAX)) return;
-    ioctl(h2o_socket_get_fd(connection->socket), FIONREAD, &unread);
-    size_t next = unread < READ_BYTES_MAX ? (size_t)unread : READ_BYTES_MAX, more = size + 2 * next;
+    size_t unread = connection_unread_bytes(connection);
+    size_t next = unread < READ_BYTES_MAX ? unread : READ_BYTES_MAX, more = size + 2 * next;
     if (space >= READ_BYTES_MIN + next) return;
     h2o_buffer_init(&larger, &h2o_socket_buffer_prototype);
     h2o_iovec_t start =
@@ -173,12 +128,11 @@ static const char *read_input(struct connection *connection)
     h2o_iovec_t space = h2o_buffer_reserve(&socket->input, READ_BYTES_MIN);
     if (!space.base) return h2o_socket_error_out_of_memory;
     size_t most = space.len < READ_BYTES_MAX ? space.len : READ_BYTES_MAX;
-    ssize_t got = connection->secure ? secure_read(connection, space.base, most)
-                                     : read(h2o_socket_get_fd(socket), space.base, most);
+    ssize_t got = connection_read(connection, space.base, most);
     if (got == 0) return h2o_socket_error_closed;
     if (got < 0 && errno != EAGAIN && errno != EINTR) return h2o_socket_error_io;
     if (got > 0) {
-        framing_scan(&connection->framing, slice_of(space.base, (size_t)got));
+        framing_scan(&http_of(connection)->framing, slice_of(space.base, (size_t)got));
         socket->bytes_read += (size_t)got;
         socket->input->size += (size_t)got;
     }
@@ -193,11 +147,10 @@ static const char *read_input(struct connection *connection)
 static bool free_aborted_input(const struct connection *connection)
 {
     enum { PER_PASS = 8 * 1024 * 1024 };
-    struct loop *loop = connection->loop;
     const h2o_buffer_t *input = connection->socket->input;
     if (connection->bytes <= CAPACITY_SMALL_BYTES) return true;
-    if (loop->freed_bytes >= PER_PASS) return false;
-    loop->freed_bytes += input->size;
+    if (http_thread.freed_bytes >= PER_PASS) return false;
+    http_thread.freed_bytes += input->size;
     size_t page = (size_t)sysconf(_SC_PAGESIZE), before = -(uintptr_t)input->bytes % page;
     if (input->size >= before + page)
         madvise(input->bytes + before, (input->size - before) / page * page, MADV_DONTNEED);
@@ -208,7 +161,7 @@ static void on_read(h2o_socket_t *socket, const char *error);
 
 static bool is_reading(const struct connection *connection)
 {
-    return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
+    return H2O_READER(connection->socket) == on_read && !H2O_WRITER(connection->socket);
 }
 
 static void close_unfinished(h2o_socket_t *socket, const char *error)
@@ -216,7 +169,7 @@ static void close_unfinished(h2o_socket_t *socket, const char *error)
     const struct connection *connection = socket->on_close.data;
     (void)error;
     secure_skip_close_notify(connection);
-    connection->loop->read(socket, h2o_socket_error_closed);
+    http_thread.read(socket, h2o_socket_error_closed);
 }
 
 static bool request_fits(const struct connection *connection)
@@ -233,127 +186,68 @@ static bool read_once(struct connection *connection)
     socket->bytes_read = 0;
     const char *error = read_input(connection);
     if (error ? !free_aborted_input(connection) : !socket->bytes_read) return false;
-    if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
+    if (socket->input->size && *socket->input->bytes == SECURE_FIRST_BYTE)
         metric_add(&loop->metrics->wrong_tls, 1);
     if (!error && !request_fits(connection)) {
         refuse_unfinished(connection);
-        flight_linger(connection, close_unfinished);
+        connection_linger(connection, close_unfinished);
         return false;
     }
     set_body_limit(connection);
-    loop->served = connection;
-    loop->read(socket, error);
-    if (!loop->served) return false;
+    http_thread.served = connection;
+    http_thread.read(socket, error);
+    if (!http_thread.served) return false;
     wrap_callbacks(connection);
     return !error && is_reading(connection);
 }
 
-/* One request to etcd's gateway can renew thousands of leases, so during an expiry barrier its body is read as
+/* One request to a guest can renew thousands of leases, so during an expiry barrier its body is read as
  * far as it has arrived. */
 static void on_read(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
-    bool all = connection->etcd && dispatcher_has_barrier(&connection->loop->dispatcher);
+    bool all = http_of(connection)->guest && dispatcher_has_barrier(&connection->loop->dispatcher);
     (void)error;
     for (size_t taken = 0; read_once(connection) && all && taken < HTTP_ENTITY_MAX;)
         taken += socket->bytes_read;
 }
 
-/* A timer that is set to an earlier time is left alone and set again when it fires. A request therefore
- * needs no timer update. */
-static void set_timeout(struct connection *connection, uint64_t ms)
-{
-    struct loop *loop = connection->loop;
-    connection->since_ms = loop_now_ms(loop);
-    connection->until_ms = connection->since_ms + ms;
-    if (!connection->timeout.place || connection->timeout.at_ms > connection->until_ms)
-        heap_set(&loop->timeouts, &connection->timeout, connection->until_ms);
-}
-
 static void update_read_timeout(struct connection *connection)
 {
     bool begun = connection->socket->input->size > EMPTY_LINE;
-    if (!begun || !connection->begun)
-        set_timeout(connection, begun ? HTTP_REQUEST_MS : connection->loop->api->idle_ms);
-    connection->begun = begun;
-}
-
-/* The kernel disconnects a TCP client that does not read (TCP_USER_TIMEOUT), but not a client on a Unix
- * socket. */
-static void check_write_timeout(struct connection *connection, uint64_t now_ms)
-{
-    if (!connection->local || !connection->socket->_cb.write) return;
-    if (connection->until_ms > now_ms)
-        heap_set(&connection->loop->timeouts, &connection->timeout, connection->until_ms);
-    else
-        shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
-}
-
-void flight_expire(struct loop *loop)
-{
-    uint64_t now_ms = loop_now_ms(loop);
-    for (struct timer *first; (first = heap_first(&loop->timeouts)) && first->at_ms <= now_ms;) {
-        struct connection *connection = CONTAINER_OF(first, struct connection, timeout);
-        heap_remove(&loop->timeouts, first);
-        if (connection->socket->_cb.read == on_linger_read)
-            end_lingering(connection);
-        else if (secure_abort_handshake(connection) || etcd_expire(connection))
-            continue;
-        else if (!is_reading(connection))
-            check_write_timeout(connection, now_ms); /* The read timeout restarts after the response. */
-        else if (connection->until_ms > now_ms)
-            heap_set(&loop->timeouts, first, connection->until_ms);
-        else if (connection->begun || flight_is_idle(connection))
-            connection_shut(connection);
-        else { /* Unread input has arrived, but it may be a TLS record that is never completed. */
-            connection->begun = true;
-            set_timeout(connection, HTTP_REQUEST_MS);
-        }
-    }
-}
-
-void flight_evict_idle(struct loop *loop, uint64_t address)
-{
-    uint64_t now_ms = loop_now_ms(loop);
-    struct connection *oldest = NULL;
-    for (size_t i = 0; i < loop->timeouts.count; i++) {
-        struct connection *connection = CONTAINER_OF(loop->timeouts.timers[i], struct connection, timeout);
-        bool waits = (is_reading(connection) || etcd_is_idle(connection)) &&
-                     connection->since_ms + HTTP_REQUEST_MS <= now_ms;
-        if (waits && (!address || connection->client.address == address) &&
-            (!oldest || connection->since_ms < oldest->since_ms))
-            oldest = connection;
-    }
-    if (!oldest || etcd_evict(oldest) || !flight_is_idle(oldest)) return;
-    loop->served = oldest;
-    secure_skip_close_notify(oldest);
-    loop->read(oldest->socket, h2o_socket_error_closed);
-}
-
-static void cancel_h2o_timers(struct loop *loop)
-{
-    h2o_linklist_t *entries = &loop->context.http1.req_timeout._entries;
-    while (!h2o_linklist_is_empty(entries))
-        h2o_timeout_unlink(H2O_STRUCT_FROM_MEMBER(h2o_timeout_entry_t, _link, entries->next));
+    if (!begun || !http_of(connection)->begun)
+        connection_set_timeout(connection, begun ? CONNECTION_REQUEST_MS : connection->loop->api->idle_ms);
+    http_of(connection)->begun = begun;
 }
 
 static void wrap_callbacks(struct connection *connection)
 {
-    cancel_h2o_timers(connection->loop);
+    h2o_cancel_timers(&http_thread.context.http1.req_timeout);
     h2o_socket_t *socket = connection->socket;
-    if (socket->_cb.write && socket->_cb.write != on_write) {
-        connection->write = socket->_cb.write;
-        socket->_cb.write = on_write;
+    if (H2O_WRITER(socket) && H2O_WRITER(socket) != on_write) {
+        http_of(connection)->write = H2O_WRITER(socket);
+        H2O_WRITER(socket) = on_write;
     }
-    if (socket->_cb.read == connection->loop->read) socket->_cb.read = on_read;
-    if (connection->local && socket->_cb.write) set_timeout(connection, HTTP_LOCAL_READER_MS);
+    if (H2O_READER(socket) == http_thread.read) H2O_READER(socket) = on_read;
+    if (connection->local && H2O_WRITER(socket)) connection_set_timeout(connection, HTTP_LOCAL_READER_MS);
     if (!is_reading(connection)) return;
     /* The limits on connections bound the small unfinished requests, which must not displace complete ones. */
-    set_bytes_in_flight(connection, socket->input->size > CAPACITY_SMALL_BYTES ? socket->input->size : 0);
+    connection_set_bytes(connection, socket->input->size > CAPACITY_SMALL_BYTES ? socket->input->size : 0);
     update_read_timeout(connection);
 }
 
-bool flight_is_idle(const struct connection *connection)
+void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *parts, size_t count,
+                 h2o_send_state_t state)
+{
+    http_thread.served = connection;
+    h2o_send(req, parts, count, state);
+    if (http_thread.served) wrap_callbacks(connection);
+}
+
+/* --- the socket driver --- */
+
+/* Returns true if the connection waits for a request of which nothing has arrived. */
+static bool is_idle(const struct connection *connection)
 {
     const h2o_socket_t *socket = connection->socket;
     char byte;
@@ -362,33 +256,66 @@ bool flight_is_idle(const struct connection *connection)
            recv(h2o_socket_get_fd(connection->socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
 }
 
-void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *parts, size_t count,
-                 h2o_send_state_t state)
+/* The kernel disconnects a TCP client that does not read (TCP_USER_TIMEOUT), but not a client on a Unix
+ * socket. */
+static void check_write_timeout(struct connection *connection, uint64_t now_ms)
 {
-    struct loop *loop = connection->loop;
-    loop->served = connection;
-    h2o_send(req, parts, count, state);
-    if (loop->served) wrap_callbacks(connection);
+    if (!connection->local || !H2O_WRITER(connection->socket)) return;
+    if (connection->until_ms > now_ms)
+        heap_set(&connection->loop->timeouts, &connection->timeout, connection->until_ms);
+    else
+        shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
 }
 
-void flight_expect(struct connection *connection)
+static void on_timeout(struct connection *connection)
 {
-    set_timeout(connection, HTTP_REQUEST_MS);
+    uint64_t now_ms = loop_now_ms(connection->loop);
+    if (!is_reading(connection))
+        check_write_timeout(connection, now_ms); /* The read timeout restarts after the response. */
+    else if (connection->until_ms > now_ms)
+        heap_set(&connection->loop->timeouts, &connection->timeout, connection->until_ms);
+    else if (http_of(connection)->begun || is_idle(connection))
+        connection_shut(connection);
+    else { /* Unread input has arrived, but it may be a TLS record that is never completed. */
+        http_of(connection)->begun = true;
+        connection_set_timeout(connection, CONNECTION_REQUEST_MS);
+    }
+}
+
+static void evict(struct connection *connection)
+{
+    if (is_idle(connection)) close_unfinished(connection->socket, NULL);
+}
+
+static void shut_if_idle(struct connection *connection)
+{
+    if (!connection->closing && is_idle(connection)) connection_shut(connection);
+}
+
+static void on_certificate_expired(struct connection *connection)
+{
+    struct request *request = &http_of(connection)->request;
+    if (request->guest || request->exchange.call || request->exchange.stream) {
+        request->req->http1_is_persistent = 0;
+        if (!request->guest) call_end_for_certificate(&request->exchange);
+    } else {
+        shut_if_idle(connection);
+    }
+}
+
+static void on_closed(struct connection *connection)
+{
+    if (http_thread.served == connection) http_thread.served = NULL;
 }
 
 void flight_open(struct connection *connection)
 {
-    h2o_accept(&connection->loop->accept, connection->socket);
-    connection->loop->read = connection->socket->_cb.read;
+    static const struct socket_driver driver = {
+        on_timeout, is_reading, evict, shut_if_idle, on_certificate_expired, on_closed};
+    connection->driver = &driver;
+    h2o_accept(&http_thread.accept, connection->socket);
+    http_thread.read = H2O_READER(connection->socket);
     h2o_socket_dont_read(connection->socket, 1);
     wrap_callbacks(connection);
-    flight_expect(connection);
-}
-
-void flight_close(struct connection *connection)
-{
-    struct loop *loop = connection->loop;
-    if (loop->served == connection) loop->served = NULL;
-    heap_remove(&loop->timeouts, &connection->timeout);
-    set_bytes_in_flight(connection, 0);
+    connection_set_timeout(connection, CONNECTION_REQUEST_MS);
 }

@@ -11,7 +11,6 @@
 #include "coord/primitive/backup.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
@@ -39,15 +38,13 @@ static void watch_hangup(struct request *request, int operation)
     bool peek = request->connection->secure && operation == EPOLL_CTL_ADD;
     struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT | (peek ? EPOLLIN : 0),
                                 .data.ptr = request};
-    request->watched =
-        epoll_ctl(request->connection->loop->hangup_epoll, operation, descriptor_of(request), &event) == 0;
+    request->watched = epoll_ctl(http_thread.hangup_epoll, operation, descriptor_of(request), &event) == 0;
 }
 
 void request_release(struct request *request)
 {
     stop_polling(request);
-    if (request->watched)
-        epoll_ctl(request->connection->loop->hangup_epoll, EPOLL_CTL_DEL, descriptor_of(request), NULL);
+    if (request->watched) epoll_ctl(http_thread.hangup_epoll, EPOLL_CTL_DEL, descriptor_of(request), NULL);
     request->watched = false;
     request->connection->in_flight = false;
 }
@@ -56,22 +53,22 @@ void request_release(struct request *request)
 static void abandon(struct request *request)
 {
     request->req->http1_is_persistent = 0;
-    if (request->gateway)
-        gateway_abandon(request);
+    if (request->guest)
+        http_of(request->connection)->guest->abandon(request);
     else
         call_abandon(&request->exchange);
 }
 
 static bool needs_hangups(const struct request *request)
 {
-    if (request->gateway) return gateway_waits(request);
+    if (request->guest) return request->guest_waits;
     return call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation);
 }
 
 /* The client has disconnected, closed its sending side or sent its next request. */
 static void on_readable(h2o_socket_t *socket, const char *error)
 {
-    struct request *request = &((struct connection *)socket->on_close.data)->request;
+    struct request *request = &http_of(socket->on_close.data)->request;
     char byte;
     ssize_t got = recv(h2o_socket_get_fd(socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
     (void)error;
@@ -93,7 +90,7 @@ static void handle_hangup(struct request *request, uint32_t events)
         watch_hangup(request, EPOLL_CTL_MOD);
     else if (exchange->call && exchange->operation == operation_backup && !(events & (EPOLLHUP | EPOLLERR)))
         file_probe_client(request);
-    else if (request->gateway || call_is_long_lived(exchange))
+    else if (request->guest || call_is_long_lived(exchange))
         abandon(request);
     else
         call_shorten_deadline(exchange, loop_now_ms(request->connection->loop) + HALF_CLOSED_TIMEOUT_MS);
@@ -101,10 +98,9 @@ static void handle_hangup(struct request *request, uint32_t events)
 
 void on_hangups(h2o_socket_t *socket, const char *error)
 {
-    struct loop *loop = socket->data;
     struct epoll_event events[64];
-    (void)error;
-    int count = epoll_wait(loop->hangup_epoll, events, sizeof events / sizeof *events, 0);
+    (void)socket, (void)error;
+    int count = epoll_wait(http_thread.hangup_epoll, events, sizeof events / sizeof *events, 0);
     for (int i = 0; i < count; i++) handle_hangup(events[i].data.ptr, events[i].events);
 }
 
@@ -144,29 +140,6 @@ void request_submit(struct request *request, const struct route *route, struct c
 
 /* --- the callbacks --- */
 
-/* On a Unix socket the kernel reports the client's user ID. */
-static struct slice local_address(const struct connection *connection, struct arena *arena)
-{
-    struct ucred user;
-    socklen_t size = sizeof user;
-    if (getsockopt(h2o_socket_get_fd(connection->socket), SOL_SOCKET, SO_PEERCRED, &user, &size))
-        return SLICE("unix");
-    return arena_printf(arena, "unix:uid=%u", user.uid);
-}
-
-static struct slice client_address(const struct client_connection *client, struct arena *arena)
-{
-    const struct connection *connection = CONTAINER_OF(client, struct connection, client);
-    struct sockaddr_storage address;
-    char host[80]; /* A link-local address also contains the name of its interface. */
-    if (connection->local) return local_address(connection, arena);
-    socklen_t size = h2o_socket_getpeername(connection->socket, (struct sockaddr *)&address);
-    if (getnameinfo((struct sockaddr *)&address, size, host, sizeof host, NULL, 0, NI_NUMERICHOST))
-        return (struct slice){0};
-    bool mapped_ipv4 = strncmp(host, "::ffff:", 7) == 0;
-    return arena_printf(arena, "%s", host + (mapped_ipv4 ? 7 : 0));
-}
-
 /* Pages and files are not encoded here, because they apply the capacity limit themselves or need none. */
 static size_t encode_response(struct exchange *exchange, const struct call *call)
 {
@@ -176,12 +149,12 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
     if (call_allows_page(call) || call->response.file_size) return 0;
     loop->scratch.size = 0;
     if (request->mcp)
-        loop->reply = mcp_reply_to_call(request, call, &loop->scratch);
+        http_thread.reply = mcp_reply_to_call(request, call, &loop->scratch);
     else if (exchange->operation->kind == OPERATION_STREAM &&
              wants_error_event(request->req, call->response.outcome))
-        loop->reply = reply_with_error_event(loop, call->response.outcome, call->response.detail);
+        http_thread.reply = reply_with_error_event(loop, call->response.outcome, call->response.detail);
     else
-        loop->reply = reply_to_call(request->route, call, request->form, &loop->scratch);
+        http_thread.reply = reply_to_call(request->route, call, request->form, &loop->scratch);
     return loop->scratch.size;
 }
 
@@ -194,10 +167,10 @@ static void send_response(struct exchange *exchange, struct call *call)
                    slice_text(call->request.page->path), (struct slice){0});
     else if (call->response.file_size)
         file_send(loop, request->req, call);
-    else if (loop->reply.status == 401 || problem_facts(call->response.outcome)->status == 403)
-        send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
+    else if (http_thread.reply.status == 401 || problem_facts(call->response.outcome)->status == 403)
+        send_refusal(loop, request->req, &http_thread.reply, buffer_slice(&loop->scratch));
     else
-        send_reply(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
+        send_reply(loop, request->req, &http_thread.reply, buffer_slice(&loop->scratch));
 }
 
 static void send_error(struct exchange *exchange, const struct problem *problem)
@@ -213,7 +186,7 @@ static void begin_stream(struct exchange *exchange)
 }
 
 const struct protocol http_protocol = {
-    .address = client_address,
+    .address = connection_address,
     .encode_response = encode_response,
     .send_response = send_response,
     .send_error = send_error,

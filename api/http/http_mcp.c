@@ -139,7 +139,7 @@ static void encode_batch_problem(struct request *request, const struct problem *
     scratch->size = 0;
     batch_of(request)->unauthenticated = problem->outcome == OUTCOME_UNAUTHENTICATED;
     if (batch_of(request)->unauthenticated)
-        request->connection->loop->reply = reply_to_problem(problem, scratch);
+        http_thread.reply = reply_to_problem(problem, scratch);
     else
         mcp_write_problem(request->mcp, problem, scratch);
 }
@@ -163,7 +163,7 @@ static bool keep_response(struct request *request)
     struct buffer *responses = &batch_of(request)->responses;
     struct slice response = buffer_slice(&loop->scratch);
     if (batch_of(request)->unauthenticated) {
-        send_refusal(loop, request->req, &loop->reply, response);
+        send_refusal(loop, request->req, &http_thread.reply, response);
         return false;
     }
     if (!response.size) return true;

@@ -6,14 +6,11 @@
  * delayed. */
 #include "api/http/http.h"
 
-#include <sys/socket.h>
-
 enum { DELAY_MS = 1000 };
 
 /* A delayed error response. It is stored in the pool of its request. */
 struct refusal {
     struct timer timer;
-    struct connection *connection;
     h2o_req_t *req;
     struct reply reply;
     struct slice body;
@@ -24,14 +21,14 @@ struct refusal {
 static void on_dispose(void *arg)
 {
     struct refusal *refusal = arg;
-    heap_remove(&refusal->connection->loop->delayed_errors, &refusal->timer);
+    heap_remove(&http_thread.delayed_errors, &refusal->timer);
 }
 
 void refuse_send_delayed(struct loop *loop, uint64_t now_ms)
 {
-    for (struct timer *first; (first = heap_first(&loop->delayed_errors)) && first->at_ms <= now_ms;) {
+    for (struct timer *first; (first = heap_first(&http_thread.delayed_errors)) && first->at_ms <= now_ms;) {
         struct refusal *refusal = CONTAINER_OF(first, struct refusal, timer);
-        heap_remove(&loop->delayed_errors, first);
+        heap_remove(&http_thread.delayed_errors, first);
         send_reply(loop, refusal->req, &refusal->reply, refusal->body);
     }
 }
@@ -45,12 +42,11 @@ static void delay(struct connection *connection, h2o_req_t *req, const struct re
 {
     struct loop *loop = connection->loop;
     struct refusal *refusal = h2o_mem_alloc_shared(&req->pool, sizeof *refusal, on_dispose);
-    *refusal = (struct refusal){
-        .connection = connection, .req = req, .reply = *reply, .body = copy_to_pool(req, body)};
+    *refusal = (struct refusal){.req = req, .reply = *reply, .body = copy_to_pool(req, body)};
     if (reply->allow) refusal->reply.allow = (const char *)copy_to_pool(req, slice_text(reply->allow)).data;
     refusal->reply.warning = copy_to_pool(req, reply->warning);
     refusal->reply.request = copy_to_pool(req, reply->request);
-    heap_set(&loop->delayed_errors, &refusal->timer, loop_now_ms(loop) + DELAY_MS);
+    heap_set(&http_thread.delayed_errors, &refusal->timer, loop_now_ms(loop) + DELAY_MS);
 }
 
 /* --- error responses --- */
@@ -101,6 +97,13 @@ void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal w
                                  : SLICE("too many connections to this node are open")});
 }
 
+struct reply connection_reply_to_problem(const struct connection *connection, const struct problem *problem,
+                                         struct buffer *body)
+{
+    const struct http_guest *guest = http_of(connection)->guest;
+    return (guest ? guest->reply_to_problem : reply_to_problem)(problem, body);
+}
+
 void refuse_unfinished(struct connection *connection)
 {
     struct loop *loop = connection->loop;
@@ -108,7 +111,7 @@ void refuse_unfinished(struct connection *connection)
         .outcome = OUTCOME_OVERLOADED,
         .detail = SLICE("this node is receiving too many large requests; retry later or use another node")};
     struct buffer body = {0}, text = {0};
-    struct reply reply = (connection->etcd ? gateway_reply_to_problem : reply_to_problem)(&problem, &body);
+    struct reply reply = connection_reply_to_problem(connection, &problem, &body);
     metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
     metrics_request(loop->metrics, NULL, problem.outcome, 0);
     loop_view(loop);
@@ -117,12 +120,10 @@ void refuse_unfinished(struct connection *connection)
         "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: %zu\r\nServer: coordd\r\n"
         "Content-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
         "Coord-Node: %s\r\nCoord-Leader: %.*s\r\nCoord-Term: %s\r\nRetry-After: 1\r\n\r\n",
-        body.size, reply.type, loop->api->node, (int)loop->leader_size, loop->leader, loop->term);
+        body.size, reply.type, loop->api->node, (int)http_thread.leader_size, http_thread.leader,
+        http_thread.term);
     buffer_add_slice(&text, buffer_slice(&body));
-    if (connection->secure)
-        secure_write(connection, (const char *)text.data, text.size);
-    else
-        send(h2o_socket_get_fd(connection->socket), text.data, text.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    connection_write(connection, buffer_slice(&text));
     buffer_free(&body);
     buffer_free(&text);
 }

@@ -8,23 +8,21 @@
 
 static void begin_request(struct connection *connection, h2o_req_t *req)
 {
-    CHECK(!connection->request.exchange.operation);
-    connection->request = (struct request){.connection = connection, .req = req};
-    exchange_open(&connection->request.exchange, &connection->client);
+    CHECK(!http_of(connection)->request.exchange.operation);
+    http_of(connection)->request = (struct request){.connection = connection, .req = req};
+    exchange_open(&http_of(connection)->request.exchange, &connection->client);
     flight_begin(connection);
     if (!req->entity.len) return;
-    /* An RPC counts its own messages. */
-    if (!connection->etcd) metric_add(&connection->loop->metrics->body_bytes_in, req->entity.len);
+    if (!http_of(connection)->guest) metric_add(&connection->loop->metrics->body_bytes_in, req->entity.len);
     /* If the last read returned only body bytes, the client sent the head in an earlier segment. */
-    if (connection->socket->bytes_read <= req->entity.len) connection->splits_segments = true;
+    if (connection->socket->bytes_read <= req->entity.len) http_of(connection)->splits_segments = true;
 }
 
 struct request_info request_info_of(const struct request *request, const struct request_head *head,
                                     struct slice path)
 {
-    const char *certificate = connection_certificate(request->connection);
     return (struct request_info){.authorization = head->authorization,
-                                 .certificate = certificate ? slice_text(certificate) : (struct slice){0},
+                                 .certificate = connection_certificate(request->connection),
                                  .path = path,
                                  .trace = head->trace,
                                  .reason = head->reason,
@@ -53,7 +51,7 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     }
     /* A megabyte of metrics takes 4 ms, and a burst of such requests must not delay renewals. */
     enum { METRICS_BYTES_PER_PASS = 8 * 1024 * 1024 };
-    if (page->metrics && loop->metrics_bytes >= METRICS_BYTES_PER_PASS) {
+    if (page->metrics && http_thread.metrics_bytes >= METRICS_BYTES_PER_PASS) {
         metric_add(&loop->metrics->refused[REFUSED_BACKLOG], 1);
         refuse(loop, req, METRICS_PAGES,
                &(struct problem){.outcome = OUTCOME_OVERLOADED,
@@ -63,10 +61,15 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     loop->scratch.size = 0;
     struct slice query = slice_of_iovec(req->input.path);
     slice_take_until(&query, '?');
-    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path, query,
-                                   if_none_match,     OUTCOME_OK};
+    struct page_request request = {&http_thread.shared->pages,
+                                   loop_view(loop),
+                                   loop_now_ms(loop),
+                                   path,
+                                   query,
+                                   if_none_match,
+                                   OUTCOME_OK};
     struct reply reply = page->write(&request, &loop->scratch);
-    if (page->metrics) loop->metrics_bytes += loop->scratch.size;
+    if (page->metrics) http_thread.metrics_bytes += loop->scratch.size;
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, req, METRICS_PAGES, &(struct problem){.outcome = OUTCOME_OVERLOADED});
@@ -186,7 +189,7 @@ static void serve_operation(struct request *request, const struct request_head *
     struct loop *loop = request->connection->loop;
     h2o_req_t *req = request->req;
     struct call *call = call_new();
-    struct route_match match = route_find(loop->api->routes, head->method, path, &call->arena);
+    struct route_match match = route_find(http_thread.shared->routes, head->method, path, &call->arena);
     struct problem problem = {.outcome = match.outcome};
     struct request_info info = request_info_of(request, head, path);
     call_identify(&request->exchange, call, &info);
@@ -231,17 +234,17 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     (void)handler;
     struct connection *connection = connection_of(req);
     struct loop *loop = connection->loop;
-    struct request *request = &connection->request;
+    struct request *request = &http_of(connection)->request;
+    const struct http_guest *guest = http_of(connection)->guest;
     struct request_head head = read_head(req);
     const uint8_t *mark = head.target.size ? memchr(head.target.data, '?', head.target.size) : NULL;
     struct slice path =
         slice_of(head.target.data, mark ? (size_t)(mark - head.target.data) : head.target.size);
     struct slice query = mark ? slice_skip(head.target, path.size + 1) : (struct slice){0};
-    const struct page *page = connection->etcd           ? page_find_etcd(path)
+    const struct page *page = guest                      ? guest->find_page(path)
                               : is_under_v1(head.target) ? NULL
-                                                         : page_find(&loop->api->pages, path);
-    const struct origin_check *hosts =
-        connection->etcd ? loop->api->etcd_origin_check : loop->api->origin_check;
+                                                         : page_find(&http_thread.shared->pages, path);
+    const struct origin_check *hosts = guest ? guest->origin_check : http_thread.shared->origin_check;
     struct problem problem = {0};
     begin_request(connection, req);
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
@@ -257,7 +260,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
         refuse(loop, req, NULL, &problem);
-    } else if (req->entity.len > BODY_MAX && !connection->etcd) { /* The gateway limits each message. */
+    } else if (req->entity.len > BODY_MAX && !guest) {
         refuse(loop, req, NULL,
                &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE,
                                  .detail = SLICE(BODY_TOO_LARGE_DETAIL),
@@ -273,8 +276,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         serve_page(loop, req, page, head.method, path, head.conditions.if_none_match);
     } else if (loop->draining) {
         refuse(loop, req, NULL, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
-    } else if (connection->etcd) {
-        serve_etcd_gateway(request, &head, path);
+    } else if (guest) {
+        guest->serve(request, &head, path);
     } else if (slice_is(path, "/mcp")) {
         serve_mcp(request, &head, path);
     } else {

@@ -110,8 +110,8 @@ static void add_common(struct header_writer *writer, struct loop *loop, bool rev
         add_text(writer, HEADER_CACHE_CONTROL, H2O_STRLIT("no-store"));
     add_text(writer, HEADER_CONTENT_TYPE_OPTIONS, H2O_STRLIT("nosniff"));
     add_text(writer, HEADER_NODE, loop->api->node, loop->api->node_size);
-    add_text(writer, HEADER_LEADER, loop->leader, loop->leader_size);
-    add_text(writer, HEADER_TERM, loop->term, loop->term_size);
+    add_text(writer, HEADER_LEADER, http_thread.leader, http_thread.leader_size);
+    add_text(writer, HEADER_TERM, http_thread.term, http_thread.term_size);
 }
 
 /* Of a refusal that leaves before all of its request is there, the head is written later. */
@@ -223,7 +223,7 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
 
 void send_acknowledge_quickly(const struct connection *connection)
 {
-    if (connection->splits_segments)
+    if (http_of(connection)->splits_segments)
         setsockopt(h2o_socket_get_fd(connection->socket), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
@@ -257,7 +257,7 @@ void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, st
         h2o_iovec_t kept = keep_body(loop, req, body);
         flight_add(connection, body.size);
         flight_send(connection, req, &kept, 1, H2O_SEND_STATE_FINAL);
-        exchange_count_sent(&connection->request.exchange, body.size);
+        exchange_count_sent(&http_of(connection)->request.exchange, body.size);
     }
     send_acknowledge_quickly(connection);
 }
@@ -276,9 +276,10 @@ void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, siz
 
 struct reply request_reply_to_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem)
 {
-    const struct request *request = &connection_of(req)->request;
+    const struct http_connection *http = http_of(connection_of(req));
+    const struct request *request = &http->request;
     loop->scratch.size = 0;
-    if (connection_of(req)->etcd) return gateway_reply_to_problem(problem, &loop->scratch);
+    if (http->guest) return http->guest->reply_to_problem(problem, &loop->scratch);
     if (request->mcp) return mcp_reply_to_problem(request, problem, &loop->scratch);
     if (wants_error_event(req, problem->outcome))
         return reply_with_error_event(loop, problem->outcome, problem->detail);
@@ -319,11 +320,11 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
     struct connection *connection = connection_of(req);
     struct loop *loop = connection->loop;
     struct problem problem = {.outcome = OUTCOME_BAD_REQUEST};
-    connection->still_sending = true;
+    http_of(connection)->still_sending = true;
     if (flight_is_malformed(connection)) {
         problem.detail = SLICE("the chunked body is malformed: each chunk needs a hexadecimal size, and each "
                                "line must end with CRLF");
-    } else if (req->res.status == 413 && loop->config.max_request_entity_size < HTTP_ENTITY_MAX) {
+    } else if (req->res.status == 413 && http_thread.config.max_request_entity_size < HTTP_ENTITY_MAX) {
         problem.outcome = OUTCOME_OVERLOADED;
         problem.detail =
             SLICE("this node is receiving too many large requests; retry later or use another node");
@@ -338,8 +339,7 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
         problem.detail = SLICE("the Content-Length header or the chunked encoding of the body is invalid");
     }
     loop->scratch.size = 0;
-    struct reply reply =
-        (connection->etcd ? gateway_reply_to_problem : reply_to_problem)(&problem, &loop->scratch);
+    struct reply reply = connection_reply_to_problem(connection, &problem, &loop->scratch);
     struct header_writer writer = {.req = req};
     write_head(&writer, loop, &reply, loop->scratch.size);
     struct replacement *replacement = (struct replacement *)h2o_add_ostream(req, sizeof *replacement, slot);

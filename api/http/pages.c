@@ -1,8 +1,8 @@
 #include "api/http/pages.h"
 
-#include "api/etcd/version.h"
 #include "api/http/console.h"
 #include "api/http/manual.h"
+#include "api/server/server.h"
 
 #include <stdio.h>
 
@@ -41,7 +41,7 @@ static struct reply healthy(const struct page_request *request, struct buffer *b
     json_key(&json, "status");
     json_text(&json, SLICE("ok"));
     json_key(&json, "node");
-    json_text(&json, slice_text(request->pages->node));
+    json_text(&json, slice_text(request->pages->api->node));
     add_health(&json, request->view, request->now_ms);
     json_close(&json, '}');
     buffer_add_byte(body, '\n');
@@ -60,20 +60,19 @@ static const char *unhealthy(struct page_request *request, enum outcome outcome,
     return reason;
 }
 
-/* These return NULL if the node is healthy. Otherwise they set the outcome and return the reason. */
-static const char *check_live(struct page_request *request)
+const char *page_check_live(struct page_request *request)
 {
     if (turn_age_ms(request->view, request->now_ms) < TURN_FRESH_MS) return NULL;
     return unhealthy(request, OUTCOME_OVERLOADED, "the node's main thread is unresponsive");
 }
 
-static const char *check_ready(struct page_request *request)
+const char *page_check_ready(struct page_request *request)
 {
     const struct node_view *view = request->view;
     if (view->phase == NODE_STOPPING)
         return unhealthy(request, OUTCOME_SHUTTING_DOWN, "the node is shutting down");
     if (view->phase == NODE_STARTING) return unhealthy(request, OUTCOME_STARTING, "the node is starting");
-    const char *reason = check_live(request);
+    const char *reason = page_check_live(request);
     if (reason || view->ready) return reason;
     if (view->storage_full) return unhealthy(request, OUTCOME_OVERLOADED, "the disk is full");
     return unhealthy(request, OUTCOME_NO_LEADER, "the node cannot serve linearizable requests");
@@ -81,13 +80,13 @@ static const char *check_ready(struct page_request *request)
 
 static struct reply write_ready(struct page_request *request, struct buffer *body)
 {
-    const char *reason = check_ready(request);
+    const char *reason = page_check_ready(request);
     return reason ? error_reply(reason, request->outcome, body) : healthy(request, body);
 }
 
 static struct reply write_live(struct page_request *request, struct buffer *body)
 {
-    const char *reason = check_live(request);
+    const char *reason = page_check_live(request);
     return reason ? error_reply(reason, request->outcome, body) : healthy(request, body);
 }
 
@@ -103,7 +102,7 @@ static struct reply write_version(struct page_request *request, struct buffer *b
     json_key(&json, "version");
     json_text(&json, SLICE(COORDD_VERSION));
     json_key(&json, "node");
-    json_text(&json, slice_text(request->pages->node));
+    json_text(&json, slice_text(request->pages->api->node));
     json_key(&json, "cluster_id");
     if (request->view->cluster)
         json_text(&json, slice_text(cluster));
@@ -116,20 +115,19 @@ static struct reply write_version(struct page_request *request, struct buffer *b
 
 static struct reply write_metrics(struct page_request *request, struct buffer *body)
 {
-    metrics_text(request->pages->metrics, request->pages->metrics_count, request->view, request->pages->node,
-                 body);
+    server_metrics_text(request->pages->api, request->view, body);
     return (struct reply){.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
 }
 
 static struct reply write_stats(struct page_request *request, struct buffer *body)
 {
-    stats_json(request->pages->stats, request->pages->node, request->now_ms, body);
+    stats_json(request->pages->api->stats, request->pages->api->node, request->now_ms, body);
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
 static struct reply write_openapi(struct page_request *request, struct buffer *body)
 {
-    buffer_add_slice(body, request->pages->openapi);
+    buffer_add_slice(body, buffer_slice(&request->pages->openapi));
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
@@ -178,64 +176,4 @@ const struct page *page_find(const struct pages *pages, struct slice path)
         if (all[i].prefix ? slice_starts_with(path, slice_text(all[i].path)) : slice_is(path, all[i].path))
             return &all[i];
     return pages->console && console_has(path) ? &console : NULL;
-}
-
-/* --- the etcd port --- */
-
-static bool has_parameter(struct slice query, const char *parameter)
-{
-    while (query.size)
-        if (slice_is(slice_take_until(&query, '&'), parameter)) return true;
-    return false;
-}
-
-/* Liveness probes use serializable=true, so that a node without a quorum is not restarted. */
-static struct reply write_etcd_health(struct page_request *request, struct buffer *body)
-{
-    const char *reason =
-        has_parameter(request->query, "serializable=true") ? check_live(request) : check_ready(request);
-    struct json json = {body, false};
-    json_open(&json, '{');
-    json_string_field(&json, "health", reason ? "false" : "true");
-    json_string_field(&json, "reason", reason ? reason : "");
-    json_close(&json, '}');
-    return (struct reply){.status = reason ? 503 : 200, .type = "application/json"};
-}
-
-static struct reply etcd_probe_reply(const char *reason, struct buffer *body)
-{
-    buffer_printf(body, "%s\n", reason ? reason : "ok");
-    return (struct reply){.status = reason ? 503 : 200, .type = "text/plain; charset=utf-8"};
-}
-
-static struct reply write_etcd_ready(struct page_request *request, struct buffer *body)
-{
-    return etcd_probe_reply(check_ready(request), body);
-}
-
-static struct reply write_etcd_live(struct page_request *request, struct buffer *body)
-{
-    return etcd_probe_reply(check_live(request), body);
-}
-
-static struct reply write_etcd_version(struct page_request *request, struct buffer *body)
-{
-    (void)request;
-    buffer_add_text(body, "{\"etcdserver\":\"" ETCD_SERVER_VERSION
-                          "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION "\"}");
-    return (struct reply){.status = 200, .type = "application/json"};
-}
-
-static const struct page etcd_pages[] = {
-    {"/health", .open = true, .vital = true, .write = write_etcd_health},
-    {"/readyz", .open = true, .vital = true, .write = write_etcd_ready},
-    {"/livez", .open = true, .vital = true, .write = write_etcd_live},
-    {"/version", .write = write_etcd_version},
-};
-
-const struct page *page_find_etcd(struct slice path)
-{
-    for (size_t i = 0; i < sizeof etcd_pages / sizeof *etcd_pages; i++)
-        if (slice_is(path, etcd_pages[i].path)) return &etcd_pages[i];
-    return NULL;
 }

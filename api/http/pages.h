@@ -3,19 +3,13 @@
 #ifndef COORDD_API_HTTP_PAGES_H
 #define COORDD_API_HTTP_PAGES_H
 
-#include "api/metrics/metrics.h"
-#include "api/metrics/stats.h"
 #include "api/http/reply.h"
 
 /* The data from which the pages are generated. */
 struct pages {
-    const char *node;
-    const struct routes *routes;
-    struct slice openapi; /* generated once at startup */
-    struct metrics *const *metrics;
-    size_t metrics_count;
-    struct stats *stats;
-    bool console; /* whether the web console is served */
+    const struct api *api;
+    struct buffer openapi; /* generated once at startup */
+    bool console;          /* whether the web console is served */
 };
 
 struct page_request {
@@ -42,7 +36,9 @@ struct page {
 
 /* Returns NULL if there is no page at this path. */
 const struct page *page_find(const struct pages *pages, struct slice path);
-/* Like page_find for the etcd port, whose pages have etcd's formats. */
-const struct page *page_find_etcd(struct slice path);
+
+/* These return NULL if the node is healthy. Otherwise they set the outcome and return the reason. */
+const char *page_check_live(struct page_request *request);
+const char *page_check_ready(struct page_request *request);
 
 #endif

@@ -3,7 +3,6 @@
 #include "api/metrics/disk.h"
 #include "api/metrics/figures.h"
 #include "base/memory.h"
-#include "api/etcd/rpc.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -338,8 +337,8 @@ static uint64_t time_of_day_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-void metrics_text(struct metrics *const *all, size_t count, const struct node_view *view, const char *node,
-                  struct buffer *out)
+void metrics_text(struct metrics *const *all, size_t count, struct slice of_front_ends,
+                  const struct node_view *view, const char *node, struct buffer *out)
 {
     struct exposition exposition = {all, count, out};
     figure_head(out, "info", "gauge", "Always 1. The labels give the version and the name of this node.");
@@ -348,7 +347,7 @@ void metrics_text(struct metrics *const *all, size_t count, const struct node_vi
     buffer_add_text(out, "} 1\n");
     requests(&exposition);
     durations(&exposition);
-    rpc_metrics_text(all, count, out);
+    buffer_add_slice(out, of_front_ends);
     edge(&exposition);
     certificate(&exposition);
     refusals(&exposition);

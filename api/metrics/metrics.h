@@ -11,7 +11,6 @@
 #include <stdatomic.h>
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2 };
-enum { METRICS_ETCD_METHODS = 32, METRICS_ETCD_CODES = 17 };
 
 /* The limit that a connection or request ran into. */
 enum metrics_refusal {
@@ -52,7 +51,6 @@ struct metrics {
     metric handshakes, handshakes_failed; /* TLS handshakes */
     metric wrong_tls, wrong_plain;        /* TLS clients on a plaintext port, and the reverse */
     metric certificate_ends;              /* the expiry in seconds since 1970; 0 without a certificate */
-    metric etcd_requests[METRICS_ETCD_METHODS][METRICS_ETCD_CODES]; /* see rpc_count */
 };
 
 /* Returns the name of the limit, as it appears in /metrics and in the log. */
@@ -88,9 +86,9 @@ void metrics_request(struct metrics *metrics, const struct operation *requested,
  * quarter of its lower bound. */
 uint64_t metrics_slot_us(size_t slot);
 
-/* Appends the whole /metrics page: the sums over all API threads, the node's metrics from `view`, and the
- * kernel's statistics of the process. */
-void metrics_text(struct metrics *const *all, size_t count, const struct node_view *view, const char *node,
-                  struct buffer *out);
+/* Appends the whole /metrics page: the sums over all API threads, the text of the front ends, the node's
+ * metrics from `view`, and the kernel's statistics of the process. */
+void metrics_text(struct metrics *const *all, size_t count, struct slice of_front_ends,
+                  const struct node_view *view, const char *node, struct buffer *out);
 
 #endif

@@ -1,4 +1,4 @@
-#include "api/http/http.h"
+#include "api/server/server_internal.h"
 
 #include "base/memory.h"
 
@@ -33,20 +33,6 @@ static void count_connections(struct loop *loop)
     metric_set(&loop->metrics->connections, loop->connection_count);
 }
 
-static void enlist(struct connection *connection, struct connection **list)
-{
-    connection->next = *list;
-    connection->place = list;
-    if (*list) (*list)->place = &connection->next;
-    *list = connection;
-}
-
-static void delist(struct connection *connection)
-{
-    if (connection->next) connection->next->place = connection->place;
-    *connection->place = connection->next;
-}
-
 static enum metrics_refusal look_for_room(const struct connection *connection)
 {
     enum capacity_result answer = capacity_add_connection(connection->loop->api->shared.capacity,
@@ -62,8 +48,8 @@ bool connection_has_room(struct connection *connection)
     if (connection->over_limit == REFUSED_NOT) return true;
     connection->over_limit = look_for_room(connection);
     if (connection->over_limit != REFUSED_NOT) return false;
-    delist(connection);
-    enlist(connection, &loop->connections);
+    CHAIN_REMOVE(&loop->spares, connection, link);
+    CHAIN_PREPEND(&loop->connections, connection, link);
     loop->spare_count--;
     listen_again(loop);
     return true;
@@ -79,7 +65,7 @@ void connection_shut(struct connection *connection)
 static void make_way(struct loop *loop)
 {
     struct connection *oldest = NULL;
-    for (struct connection *connection = loop->spares; connection; connection = connection->next)
+    CHAIN_EACH (connection, &loop->spares, link)
         if (!connection->in_flight && !connection->closing) oldest = connection;
     if (oldest) connection_shut(oldest);
 }
@@ -89,15 +75,16 @@ static void take_in(struct connection *connection)
     struct loop *loop = connection->loop;
     connection->over_limit = look_for_room(connection);
     if (connection->over_limit != REFUSED_NOT) {
-        flight_evict_idle(loop, connection->over_limit == REFUSED_ADDRESS ? connection->client.address : 0);
+        connections_evict_idle(loop,
+                               connection->over_limit == REFUSED_ADDRESS ? connection->client.address : 0);
         connection->over_limit = look_for_room(connection);
     }
     loop->connection_count++;
     if (connection->over_limit == REFUSED_NOT) {
-        enlist(connection, &loop->connections);
+        CHAIN_PREPEND(&loop->connections, connection, link);
         return;
     }
-    enlist(connection, &loop->spares);
+    CHAIN_PREPEND(&loop->spares, connection, link);
     if (++loop->spare_count > loop->spares_max / 2) make_way(loop);
 }
 
@@ -107,10 +94,12 @@ static void on_close(void *arg)
 {
     struct connection *connection = arg;
     struct loop *loop = connection->loop;
-    etcd_close(connection);
+    DRIVE(connection, closed);
     secure_close(connection);
-    flight_close(connection);
-    delist(connection);
+    heap_remove(&loop->timeouts, &connection->timeout);
+    connection_set_bytes(connection, 0);
+    CHAIN_REMOVE(connection->over_limit == REFUSED_NOT ? &loop->connections : &loop->spares, connection,
+                 link);
     client_connection_close(&connection->client);
     loop->connection_count--;
     if (connection->over_limit == REFUSED_NOT)
@@ -130,29 +119,24 @@ static uint64_t address_of(h2o_socket_t *socket)
     return capacity_address((struct sockaddr *)&address);
 }
 
-void connection_begin(struct connection *connection)
-{
-    (connection->etcd ? etcd_open : flight_open)(connection);
-}
-
 static void open_connection(const struct listener *listener, h2o_socket_t *socket)
 {
     struct loop *loop = listener->loop;
-    struct connection *connection = memory_new(sizeof *connection);
+    const struct front_end *front_end = listener->port->front_end;
+    struct connection *connection = memory_new(front_end->connection_size);
     connection->loop = loop;
     connection->local = listener->local;
-    connection->etcd = listener->etcd;
+    connection->port = listener->port;
     connection->socket = socket;
-    connection->own_bytes = HTTP_CONNECTION_BYTES;
-    if (listener->secure) connection->own_bytes += HTTP_TLS_BYTES;
-    if (listener->etcd) connection->own_bytes += HTTP_GRPC_BYTES;
-    client_connection_open(&connection->client, &loop->dispatcher, &http_protocol, address_of(socket));
+    connection->own_bytes = CONNECTION_BYTES + front_end->extra_bytes;
+    if (listener->secure) connection->own_bytes += CONNECTION_TLS_BYTES;
+    client_connection_open(&connection->client, &loop->dispatcher, front_end->protocol, address_of(socket));
     take_in(connection);
     count_connections(loop);
     metric_add(&loop->metrics->accepted, 1);
     socket->on_close.cb = on_close;
     socket->on_close.data = connection;
-    flight_expect(connection);
+    connection_set_timeout(connection, CONNECTION_REQUEST_MS);
     if (listener->secure)
         secure_open(connection);
     else
@@ -207,30 +191,25 @@ void accept_stop(struct loop *loop)
     loop->listening = false;
 }
 
-static void shut_idle(struct connection *connection)
+static void shut_idle(const struct connection_chain *connections)
 {
-    for (struct connection *next; connection; connection = next) {
-        next = connection->next;
-        if (!secure_abort_handshake(connection) && !etcd_shut(connection) && !connection->closing &&
-            flight_is_idle(connection))
-            connection_shut(connection);
-    }
+    CHAIN_EACH (connection, connections, link)
+        if (!secure_abort_handshake(connection)) DRIVE(connection, shut);
 }
 
-static void shut_all(const struct connection *connection)
+static void shut_all(const struct connection_chain *connections)
 {
-    for (; connection; connection = connection->next)
-        shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
+    CHAIN_EACH (connection, connections, link) shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
 }
 
 void connections_shut_idle(struct loop *loop)
 {
-    shut_idle(loop->connections);
-    shut_idle(loop->spares);
+    shut_idle(&loop->connections);
+    shut_idle(&loop->spares);
 }
 
 void connections_shut(struct loop *loop)
 {
-    shut_all(loop->connections);
-    shut_all(loop->spares);
+    shut_all(&loop->connections);
+    shut_all(&loop->spares);
 }

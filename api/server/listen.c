@@ -1,5 +1,5 @@
-/* Opens the listening sockets: every address in --listen, for each thread. */
-#include "api/http/http.h"
+/* Opens the listening sockets: every address of every front end, for each thread. */
+#include "api/server/server_internal.h"
 
 #include "base/check.h"
 
@@ -56,9 +56,9 @@ static struct addrinfo *resolve(const char *listen, char *error, size_t error_si
  * keepalive detects a client whose machine or network fails while it waits, for example for a lock. */
 static void set_timeouts(int fd)
 {
-    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){HTTP_READER_MS}, sizeof(unsigned));
+    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){CONNECTION_READER_MS}, sizeof(unsigned));
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
-    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){HTTP_READER_MS / 2000}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){CONNECTION_READER_MS / 2000}, sizeof(int));
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){1}, sizeof(int));
 }
 
@@ -128,7 +128,7 @@ static bool listen_on_port(struct api *api, const char *listen, struct listener 
     unsigned port = 0;
     for (const struct addrinfo *info = all; info && done; info = info->ai_next) {
         if (is_duplicate(all, info)) continue;
-        if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) break;
+        if (api->loops[0].listener_count == API_LISTENERS_MAX) break;
         done = listen_in_loops(api, info, kind, &port) || errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT;
     }
     int saved_errno = errno;
@@ -137,8 +137,7 @@ static bool listen_on_port(struct api *api, const char *listen, struct listener 
         snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
         return false;
     }
-    if (!api->port && !kind.etcd) api->port = port;
-    buffer_printf(kind.etcd ? &api->etcd_listens : &api->listens, "%s%.*s:%u", kind.secure ? "https://" : "",
+    buffer_printf(&kind.port->listens, "%s%.*s:%u", kind.secure ? "https://" : "",
                   (int)(strrchr(listen, ':') - listen), listen, port);
     return true;
 }
@@ -186,8 +185,9 @@ static void explain_file_error(const char *path, int number, char *error, size_t
 }
 
 /* All threads accept from the same socket. */
-static bool listen_on_file(struct api *api, const char *path, unsigned mode, char *error, size_t error_size)
+static bool listen_on_file(struct port *port, const char *path, unsigned mode, char *error, size_t error_size)
 {
+    struct api *api = port->api;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct stat file;
     if (*path != '/' || strlen(path) >= PATH_BYTES) {
@@ -204,13 +204,14 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
         return false;
     }
     for (unsigned i = 0; i < api->loop_count; i++) {
-        struct listener listener = {.fd = i ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : fd, .local = true};
+        struct listener listener = {
+            .port = port, .fd = i ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : fd, .local = true};
         CHECK(listener.fd >= 0);
         add_listener(&api->loops[i], &listener);
     }
     if (lstat(path, &file) == 0)
         api->files[api->file_count++] = (struct socket_file){address, file.st_dev, file.st_ino};
-    buffer_printf(&api->listens, "unix:%s", path);
+    buffer_printf(&port->listens, "unix:%s", path);
     return true;
 }
 
@@ -229,19 +230,19 @@ void listen_remove_files(struct api *api)
 
 /* --- all addresses --- */
 
-static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen, bool etcd,
-                      char *error, size_t error_size)
+static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen,
+                      struct port *port, char *error, size_t error_size)
 {
-    if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) {
+    if (api->loops[0].listener_count == API_LISTENERS_MAX) {
         snprintf(error, error_size, "cannot listen on %s: at most %d listen addresses are allowed", listen,
-                 HTTP_LISTENERS_MAX);
+                 API_LISTENERS_MAX);
         return false;
     }
-    if (api->listens.size && !etcd) buffer_add_byte(&api->listens, ',');
-    if (strncmp(listen, "unix:", 5) == 0 && !etcd)
-        return listen_on_file(api, listen + 5, settings->socket_mode, error, error_size);
+    if (port->listens.size) buffer_add_byte(&port->listens, ',');
+    if (strncmp(listen, "unix:", 5) == 0 && port->front_end->unix_sockets)
+        return listen_on_file(port, listen + 5, settings->socket_mode, error, error_size);
     bool plain = strncmp(listen, "http://", 7) == 0;
-    struct listener kind = {.secure = api->tls && !plain, .etcd = etcd};
+    struct listener kind = {.secure = api->tls && !plain, .port = port};
     if (strncmp(listen, "https://", 8) != 0)
         return listen_on_port(api, listen + (plain ? 7 : 0), kind, error, error_size);
     if (kind.secure) return listen_on_port(api, listen + 8, kind, error, error_size);
@@ -296,36 +297,16 @@ bool api_ports_are_free(const char *addresses, char *error, size_t error_size)
     return !used;
 }
 
-/* Clients cannot connect to a wildcard address, so the machine's name takes its place. */
-static void derive_url(struct slice listen, struct buffer *url)
-{
-    bool secure = slice_starts_with(listen, SLICE("https://"));
-    char name[HOST_NAME_MAX + 1] = "";
-    if (secure) listen = slice_skip(listen, strlen("https://"));
-    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
-    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
-                 port = slice_skip(listen, host.size);
-    if (!host.size || slice_is(host, "*") || slice_is(host, "0.0.0.0") || slice_is(host, "[::]"))
-        host = gethostname(name, sizeof name - 1) == 0 && *name ? slice_text(name) : SLICE("localhost");
-    buffer_printf(url, "%s://%.*s%.*s", secure ? "https" : "http", SLICE_ARGS(host), SLICE_ARGS(port));
-}
-
 bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size)
 {
-    char *all = h2o_strdup(NULL, settings->listen, SIZE_MAX).base, *rest = all, *each;
     bool done = true;
-    while (done && (each = strsep(&rest, ",")))
-        done = listen_on(api, settings, each + strspn(each, " "), false, error, error_size);
-    free(all);
-    if (done && settings->etcd_listen)
-        done = listen_on(api, settings, settings->etcd_listen, true, error, error_size);
-    if (done && settings->etcd_advertise)
-        buffer_add_text(&api->etcd_url, settings->etcd_advertise);
-    else if (done && settings->etcd_listen)
-        derive_url(buffer_slice(&api->etcd_listens), &api->etcd_url);
-    buffer_add_byte(&api->listens, 0);
-    buffer_add_byte(&api->etcd_listens, 0);
-    buffer_add_byte(&api->etcd_url, 0);
+    for (struct port *port = api->ports; port->front_end; port++) {
+        char *all = port->listen ? h2o_strdup(NULL, port->listen, SIZE_MAX).base : NULL, *rest = all, *each;
+        while (done && (each = strsep(&rest, ",")))
+            done = listen_on(api, settings, each + strspn(each, " "), port, error, error_size);
+        free(all);
+        buffer_add_byte(&port->listens, 0);
+    }
     if (done) return true;
     for (unsigned i = 0; i < api->loop_count; i++)
         while (api->loops[i].listener_count)

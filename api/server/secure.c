@@ -9,10 +9,9 @@
  * depends on the share of failures, because a failure cannot be predicted and a crowd of valid clients
  * fails no more often than a few. Addresses with a recent failure come last. Among those the newest
  * handshake comes first, so that some finish in time even if there are too many. */
-#include "api/http/http.h"
+#include "api/server/server_internal.h"
 
 #include "api/call/certificate.h"
-#include "api/http/h2o_tls.h"
 #include "base/check.h"
 #include "base/memory.h"
 
@@ -41,8 +40,6 @@ struct secure {
     char *name;           /* the name in the client's verified certificate, or NULL */
 };
 
-static char offers_http2; /* Its address marks the OpenSSL connections of the etcd port. */
-
 static uint64_t clock_ns(clockid_t clock)
 {
     struct timespec now;
@@ -70,13 +67,13 @@ static void create_tls(struct secure *secure)
     SSL_CTX_up_ref(context);
     pthread_mutex_unlock(&api->tls_mutex);
     h2o_socket_ssl_handshake(socket, context, NULL, NULL);
-    socket->_cb.read(socket, NULL);
+    H2O_READER(socket)(socket, NULL);
     h2o_socket_read_stop(socket);
     SSL_CTX_free(context);
     secure->tls = h2o_tls(socket);
     secure->direct = BIO_new_socket(h2o_socket_get_fd(socket), BIO_NOCLOSE);
     CHECK(secure->tls && secure->direct);
-    if (secure->connection->etcd) SSL_set_app_data(secure->tls, &offers_http2);
+    SSL_set_app_data(secure->tls, secure->connection);
     secure->of_h2o = SSL_get_wbio(secure->tls);
     BIO_up_ref(secure->of_h2o);
     BIO_up_ref(secure->direct);
@@ -86,9 +83,10 @@ static void create_tls(struct secure *secure)
 
 /* OpenSSL may have to write while it reads, for example a key update or an alert. That output goes
  * directly to the socket, because h2o does not know about it. */
-ssize_t secure_read(const struct connection *connection, void *space, size_t size)
+ssize_t connection_read(const struct connection *connection, void *space, size_t size)
 {
     struct secure *secure = connection->secure;
+    if (!secure) return recv(h2o_socket_get_fd(connection->socket), space, size, MSG_DONTWAIT);
     ERR_clear_error();
     write_to(secure, secure->direct);
     int got = SSL_read(secure->tls, space, size > INT32_MAX ? INT32_MAX : (int)size);
@@ -124,17 +122,24 @@ bool secure_peek_alert(const struct connection *connection)
     return hidden ? head[3] == 0 && head[4] == ALERT_SIZE : head[0] == ALERT;
 }
 
-void secure_write(const struct connection *connection, const char *text, size_t size)
+void connection_write(const struct connection *connection, struct slice bytes)
 {
     struct secure *secure = connection->secure;
+    if (!secure) {
+        connection_send(connection, bytes);
+        return;
+    }
     write_to(secure, secure->direct);
-    if (SSL_write(secure->tls, text, (int)size) <= 0) ERR_clear_error();
+    if (SSL_write(secure->tls, bytes.data, (int)bytes.size) <= 0) ERR_clear_error();
     write_to(secure, secure->of_h2o);
 }
 
-ssize_t secure_send(const struct connection *connection, struct slice bytes)
+ssize_t connection_send(const struct connection *connection, struct slice bytes)
 {
     struct secure *secure = connection->secure;
+    if (!secure)
+        return send(h2o_socket_get_fd(connection->socket), bytes.data, bytes.size,
+                    MSG_NOSIGNAL | MSG_DONTWAIT);
     ERR_clear_error();
     SSL_set_mode(secure->tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     write_to(secure, secure->direct);
@@ -146,17 +151,18 @@ ssize_t secure_send(const struct connection *connection, struct slice bytes)
     return -1;
 }
 
-bool api_offers_http2(const SSL *tls)
+const char *api_alpn(const SSL *tls)
 {
-    return SSL_get_app_data(tls) == &offers_http2;
+    const struct connection *connection = SSL_get_app_data(tls);
+    return connection->port->front_end->alpn;
 }
 
-bool secure_is_http2(const struct connection *connection)
+struct slice secure_protocol(const struct connection *connection)
 {
     const unsigned char *name;
     unsigned size;
     SSL_get0_alpn_selected(connection->secure->tls, &name, &size);
-    return slice_is(slice_of(name, size), "h2");
+    return slice_of(name, size);
 }
 
 void secure_skip_close_notify(const struct connection *connection)
@@ -164,9 +170,10 @@ void secure_skip_close_notify(const struct connection *connection)
     if (connection->secure && connection->secure->tls) SSL_set_quiet_shutdown(connection->secure->tls, 1);
 }
 
-const char *connection_certificate(const struct connection *connection)
+struct slice connection_certificate(const struct connection *connection)
 {
-    return connection->secure ? connection->secure->name : NULL;
+    return connection->secure && connection->secure->name ? slice_text(connection->secure->name)
+                                                          : (struct slice){0};
 }
 
 /* Returns true if the expensive part of the handshake, the server's reply, is done. */
@@ -176,13 +183,6 @@ static bool has_replied(const struct secure *secure)
 }
 
 /* --- closing --- */
-
-static void close_socket(h2o_socket_t *socket, const char *error)
-{
-    (void)error;
-    secure_skip_close_notify(socket->on_close.data);
-    h2o_socket_close(socket);
-}
 
 void secure_close(struct connection *connection)
 {
@@ -213,7 +213,7 @@ static void note_failure(struct secure *secure)
         reason = "the client's certificate has no name";
     else if (verdict != X509_V_OK)
         reason = X509_verify_cert_error_string(verdict);
-    loop->offenders[address % HTTP_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + PENALTY_MS};
+    loop->offenders[address % SECURE_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + PENALTY_MS};
     update_failure_rate(loop, FAILING_ALL);
     loop->failed_ms = loop_now_ms(loop);
     metric_add(&loop->metrics->handshakes_failed, 1);
@@ -229,7 +229,7 @@ bool secure_abort_handshake(const struct connection *connection)
     if (!secure || secure->done) return false;
     ERR_clear_error();
     if (has_replied(secure) && !connection->loop->draining) note_failure(secure);
-    close_socket(connection->socket, NULL);
+    connection_close_socket(connection->socket, NULL);
     return true;
 }
 
@@ -239,7 +239,7 @@ static void fail(struct secure *secure)
 {
     if (!secure->connection->closing) note_failure(secure);
     ERR_clear_error();
-    flight_linger(secure->connection, close_socket);
+    connection_linger(secure->connection, connection_close_socket);
 }
 
 /* --- the handshake --- */
@@ -248,7 +248,7 @@ static void on_ready(h2o_socket_t *socket, const char *error)
 {
     const struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
-    const struct offender *offender = &loop->offenders[connection->client.address % HTTP_OFFENDERS];
+    const struct offender *offender = &loop->offenders[connection->client.address % SECURE_OFFENDERS];
     uint64_t now_ms = loop_now_ms(loop);
     bool last = offender->address == connection->client.address && now_ms < offender->until_ms;
     (void)error;
@@ -319,7 +319,7 @@ void secure_proceed(struct loop *loop)
     uint64_t from_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     heap_remove(&loop->handshakes, first);
     if (has_disconnected(secure)) {
-        close_socket(secure->connection->socket, NULL);
+        connection_close_socket(secure->connection->socket, NULL);
         return;
     }
     loop->served_others = false;
@@ -333,7 +333,7 @@ void secure_proceed(struct loop *loop)
 
 /* --- opening --- */
 
-/* A client that sends plain HTTP to a TLS port gets an HTTP error that explains the problem. */
+/* A client that sends plaintext to a TLS port reaches the front end, which may explain the problem. */
 static void on_first(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
@@ -341,8 +341,8 @@ static void on_first(h2o_socket_t *socket, const char *error)
     ssize_t got = recv(h2o_socket_get_fd(socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got <= 0) {
-        close_socket(socket, error);
-    } else if (byte == HTTP_TLS_BYTE) {
+        connection_close_socket(socket, error);
+    } else if (byte == SECURE_FIRST_BYTE) {
         on_ready(socket, error);
     } else {
         secure_close(connection);

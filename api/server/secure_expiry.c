@@ -3,10 +3,9 @@
  *
  * Waiting requests and streams end immediately. Other requests in flight get their responses, because they may
  * have taken effect, and no further request is accepted. */
-#include "api/http/http.h"
+#include "api/server/server_internal.h"
 
 #include "api/call/certificate.h"
-#include "api/etcd/rpc.h"
 
 #include <time.h>
 
@@ -33,26 +32,10 @@ void secure_watch_expiry(struct connection *connection, const SSL *tls)
     check_after(connection, remaining_ms(connection));
 }
 
-/* This may close the connection. */
-static void expire(struct connection *connection)
-{
-    struct request *request = &connection->request;
-    struct exchange *exchange = &request->exchange;
-    connection->client.certificate_expired = true;
-    if (connection->grpc) {
-        etcd_shut(connection);
-    } else if (request->gateway || exchange->call || exchange->stream) {
-        request->req->http1_is_persistent = 0;
-        if (!request->gateway) call_end_for_certificate(exchange);
-    } else if (!connection->closing && flight_is_idle(connection)) {
-        connection_shut(connection);
-    }
-}
-
 void secure_expire(struct loop *loop)
 {
     uint64_t now_ms = loop_now_ms(loop);
-    bool has_rpcs = false;
+    const struct front_end *affected[API_PORTS_MAX] = {0};
     for (struct timer *first; (first = heap_first(&loop->certificates)) && first->at_ms <= now_ms;) {
         struct connection *connection = CONTAINER_OF(first, struct connection, certificate_check);
         uint64_t ms = remaining_ms(connection);
@@ -60,9 +43,11 @@ void secure_expire(struct loop *loop)
         if (ms) {
             check_after(connection, ms);
         } else {
-            has_rpcs |= connection->etcd;
-            expire(connection);
+            affected[connection->port - loop->api->ports] = connection->port->front_end;
+            connection->client.certificate_expired = true;
+            DRIVE(connection, certificate_expired);
         }
     }
-    if (has_rpcs) rpc_host_end_expired(loop->rpcs);
+    for (size_t i = 0; i < API_PORTS_MAX; i++)
+        if (affected[i] && affected[i]->certificates_expired) affected[i]->certificates_expired();
 }

@@ -23,17 +23,16 @@ static struct {
 } state;
 
 /* The ALPN callback. `offered` lists the client's protocols, each prefixed with its length. The handshake
- * fails unless HTTP/1.1 or HTTP/1.0 is among them, or HTTP/2 on the etcd port. gRPC clients offer only
- * HTTP/2, so any client that also speaks HTTP/1.1 reaches the JSON gateway. */
+ * fails unless one of the front end's protocols is among them. */
 static int choose_protocol(SSL *tls, const unsigned char **chosen, unsigned char *size,
                            const unsigned char *offered, unsigned offered_size, void *context)
 {
-    static const unsigned char known[] = "\x08http/1.1\x08http/1.0\x02h2";
-    unsigned known_size = (unsigned)(sizeof known - 1 - (api_offers_http2(tls) ? 0 : strlen("\x02h2")));
+    const char *known = api_alpn(tls);
     (void)context;
+    if (!known) return SSL_TLSEXT_ERR_NOACK;
     unsigned char *found = NULL;
-    if (SSL_select_next_proto(&found, size, known, known_size, offered, offered_size) !=
-        OPENSSL_NPN_NEGOTIATED)
+    if (SSL_select_next_proto(&found, size, (const unsigned char *)known, (unsigned)strlen(known), offered,
+                              offered_size) != OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     *chosen = found;
     return SSL_TLSEXT_ERR_OK;

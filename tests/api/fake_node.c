@@ -12,6 +12,9 @@
  * fails for lack of a leader, that of lease 3 waits for "answer", and leases 4 to 99 have their ID as their TTL
  * in seconds. No other lease exists. */
 #include "api/api.h"
+#include "api/etcd/etcd_front_end.h"
+#include "api/http/http_front_end.h"
+#include "api/openapi/openapi.h"
 #include "api/call/boottime.h"
 #include "base/memory.h"
 #include "coord/lease/lease.h"
@@ -186,9 +189,10 @@ int main(int argc, char **argv)
     setvbuf(stdout, NULL, _IOLBF, 0);
     mailbox = mailbox_new();
     SSL_CTX *tls = argc > 6 ? tls_context(argv[5], argv[6]) : NULL;
+    struct api_ports ports = {{{&http_front_end, "http://127.0.0.1:0", &(struct http_options){openapi_json}},
+                               {&etcd_front_end, argc > 4 ? argv[4] : NULL, NULL}}};
     struct api *api =
-        api_start(&(struct api_settings){.listen = "http://127.0.0.1:0",
-                                         .etcd_listen = argc > 4 ? argv[4] : NULL,
+        api_start(&(struct api_settings){.ports = ports,
                                          .tls = {.context = tls},
                                          .threads = argc > 1 ? (unsigned)atoi(argv[1]) : 1,
                                          .node = "f1",
@@ -204,7 +208,7 @@ int main(int argc, char **argv)
     pthread_t thread;
     if (pthread_create(&thread, NULL, turn, &mutex)) return 1;
     obey("turn\n");
-    printf("port %u\n", api_port(api));
+    printf("port %s\n", strrchr(api_listens(api, &http_front_end), ':') + 1);
     for (bool more = true; more && fgets(line, sizeof line, stdin);) {
         pthread_mutex_lock(&mutex);
         more = obey(line);

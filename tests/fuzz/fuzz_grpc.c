@@ -113,7 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!dispatcher.shared) set_up();
     mode = data[1];
     responses = mode >> 6;
-    host = rpc_host_new(&dispatcher);
+    static struct rpc_counts counts;
+    host = rpc_host_new(&dispatcher, &counts);
     client_connection_open(&connection, &dispatcher, &protocol, 1);
     serve(&connection, slice_of(data + 2, size - 2), data[0] ? data[0] + size / 64 : size);
     client_connection_close(&connection);

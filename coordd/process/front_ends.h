@@ -1,0 +1,14 @@
+/* The list of the front ends, with their settings. */
+#ifndef COORDD_COORDD_PROCESS_FRONT_ENDS_H
+#define COORDD_COORDD_PROCESS_FRONT_ENDS_H
+
+#include "api/api.h"
+#include "coordd/config/config.h"
+
+struct api_ports front_ends(const struct config *config);
+/* Returns the first front end to which clients on other machines may be able to connect, or NULL. */
+const struct front_end *front_ends_reachable(const struct config *config);
+/* Like api_ports_are_free, for the addresses of all front ends. */
+bool front_ends_can_listen(const struct config *config, char *error, size_t error_size);
+
+#endif
