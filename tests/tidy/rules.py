@@ -21,16 +21,31 @@ C_LIBRARY = {"assert.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h", "st
 NETWORK = re.compile(r"^(sys/socket|sys/un|sys/epoll|netinet/|arpa/|netdb|h2o|jansson|nghttp2/|openssl/)")
 DATABASE = re.compile(r"^lmdb")
 
+# Each folder of api/, and the parts of api/ directly below it. It may include those, and whatever they may include.
+API_FOLDERS = {"metrics": (), "call": ("metrics",), "server": ("call", "api.h"), "mcp": ("call",),
+               "http": ("server", "mcp", "embedded.h"), "openapi": ("http",), "etcd": ("http",)}
+
+
+def api_headers(part):
+    if part not in API_FOLDERS:
+        return (f"api/{part}",)
+    return (f"api/{part}/", *(header for lower in API_FOLDERS[part] for header in api_headers(lower)))
+
+
+def api_permissions(folder):
+    return (("base/", "coord/", *api_headers(folder)),
+            lambda header, file: not DATABASE.match(header)
+            and (not header.startswith("h2o") or file.startswith(("api/server/", "api/http/"))))
+
+
 # directory -> (own headers it may include, whether it may include a system header)
 PERMISSIONS = {
     "lib/base/": (("base/",), lambda header, _: header in C_LIBRARY),
     "lib/raft/": (("base/", "raft/"), lambda header, _: header in C_LIBRARY),
     "lib/coord/": (("base/", "coord/"), lambda header, _: header in C_LIBRARY),
     "storage/": (("base/", "coord/", "raft/", "storage/"), lambda header, _: not NETWORK.match(header)),
-    "api/call/": (("base/", "coord/", "api/call/", "api/metrics/"),
-                  lambda header, _: not DATABASE.match(header) and not header.startswith("h2o")),
-    "api/http/": (("base/", "coord/", "api/"), lambda header, _: not DATABASE.match(header)),
-    "api/": (("base/", "coord/", "api/"), lambda header, _: not DATABASE.match(header) and not header.startswith("h2o")),
+    **{f"api/{folder}/": api_permissions(folder) for folder in API_FOLDERS},
+    "api/": api_permissions("server"),  # Any other folder is a front end that needs only the server.
     "coordd/client/": (("base/", "coord/", "storage/", "coordd/"),
                        lambda header, _: not DATABASE.match(header) and not header.startswith("h2o")),
     "coordd/": (("base/", "coord/", "raft/", "storage/", "api/", "coordd/"),
@@ -88,6 +103,8 @@ def permitted_includes(top):
         if room is None:
             continue
         own, system = PERMISSIONS[room]
+        if room == "api/" and name.count("/") > 1:
+            own += (os.path.dirname(name) + "/",)
         for number, line in enumerate(lines_of(top, name), 1):
             include = re.match(r'\s*#\s*include\s*(["<])([^">]+)[">]', line)
             if not include:
@@ -105,6 +122,22 @@ def engine_names_no_primitive(top):
     return [f"{name}:{number}: the engine may not include {found[1]}; add a hook to struct primitive"
             for name in sources(top) if engine.match(name)
             for number, line in enumerate(lines_of(top, name), 1) if (found := include.match(line))]
+
+
+def shared_api_names_no_protocol(top):
+    """The released names of metrics and the schemes of listen addresses are allowed."""
+    released = re.compile(r'("|coordd_)http_\w+|https?://')
+    protocol = re.compile(r"(?<![a-z])(http|etcd|grpc|mcp)", re.I)
+    return [f"{name}:{number}: shared code may not name {found[0]}; add a callback to struct front_end"
+            for name in sources(top) if name.startswith(("api/call/", "api/metrics/", "api/server/", "api/api.h"))
+            for number, line in enumerate(lines_of(top, name), 1) if (found := protocol.search(released.sub("", line)))]
+
+
+def h2o_internals_in_one_file(top):
+    home, private = "api/server/h2o_private.h", re.compile(r"(->|\.)_[a-z]|\bh2o_tls_head\b")
+    return [f"{name}:{number}: only {home} may use private members of h2o"
+            for name in sources(top) if name.startswith(("api/", "coordd/")) and name != home
+            for number, line in enumerate(code_of(top, name).splitlines(), 1) if private.search(line)]
 
 
 def short_files(top):
@@ -217,4 +250,4 @@ def formatted(top):
 
 
 RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
-         working_links, node_state_has_one_writer, formatted)
+         working_links, shared_api_names_no_protocol, h2o_internals_in_one_file, node_state_has_one_writer, formatted)
