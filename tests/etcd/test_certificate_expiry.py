@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import os
 import time
 
 import pytest
@@ -77,3 +78,32 @@ def test_waits_streams_and_connections_end(tmp_path):
         assert grpc.error("Put", key=b"late").code == "UNAVAILABLE"
         lasting.request("POST", "/v1/locks/a/acquire?mode=shared&wait=10s")
         assert read_answer(lasting)[0] == 201
+
+
+@pytest.mark.timing
+@pytest.mark.skipif(not os.environ.get("TEST_SHIM") or bool(os.environ.get("TEST_SANITIZE")),
+                    reason="the shim needs the plain build")
+def test_an_mcp_batch_ends_with_401_after_its_current_call(tmp_path):
+    """The disk holds up the first write until the certificate has expired, which is before the write's deadline."""
+    authority, hang = Authority(tmp_path, "ours"), tmp_path / "hang"
+    certificate, key = authority.certificate("node", names="DNS:localhost")
+    writes = [{"jsonrpc": "2.0", "id": name, "method": "tools/call",
+               "params": {"name": "kv_put", "arguments": {"key": name, "value": "1"}}} for name in "ab"]
+    alice_key = authority.certificate("alice")[1]
+    with EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate), "--tls-key", str(key),
+                  "--tls-client-ca", str(authority.ca),
+                  environment={"SHIM_HANG": str(hang)}, preload=os.environ["TEST_SHIM"]) as node:
+        port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
+        brief = authority.issue_between("alice", "brief", time.time() - 60, time.time() + 3), alice_key
+        idle, batch = (http.client.HTTPSConnection("localhost", port, timeout=60, context=client_context(authority.ca, brief))
+                       for _ in range(2))
+        with contextlib.closing(idle), contextlib.closing(batch):
+            idle.request("GET", "/version")
+            assert read_answer(idle)[0] == 200
+            hang.touch()
+            batch.request("POST", "/mcp", json.dumps(writes))
+            until(lambda: readable(idle.sock), "the certificate has expired")
+            hang.unlink()
+            status, headers, problem = read_answer(batch)
+        assert (status, problem["detail"], headers["Connection"]) == (401, EXPIRED, "close")
+        assert [node.request("GET", f"/v1/kv/{name}")[0] for name in "ab"] == [200, 404]
