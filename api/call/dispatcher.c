@@ -138,9 +138,8 @@ void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_al
 
 uint64_t dispatcher_deadline_ms(const struct dispatcher *dispatcher)
 {
-    const struct timer *first = heap_first(&dispatcher->deadlines);
-    uint64_t at_ms = dispatcher->holds.first ? dispatcher->holds_check_ms : UINT64_MAX;
-    return first && first->at_ms < at_ms ? first->at_ms : at_ms;
+    return earliest_ms(&dispatcher->deadlines,
+                       dispatcher->holds.first ? dispatcher->holds_check_ms : UINT64_MAX);
 }
 
 void dispatcher_expire(struct dispatcher *dispatcher, uint64_t now_ms)

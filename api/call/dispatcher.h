@@ -123,6 +123,13 @@ void dispatcher_receive(struct dispatcher *dispatcher);
 /* Makes the descriptor readable. */
 void dispatcher_wake(struct dispatcher *dispatcher);
 
+/* Returns the time of the first timer, or `at_ms` if that is earlier. */
+static inline uint64_t earliest_ms(const struct heap *timers, uint64_t at_ms)
+{
+    const struct timer *first = heap_first(timers);
+    return first && first->at_ms < at_ms ? first->at_ms : at_ms;
+}
+
 /* Returns the CLOCK_BOOTTIME at which dispatcher_expire must run next, or UINT64_MAX. */
 uint64_t dispatcher_deadline_ms(const struct dispatcher *dispatcher);
 /* Fails the calls whose deadline has passed, and ends the hold streams if the node's thread hangs. */

@@ -2,8 +2,6 @@
  * read at the revision of the first, so the joined result is a consistent snapshot. */
 #include "api/etcd/kv_internal.h"
 
-#include "coord/operation.h"
-
 struct reading {
     struct kv_range_args range; /* the request; `at` is set after the first part */
     struct kv_range_args next;  /* the part to read next */

@@ -500,10 +500,7 @@ uint64_t rpc_host_deadline_ms(const struct rpc_host *host)
     uint64_t at_ms = host->starved.first ? host->starved_retry_ms : UINT64_MAX;
     if (host->ready.first || host->ready_calls.first) return 0;
     if (host->leader_streams && host->leader_check_ms < at_ms) at_ms = host->leader_check_ms;
-    for (size_t i = 0; i < sizeof heaps / sizeof(struct heap *); i++) {
-        const struct timer *first = heap_first(heaps[i]);
-        if (first && first->at_ms < at_ms) at_ms = first->at_ms;
-    }
+    for (size_t i = 0; i < sizeof heaps / sizeof(struct heap *); i++) at_ms = earliest_ms(heaps[i], at_ms);
     return at_ms;
 }
 

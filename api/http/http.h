@@ -112,9 +112,6 @@ const struct node_view *loop_view(struct loop *loop);
 
 /* --- http_head.c --- */
 
-/* Removes the next line from `rest` and returns it without its LF or CRLF. Returns false if `rest` contains
- * no complete line. */
-bool head_line(struct slice *rest, struct slice *line);
 /* Collects the headers that coordd uses. It also decides whether the connection is kept alive, because h2o
  * reads the Connection header too strictly. */
 struct request_head read_head(h2o_req_t *req);

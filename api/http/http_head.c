@@ -3,7 +3,9 @@
 
 #include <strings.h>
 
-bool head_line(struct slice *rest, struct slice *line)
+/* Removes the next line from `rest` and returns it without its LF or CRLF. Returns false if `rest` contains
+ * no complete line. */
+static bool head_line(struct slice *rest, struct slice *line)
 {
     const uint8_t *end = rest->size ? memchr(rest->data, '\n', rest->size) : NULL;
     if (!end) return false;

@@ -58,12 +58,6 @@ h2o_socket_t *loop_add_descriptor(struct loop *loop, int fd, h2o_socket_cb callb
 
 /* --- one pass of the event loop --- */
 
-uint64_t earliest_ms(const struct heap *timers, uint64_t at_ms)
-{
-    const struct timer *first = heap_first(timers);
-    return first && first->at_ms < at_ms ? first->at_ms : at_ms;
-}
-
 /* The timer is only ever moved to an earlier time. If it fires too early, nothing is due and it is set
  * again. This takes a system call every few seconds rather than one for each call. */
 static void set_alarm(struct loop *loop)

@@ -48,14 +48,6 @@ static size_t allowed_connections(size_t wanted)
     return limit.rlim_cur > (rlim_t)2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
 }
 
-static void make_loop(struct api *api, struct loop *loop)
-{
-    loop->metrics = metrics_new();
-    loop->api = api;
-    loop->spares_max = SPARES_MAX / api->loop_count;
-    if (loop->spares_max < 2) loop->spares_max = 2;
-}
-
 static void notify_admins(struct api *api)
 {
     struct notice *notice = memory_new(sizeof *notice);
@@ -92,8 +84,10 @@ static struct api *make_api(const struct api_settings *settings)
                                                .overhead_bytes = memory_share(MEMORY_CLIENTS)});
     api->shared.quota = quota_new(&settings->client);
     for (unsigned i = 0; i < api->loop_count; i++) {
-        make_loop(api, &api->loops[i]);
-        api->metrics[i] = api->loops[i].metrics;
+        struct loop *loop = &api->loops[i];
+        loop->api = api;
+        loop->metrics = api->metrics[i] = metrics_new();
+        loop->spares_max = api->loop_count < SPARES_MAX / 2 ? SPARES_MAX / api->loop_count : 2;
     }
     metric_set(&api->metrics[0]->connections_max, api->connections_max);
     metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);

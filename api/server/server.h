@@ -161,8 +161,6 @@ static inline uint64_t loop_now_ms(struct loop *loop)
 
 /* Runs the callback whenever `fd` is readable. The socket's `data` is the loop. */
 h2o_socket_t *loop_add_descriptor(struct loop *loop, int fd, h2o_socket_cb callback);
-/* Returns the time of the first timer, or `at_ms` if that is earlier. */
-uint64_t earliest_ms(const struct heap *timers, uint64_t at_ms);
 
 /* --- connections --- */
 
