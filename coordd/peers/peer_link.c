@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "api/http/h2o_tls.h"
+#include "api/server/h2o_private.h"
 #include "coordd/process/clock.h"
 
 #include <errno.h>

@@ -2,6 +2,7 @@
  * applies the entry. The node itself checks the calls that have no log entry. */
 #include "coordd/node/request/authorize.h"
 
+#include "api/call/problem.h"
 #include "coord/access/metrics_access.h"
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
@@ -50,8 +51,7 @@ void authorize_prepare(struct node *node, struct call *call)
     if (warning &&
         !(call->response.warning.size &&
           memmem(call->response.warning.data, call->response.warning.size, warning, strlen(warning))))
-        call->response.warning = arena_printf(&call->arena, "%.*s%s%s", SLICE_ARGS(call->response.warning),
-                                              call->response.warning.size ? "; " : "", warning);
+        call->response.warning = warning_join(&call->arena, call->response.warning, slice_text(warning));
 }
 
 void authorize_explain(struct node *node, const struct apply *apply)

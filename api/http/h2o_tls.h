@@ -1,1 +1,0 @@
-#include "api/server/h2o_private.h"
