@@ -109,7 +109,7 @@ void state_must(int error, const char *what);
 
 static inline MDB_val state_val(struct slice bytes)
 {
-    return (MDB_val){bytes.size, (void *)(uintptr_t)bytes.data};
+    return (MDB_val){bytes.size, (void *)bytes.data};
 }
 
 #endif

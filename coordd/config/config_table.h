@@ -21,7 +21,7 @@ enum config_kind {
     CONFIG_DURATION, /* a uint64_t in milliseconds */
 };
 
-struct config_row {
+struct config_row { // NOLINT(clang-analyzer-optin.performance.Padding): ordered for readers
     const char *name;
     enum config_kind kind;
     size_t offset;       /* the offset of the value in struct config */

@@ -88,7 +88,7 @@ struct tool {
     const char *without_grant; /* What to do after a success that has no token. May be NULL. */
 };
 
-struct operation {
+struct operation {    // NOLINT(clang-analyzer-optin.performance.Padding): ordered for readers
     uint16_t code;    /* Identifies the operation in the log; unique across all kinds. */
     const char *name; /* For example "lock.acquire"; used in metrics, transactions and test scripts. */
     /* For example "POST" and "/v1/locks/{name}/acquire"; NULL if it has no HTTP route. */

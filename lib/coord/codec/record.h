@@ -115,7 +115,7 @@ struct record;
 struct primitive;
 struct operation;
 
-struct field {
+struct field { // NOLINT(clang-analyzer-optin.performance.Padding): ordered for readers
     uint8_t number;
     uint8_t type;
     uint16_t flags;

@@ -16,9 +16,9 @@ struct page_args {
     FIELD(place, TEXT, page_args, prefix, "prefix", .max = 255,                                              \
           .about = "Lists only names that start with this prefix.")
 #define PAGE_LIMIT(place, phrase)                                                                            \
-    FIELD(place, UINT, page_args, limit, "limit", .min = 1, .max = 1000, .initial = 100, .about = phrase)
+    FIELD(place, UINT, page_args, limit, "limit", .min = 1, .max = 1000, .initial = 100, .about = (phrase))
 #define PAGE_CURSOR(place, most)                                                                             \
-    FIELD(place, TEXT, page_args, cursor, "cursor", .max = most,                                             \
+    FIELD(place, TEXT, page_args, cursor, "cursor", .max = (most),                                           \
           .about = "The `cursor` of the previous page, to continue after it.")
 extern const struct field page_args_fields[3];
 #define PAGE_ARGS(name)                                                                                      \
@@ -41,7 +41,7 @@ struct page {
     bool nested;           /* see page_new_nested */
 };
 #define PAGE_ITEMS(place, label, item, phrase)                                                               \
-    FIELD(place, LIST, page, items, label, .record = &(item), .about = phrase)
+    FIELD(place, LIST, page, items, label, .record = &(item), .about = (phrase))
 #define PAGE_END(place)                                                                                      \
     FIELD(place, TEXT, page, cursor, "cursor", .flags = FIELD_NULL,                                          \
           .about = "Pass this value as `cursor` to get the next page; null on the last page.")

@@ -16,7 +16,7 @@ struct simple_object { /* The first member of every object's struct. */
     uint64_t revision;   /* the revision of the last change; 0 if the object does not exist */
     uint64_t expires_ms; /* the time at which its TTL ends; 0 if it has none */
 };
-#define SIMPLE_NAME(place, phrase) FIELD(place, NAME, simple_object, name, "name", .about = phrase)
+#define SIMPLE_NAME(place, phrase) FIELD(place, NAME, simple_object, name, "name", .about = (phrase))
 #define SIMPLE_REVISION(place)                                                                               \
     FIELD(place, UINT, simple_object, revision, "revision",                                                  \
           .about = "Revision of the last change; 0 if the object does not exist.")
@@ -106,12 +106,12 @@ extern const struct record simple_name_record, simple_list_record;
     FIELD(place, LEASE, structure, lease, "lease",                                                           \
           .about = "An existing lease to use instead of creating a new one.")
 #define SIMPLE_WAIT_ARG(place, structure, phrase)                                                            \
-    FIELD(place, DURATION, structure, wait_ms, "wait", .max = 600000, .about = phrase)
+    FIELD(place, DURATION, structure, wait_ms, "wait", .max = 600000, .about = (phrase))
 /* The argument for simple_set_ttl. */
 #define SIMPLE_DURATION_MAX_MS (10 * 366ull * 24 * 3600 * 1000)
 #define SIMPLE_OBJECT_TTL_ARG(place, structure, phrase)                                                      \
     FIELD(place, DURATION, structure, ttl_ms, "ttl", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,    \
-          .about = phrase)
+          .about = (phrase))
 
 void simple_get(struct apply *apply, const struct simple_kind *kind, const void *args);
 void simple_list(struct apply *apply, const struct simple_kind *kind, const void *args);

@@ -117,6 +117,7 @@ static inline void work(struct coord_world *world)
         unsigned long long id, token;
         const char *text = (const char *)world->answer.data, *task = strstr(text, "\"id\":\"");
         if (!task) break;
+        // NOLINTNEXTLINE(cert-err34-c): the product has printed these numbers from 64 bits
         assert_int_equal(sscanf(task, "\"id\":\"%llu\",\"token\":%llu", &id, &token), 2);
         char json[200];
         snprintf(json, sizeof json, "{\"queue\":\"q\",\"id\":\"%llu\",\"token\":%llu}", id, token);

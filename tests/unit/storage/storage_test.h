@@ -102,8 +102,8 @@ int statvfs(const char *path, struct statvfs *facts)
 /* A directory in memory, where flushing costs nothing. */
 static inline char *temporary_directory(void)
 {
-    char *path = strdup("/dev/shm/coordd-test-XXXXXX");
-    if (access("/dev/shm", W_OK) != 0) memcpy(path, "/tmp/////", 9);
+    char *path =
+        strdup(access("/dev/shm", W_OK) == 0 ? "/dev/shm/coordd-test-XXXXXX" : "/tmp/coordd-test-XXXXXX");
     assert_non_null(mkdtemp(path));
     return path;
 }

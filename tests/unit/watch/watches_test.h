@@ -371,6 +371,7 @@ static inline const char *told(struct stream *stream)
     for (char *line = strtok((char *)stream->text.data, "\n"); line; line = strtok(NULL, "\n")) {
         char type[32], more[8], path[64];
         unsigned long long revision, number = 0;
+        // NOLINTNEXTLINE(cert-err34-c): the product has printed these numbers from 64 bits
         int got = sscanf(
             line, "{\"revision\":%llu,\"more\":%7[a-z],\"type\":\"%31[a-z]\",\"path\":\"/things/%63[^\"]",
             &revision, more, type, path);
@@ -381,6 +382,7 @@ static inline const char *told(struct stream *stream)
         }
         assert_int_equal(got, 4);
         const char *at = strstr(line, "\"number\":");
+        // NOLINTNEXTLINE(cert-err34-c): the product has printed these numbers from 64 bits
         assert_int_equal(sscanf(at, "\"number\":%llu", &number), 1);
         size += (size_t)snprintf(text + size, sizeof text - size, "%s %s %llu at %llu%s;", type, path, number,
                                  revision, strcmp(more, "true") == 0 ? "+" : "");
