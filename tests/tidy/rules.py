@@ -217,7 +217,7 @@ def owner_of(path, structs):
 def node_state_has_one_writer(top):
     """A part of struct node is changed only by the file that owns it (coordd/node/context.h).
 
-    Taking the address of a module's state counts as a change, except to initialize a pointer to const."""
+    Taking the address of a module's state counts as a change, except to initialize a pointer to const or to iterate."""
     code = {name: code_of(top, name) for name in sources(top) if name.startswith(NODE)}
     structs = node_structs(code)
     if "node" not in structs:
@@ -230,7 +230,7 @@ def node_state_has_one_writer(top):
             writes = access["before"] or access["after"]
             if access["before"] == "&":
                 statement = re.split(r"[;{}]", text[:access.start()])[-1]
-                writes = owner != context and not re.fullmatch(r"\s*const [^()]*\*\w+ =\s*", statement)
+                writes = owner != context and not re.search(r"(^\s*const [^()]*\*\w+ =|CHAIN_EACH \(\w+,)\s*$", statement)
             allowed = {owner, NODE + "startup.c", NODE + "context.h"} if owner == context else {owner}
             if writes and name not in allowed and re.match(r"\w+", path)[0] not in NODE_SHARED:
                 line = text.count("\n", 0, access.start()) + 1
