@@ -168,6 +168,8 @@ enum {
     X(ALL_JWT_KEYS, 6, "an issuer can have SPIFFE keys, and keys for RS, PS and ES in all sizes")            \
     X(JWT_SCOPES_SPLIT, 6, "a new binding matches a scope among the others in a JWT's list")                 \
     X(CERTIFICATE_ACCOUNTS, 6, "the audit account of a certificate is a cryptographic hash of its name")     \
+    X(LONG_JOURNAL_PATHS, 6, "the journal records the whole path of a key of up to 4 KiB")                   \
+    X(DELETES_CONTINUE, 6, "a range that is too large for one entry is deleted by several")                  \
     X(CHALLENGER_RIGHTS, 6, "a candidate that has lost its rights no longer asks the leader to yield")       \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 

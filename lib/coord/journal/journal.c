@@ -61,9 +61,11 @@ static struct slice truncated(struct slice text)
                : text;
 }
 
-static struct slice path_of(const struct journal_entry *entry)
+static struct slice path_of(const struct apply *apply, const struct journal_entry *entry)
 {
-    return slice_of(entry->path.data, entry->path.size < EVENT_PATH_MAX ? entry->path.size : EVENT_PATH_MAX);
+    if (entry->path.size <= JOURNAL_TEXT_MAX) return entry->path;
+    size_t max = rule_holds(apply, RULE_LONG_JOURNAL_PATHS) ? (size_t)EVENT_PATH_MAX : JOURNAL_TEXT_MAX;
+    return slice_of(entry->path.data, entry->path.size < max ? entry->path.size : max);
 }
 
 static struct slice arguments_of(struct apply *apply, const struct journal_entry *entry)
@@ -80,7 +82,7 @@ void journal_add(struct apply *apply, const struct journal_entry *entry)
     uint64_t time_ms = entry->time_ms && entry->time_ms < apply->time_ms ? entry->time_ms : apply->time_ms;
     CHECK(entry->kind && entry->kind <= JOURNAL_KINDS);
     *kept = (struct journal_entry){.kind = entry->kind,
-                                   .path = path_of(entry),
+                                   .path = path_of(apply, entry),
                                    .operation = truncated(entry->operation),
                                    .by = truncated(entry->by),
                                    .address = truncated(entry->address),
@@ -119,7 +121,7 @@ static bool is_duplicate(struct apply *apply, const struct journal_entry *entry)
         if (!number) break;
         journal_load(apply, history, number, &kept);
         if (kept.noted_ms == entry->time_ms && kept.kind == entry->kind &&
-            slice_equal(kept.path, path_of(entry)) &&
+            slice_equal(kept.path, path_of(apply, entry)) &&
             slice_equal(kept.operation, truncated(entry->operation)) &&
             slice_equal(kept.by, truncated(entry->by)) &&
             slice_equal(kept.address, truncated(entry->address)) &&

@@ -14,6 +14,7 @@
 #define COORDD_COORD_STORE_KEY_H
 
 #include "base/arena.h"
+#include "base/check.h"
 
 enum key_kind {
     KEY_LEASE = 'l',           /* lease -> lease_row */
@@ -38,6 +39,7 @@ enum key_kind {
     KEY_SPACE = 'K',           /* (none) -> kv_space: the dense revision */
     KEY_COMPACTED = '<',       /* (none) -> the revision of the last etcd compaction */
     KEY_LEASE_KEYS = 'n',      /* lease -> number of its KV keys, if more than one */
+    KEY_DELETION = ';',        /* index -> deletion: a large range that is being deleted */
     KEY_GUARD = 'g',           /* KV key prefix -> guard_row: the lock that guards it */
     KEY_RETRY = 'i',           /* idempotency key -> retry_row; (none) -> number of keys */
     KEY_RETRY_WAIT = 'j',      /* index of a waiting request -> its idempotency key */
@@ -99,7 +101,10 @@ enum key_kind {
     KEY_ISSUER_INDEX = ']',    /* see issuer.h */
 };
 
-enum { KEY_SIZE_MAX = 511 };
+enum {
+    KEY_SIZE_MAX = 511, /* The size of any row key that does not contain a KV key. */
+    ROW_KEY_MAX = 4127  /* The size of any row key. Below level 6, none exceeds KEY_SIZE_MAX. */
+};
 
 /* A key under construction. */
 struct key {
@@ -126,6 +131,64 @@ struct key key_after(struct slice key);
 static inline struct slice key_slice(const struct key *key)
 {
     return slice_of(key->bytes, key->size);
+}
+
+/* A row key that can contain a KV key, with space for the zero byte that makes its successor. Copying or
+ * zeroing this struct is expensive, so declare it without an initializer and pass it by pointer. */
+struct long_key {
+    size_t size;
+    uint8_t bytes[ROW_KEY_MAX + 1];
+};
+
+static inline struct slice long_key_slice(const struct long_key *key)
+{
+    return slice_of(key->bytes, key->size);
+}
+
+/* The following functions return the whole key. The first two append to it, and the others replace it. */
+static inline struct slice long_key_bytes(struct long_key *key, struct slice bytes)
+{
+    CHECK(bytes.size <= sizeof key->bytes - key->size);
+    if (bytes.size) memmove(key->bytes + key->size, bytes.data, bytes.size);
+    key->size += bytes.size;
+    return long_key_slice(key);
+}
+
+static inline struct slice long_key_byte(struct long_key *key, uint8_t byte)
+{
+    CHECK(key->size < sizeof key->bytes);
+    key->bytes[key->size++] = byte;
+    return long_key_slice(key);
+}
+
+static inline struct slice long_key_set(struct long_key *key, struct slice bytes)
+{
+    key->size = 0;
+    return long_key_bytes(key, bytes);
+}
+
+static inline struct slice long_key_of(struct long_key *key, enum key_kind kind)
+{
+    key->size = 0;
+    return long_key_byte(key, (uint8_t)kind);
+}
+
+static inline struct slice long_key_with(struct long_key *key, enum key_kind kind, struct slice rest)
+{
+    long_key_of(key, kind);
+    return long_key_bytes(key, rest);
+}
+
+static inline struct slice long_key_numbered(struct long_key *key, enum key_kind kind, uint64_t number)
+{
+    uint64_t big_endian = __builtin_bswap64(number);
+    return long_key_with(key, kind, slice_of(&big_endian, sizeof big_endian));
+}
+
+/* Returns how many rows a key or a path counts as in a limit on rows. It is 1 for every key below level 6. */
+static inline uint64_t key_weight(struct slice key)
+{
+    return 1 + key.size / (KEY_SIZE_MAX + 1);
 }
 
 #endif

@@ -3,7 +3,7 @@
  * (stored.h). No call can fail: a storage error terminates the process and never becomes the result of an
  * operation.
  *
- * Keys have 1 to 511 bytes, and the first byte is the kind of the row (key.h). Values have at most 2 MiB.
+ * Keys have 1 to ROW_KEY_MAX bytes, of which the first is the row's kind (key.h). Values have at most 2 MiB.
  * Returned slices stay valid until the next put or delete on the same store, or until a commit of the store
  * begins or ends. */
 #ifndef COORDD_COORD_STORE_ROWS_H
@@ -27,6 +27,9 @@ bool rows_seek_back(struct rows *rows, struct slice before, struct slice *key, s
 /* Iterates over the rows whose keys share the first `head` bytes with *from. Each call finds the next such
  * row at or after *from, and advances *from past it. */
 bool rows_next(struct rows *rows, struct key *from, size_t head, struct slice *key, struct slice *value);
+/* The same for the kinds of rows whose keys can contain a KV key. */
+bool rows_next_long(struct rows *rows, struct long_key *from, size_t head, struct slice *key,
+                    struct slice *value);
 
 static inline bool rows_has(struct rows *rows, struct slice key)
 {

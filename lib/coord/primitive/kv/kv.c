@@ -12,7 +12,7 @@
 /* --- put --- */
 
 static const struct field put_fields[] = {
-    FIELD(1, BYTES, kv_put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
           .about = "The key, which can contain any bytes."),
     FIELD(2, BYTES, kv_put_args, value, "value", .flags = FIELD_EXPECTED, .max = KV_VALUE_MAX,
           .max_first = KV_VALUE_FIRST_MAX, .max_level = 5,
@@ -197,7 +197,7 @@ static uint64_t put_rewrites(struct rows *rows, const void *arguments)
 /* --- delete --- */
 
 static const struct field delete_fields[] = {
-    FIELD(1, BYTES, kv_delete_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_delete_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
           .about = "The key, which can contain any bytes."),
     FIELD(2, UINT, kv_delete_args, if_match, "if_match", .min = 1,
           .about =

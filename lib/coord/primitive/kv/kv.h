@@ -126,6 +126,11 @@ struct kv_scan kv_scan(struct arena *arena, struct slice prefix, struct slice fr
                        uint64_t at);
 /* Makes a scan that has not started yet run from its last key to its first. */
 void kv_scan_reverse(struct arena *arena, struct kv_scan *scan);
+/* Continues a scan at `key`, or just below `key` if the scan descends. */
+static inline void kv_scan_seek(struct kv_scan *scan, struct slice key)
+{
+    scan->next = key_with(KEY_KEY, key);
+}
 /* Advances a scan past `key`, unless it is past that key already. */
 void kv_scan_skip_key(struct kv_scan *scan, struct slice key);
 /* Advances a scan past all keys that start with `prefix`, without inspecting them. */
@@ -135,6 +140,11 @@ void kv_scan_skip_prefix(struct kv_scan *scan, struct slice prefix);
  * `*looks` is 0, there may be more keys. */
 bool kv_scan_next(struct apply *apply, struct kv_scan *scan, uint64_t *looks, struct slice *key,
                   struct kv_version *version);
+/* Subtracts the cost of inspecting `key` from `*looks`. A long key counts as several rows. */
+static inline void kv_scan_charge(uint64_t *looks, struct slice key)
+{
+    *looks -= *looks < key_weight(key) ? *looks : key_weight(key);
+}
 /* Returns the last key that the scan inspected. */
 static inline struct slice kv_scan_last(const struct kv_scan *scan)
 {

@@ -6,11 +6,11 @@
 #include "coord/legacy/details.h"
 
 static const struct field delete_prefix_fields[] = {
-    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", KV_KEY_SIZE,
           .about = "Delete the keys that start with this prefix."),
-    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
+    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", KV_BOUND_SIZE,
           .about = "Start of the key range (inclusive)."),
-    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
+    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", KV_BOUND_SIZE,
           .about = "End of the key range (exclusive)."),
     FIELD(4, UINT, kv_delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
           .about = "Delete at most this many keys, in key order. Without it, the request fails if more than "

@@ -7,6 +7,7 @@
 
 enum {
     KV_KEY_MAX = 480,
+    KV_KEY_FIRST_MAX = 480, /* below level 6 */
     KV_VALUE_MAX = 1536 * 1024,
     KV_VALUE_FIRST_MAX = 1024 * 1024, /* below level 5 */
     KV_DELETE_MAX = 10000,
@@ -16,6 +17,10 @@ enum {
         64000, /* This occupies each node for about a third of the default election timeout. */
     KV_PREV_BYTES_MAX = 8 * 1024 * 1024 /* the keys and values that the deletion of a range returns */
 };
+
+/* The limits of a field that holds a key or a prefix, and of one that holds a bound of a range. */
+#define KV_KEY_SIZE .max = KV_KEY_MAX, .max_first = KV_KEY_FIRST_MAX, .max_level = 6
+#define KV_BOUND_SIZE .max = KV_KEY_MAX + 1, .max_first = KV_KEY_FIRST_MAX + 1, .max_level = 6
 
 enum kv_operation {
     KV_OP_PUT,
