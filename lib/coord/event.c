@@ -125,8 +125,11 @@ static struct event **decode(struct arena *arena, const struct event_row *row, s
 
 void events_complete(struct rows *rows, struct arena *arena, struct event *events)
 {
-    for (struct event *event = events; event; event = event->next)
-        if (event->primitive->event_read) event->primitive->event_read(rows, arena, event);
+    for (struct event *event = events; event; event = event->next) {
+        if (!event->primitive->event_read) continue;
+        event->primitive->event_read(rows, arena, event);
+        if (event->shape) event->data = record_copy(event->shape, event->data, arena, NULL, NULL);
+    }
 }
 
 struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after)

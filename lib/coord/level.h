@@ -52,6 +52,7 @@ enum {
     RENEWAL_REPLY_LEVEL = 5,      /* The leader's reply to a forwarded renewal includes timing. */
     WATCH_KEEPALIVE_LEVEL = 5,    /* Hold streams carry keepalive events. */
     ISSUER_REVISION_LEVEL = 6,    /* An issuer has a revision. */
+    PACKED_VALUES_LEVEL = 6,      /* The state file stores large values compressed, in a new format. */
     HISTORY_TRIM_LEVEL = 6,       /* The leader can trim the event history to free disk space. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
 };

@@ -207,7 +207,7 @@ static uint64_t consider(struct apply *apply, struct selection *selection, struc
     if (args->order == KV_ORDER_VALUE) {
         struct kv_version with_value;
         CHECK(kv_version_of(apply, key, version->revision, &with_value));
-        item.value = with_value.value;
+        item.value = arena_copy(apply->arena, with_value.value); /* The cost bounds these copies. */
         cost += 1 + item.size / SORTED_BYTES;
     }
     select_item(selection, &item);
