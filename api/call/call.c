@@ -293,9 +293,15 @@ static bool is_read(const struct exchange *exchange)
     return kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->request.read_only;
 }
 
-/* A read can simply be retried, but a write may still take effect. */
+/* A command that makes progress gets more time. A read can simply be retried, but a write may still take
+ * effect. */
 void call_time_out(struct exchange *exchange)
 {
+    uint64_t progress_ms = exchange->call->progress_ms;
+    if (progress_ms && progress_ms + CALL_TIMEOUT_MS > exchange->deadline.at_ms) {
+        heap_set(&dispatcher_of(exchange)->deadlines, &exchange->deadline, progress_ms + CALL_TIMEOUT_MS);
+        return;
+    }
     bool read = is_read(exchange);
     call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
                                           .detail = SLICE("the node did not respond in time")});

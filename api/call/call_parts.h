@@ -112,6 +112,9 @@ struct call {
     void *exchange;         /* the exchange that waits for the response (call.h), or NULL */
     size_t request_bytes;   /* the size of its arena when it was submitted */
     _Atomic bool abandoned; /* No client waits for the response any more. The node reads this too. */
+    /* The node sets this to the time of the latest entry of a command that takes several, which extends the
+     * call's deadline. It is 0 for any other call. */
+    _Atomic uint64_t progress_ms;
 };
 CHAIN(call_chain, call);
 
