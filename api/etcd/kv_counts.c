@@ -14,7 +14,7 @@ enum { COUNTS_MAX = 128 };
 struct entry {
     uint64_t revision, count;
     uint64_t used; /* the value of `uses` when the entry was last written */
-    struct key from, to;
+    struct long_key from, to;
     size_t prefix_size; /* The prefix is the start of `from`. */
 };
 
@@ -28,12 +28,12 @@ static struct entry *closest_before(const struct kv_range_args *range)
 {
     struct entry *best = NULL;
     for (struct entry *entry = entries; entry < entries + COUNTS_MAX; entry++) {
-        struct slice from = key_slice(&entry->from);
-        if (entry->revision != range->at || !slice_equal(key_slice(&entry->to), range->to) ||
+        struct slice from = long_key_slice(&entry->from);
+        if (entry->revision != range->at || !slice_equal(long_key_slice(&entry->to), range->to) ||
             !slice_equal(slice_of(from.data, entry->prefix_size), range->prefix) ||
             slice_compare(from, range->from) > 0)
             continue;
-        if (!best || slice_compare(from, key_slice(&best->from)) > 0) best = entry;
+        if (!best || slice_compare(from, long_key_slice(&best->from)) > 0) best = entry;
     }
     return best;
 }
@@ -53,8 +53,8 @@ void etcd_count_remember(const struct kv_range_args *range, uint64_t count)
     if (!entry) entry = least_recently_used();
     *entry = (struct entry){
         .revision = range->at, .count = count, .used = ++uses, .prefix_size = range->prefix.size};
-    key_bytes(&entry->from, range->from);
-    key_bytes(&entry->to, range->to);
+    long_key_bytes(&entry->from, range->from);
+    long_key_bytes(&entry->to, range->to);
     pthread_mutex_unlock(&mutex);
 }
 
@@ -63,7 +63,7 @@ bool etcd_count_recall(const struct kv_range_args *range, struct arena *arena, s
     if (range->to.size && slice_compare(range->from, range->to) >= 0) return false;
     pthread_mutex_lock(&mutex);
     const struct entry *entry = closest_before(range);
-    if (entry) *known = (struct known_count){arena_copy(arena, key_slice(&entry->from)), entry->count};
+    if (entry) *known = (struct known_count){arena_copy(arena, long_key_slice(&entry->from)), entry->count};
     pthread_mutex_unlock(&mutex);
     return entry != NULL;
 }

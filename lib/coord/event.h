@@ -24,7 +24,7 @@
 #define EVENT_BYTES_KEPT (64u * 1024 * 1024)
 #endif
 
-enum { EVENT_PATH_MAX = 500 };
+enum { EVENT_PATH_MAX = 4116 }; /* The longest KV key fits after the path of any primitive. */
 
 struct event_kind {
     uint8_t code;

@@ -119,7 +119,7 @@ int delete_command(int argc, char **argv)
 static bool list_all(const struct cli_args *args, struct client *client, json_t *keys,
                      struct response *response)
 {
-    char cursor[2048] = "";
+    char cursor[KV_KEY_MAX + 1] = "";
     do {
         struct buffer target = {0};
         target_add(&target, "/v1/kv?keys_only=true&limit=1000&prefix=%s",

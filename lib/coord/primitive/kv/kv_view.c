@@ -4,7 +4,11 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 
-enum { LIST_DEFAULT = 100, LIST_MAX = 1000, LIST_BYTES = 2 * 1024 * 1024 /* of values in a page */ };
+enum {
+    LIST_DEFAULT = 100,
+    LIST_MAX = 1000,
+    LIST_BYTES = 2 * 1024 * 1024 /* of values and long keys in a page */
+};
 
 enum { SEPARATOR_MAX = 16 };
 
@@ -83,7 +87,7 @@ struct get_args {
     uint64_t at;
 };
 static const struct field get_args_fields[] = {
-    FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
           .about = "The key, which can contain any bytes."),
     FIELD(2, UINT, get_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
@@ -155,17 +159,16 @@ struct list_args {
     bool keys_only, count_only, reverse;
 };
 static const struct field list_args_fields[] = {
-    FIELD(1, BYTES, list_args, prefix, "prefix", .max = KV_KEY_MAX,
+    FIELD(1, BYTES, list_args, prefix, "prefix", KV_KEY_SIZE,
           .about = "List only the keys that start with this prefix."),
-    FIELD(2, BYTES, list_args, from, "from", .max = KV_KEY_MAX + 1,
+    FIELD(2, BYTES, list_args, from, "from", KV_BOUND_SIZE,
           .about = "Start of the key range (inclusive), also with `reverse`."),
-    FIELD(3, BYTES, list_args, to, "to", .max = KV_KEY_MAX + 1,
+    FIELD(3, BYTES, list_args, to, "to", KV_BOUND_SIZE,
           .about = "End of the key range (exclusive), also with `reverse`."),
     FIELD(4, UINT, list_args, limit, "limit", .min = 1, .max = LIST_MAX,
           .about = "Maximum number of keys and prefixes in the page (default: 100). A page also ends after 2 "
                    "MiB of values."),
-    FIELD(5, BYTES, list_args, cursor, "cursor", .max = KV_KEY_MAX,
-          .about = "The `cursor` of the previous page."),
+    FIELD(5, BYTES, list_args, cursor, "cursor", KV_KEY_SIZE, .about = "The `cursor` of the previous page."),
     FIELD(6, UINT, list_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
                    "in the event history."),
@@ -222,11 +225,11 @@ static bool next_readable(struct apply *apply, struct kv_scan *scan, uint64_t *l
         bool found = kv_scan_next(apply, scan, &one, key, version);
         if (one) return false;
         if (access_shows(apply, kv_scan_last(scan))) {
-            --*looks;
+            kv_scan_charge(looks, kv_scan_last(scan));
             if (found) return true;
         } else if ((scan->reverse ? access_previous_shown : access_next_shown)(apply, kv_scan_last(scan),
                                                                                &next)) {
-            scan->next = key_with(KEY_KEY, next);
+            kv_scan_seek(scan, next);
         } else {
             return false;
         }
@@ -252,8 +255,8 @@ static bool next_shown(struct apply *apply, struct kv_scan *scan, uint64_t *look
 struct listing {
     const struct list_args *args;
     struct kv_scan scan;
-    uint64_t looks;   /* the number of rows that may still be inspected */
-    struct key group; /* the last item if it is a prefix; otherwise empty */
+    uint64_t looks;        /* the number of rows that may still be inspected */
+    struct long_key group; /* the last item if it is a prefix; otherwise empty */
 };
 
 /* Returns the prefix of the key's group, or an empty slice if the key is listed on its own. */
@@ -271,17 +274,18 @@ static bool names_group(const struct list_args *args, struct slice key)
     return group_of(args, key).size == key.size;
 }
 
-static struct listing listing_of(struct apply *apply, const struct list_args *args, uint64_t at)
+static void listing_begin(struct listing *listing, struct arena *arena, const struct list_args *args,
+                          uint64_t at)
 {
-    struct listing listing = {.args = args,
-                              .scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at),
-                              .looks = args->count_only ? KV_COUNT_LOOKS : KV_LIST_LOOKS};
-    if (args->reverse) kv_scan_reverse(apply->arena, &listing.scan);
+    listing->args = args;
+    listing->scan = kv_scan(arena, args->prefix, args->from, args->to, at);
+    listing->looks = args->count_only ? KV_COUNT_LOOKS : KV_LIST_LOOKS;
+    listing->group.size = 0;
+    if (args->reverse) kv_scan_reverse(arena, &listing->scan);
     if (args->cursor.size && names_group(args, args->cursor))
-        kv_scan_skip_prefix(&listing.scan, args->cursor);
+        kv_scan_skip_prefix(&listing->scan, args->cursor);
     else if (args->cursor.size)
-        kv_scan_skip_key(&listing.scan, args->cursor);
-    return listing;
+        kv_scan_skip_key(&listing->scan, args->cursor);
 }
 
 /* A page must not end at a key such as "a/" that did not exist at the requested revision, because that cursor
@@ -306,14 +310,14 @@ static bool next_item(struct apply *apply, struct listing *listing, struct slice
                       struct kv_version *version)
 {
     if (!listing->looks) return false;
-    if (listing->group.size) kv_scan_skip_prefix(&listing->scan, key_slice(&listing->group));
+    if (listing->group.size) kv_scan_skip_prefix(&listing->scan, long_key_slice(&listing->group));
     listing->group.size = 0;
     if (!next_shown(apply, &listing->scan, &listing->looks, name, version) &&
         !look_into_group(apply, listing, name, version))
         return false;
     struct slice group = group_of(listing->args, *name);
     if (!group.size) return true;
-    key_bytes(&listing->group, group);
+    long_key_set(&listing->group, group);
     *name = group;
     return true;
 }
@@ -334,6 +338,7 @@ static void collect(struct apply *apply, struct listing *listing, struct list_re
             result->cursor = last;
             return;
         }
+        if (name.size > KV_KEY_FIRST_MAX) bytes += name.size;
         if (prefixes && listing->group.size) {
             last = prefixes[result->prefixes.count++].prefix = arena_copy(apply->arena, name);
             continue;
@@ -350,7 +355,8 @@ void kv_list(struct apply *apply, const void *arguments)
     uint64_t at = args->at;
     if (!kv_readable(apply, &at)) return;
     struct list_result *result = arena_alloc(apply->arena, sizeof *result);
-    struct listing listing = listing_of(apply, args, at);
+    struct listing listing;
+    listing_begin(&listing, apply->arena, args, at);
     struct kv_version version;
     struct slice name;
     result->revision = at == KV_NEWEST ? apply->index : at;
@@ -359,7 +365,7 @@ void kv_list(struct apply *apply, const void *arguments)
     else
         collect(apply, &listing, result);
     if (!listing.looks && !result->cursor.size)
-        result->cursor = arena_copy(apply->arena, listing.group.size ? key_slice(&listing.group)
+        result->cursor = arena_copy(apply->arena, listing.group.size ? long_key_slice(&listing.group)
                                                                      : kv_scan_last(&listing.scan));
     result->more = result->cursor.size > 0;
     apply_answer(apply, OUTCOME_OK, &kv_list_record, result);
