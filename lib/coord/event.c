@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/event_row.h"
+#include "coord/history/event_row.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/watch/watch.h"

@@ -1,7 +1,7 @@
 #include "coord/event_cursor.h"
 
 #include "base/check.h"
-#include "coord/event_row.h"
+#include "coord/history/event_row.h"
 #include "coord/operation.h"
 
 static void begin(struct event_cursor *cursor, struct rows *rows, const struct event_row *row)

@@ -4,7 +4,7 @@
 #include "coord/watch/watch.h"
 
 #include "base/check.h"
-#include "coord/history_trim.h"
+#include "coord/history/history_trim.h"
 #include "coord/apply.h"
 #include "coord/event.h"
 #include "coord/legacy/details.h"

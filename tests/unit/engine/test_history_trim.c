@@ -1,7 +1,7 @@
 // links: api lib support
 /* The command that shortens the event history while a disk is full. */
 #include "coord/event.h"
-#include "coord/history_trim.h"
+#include "coord/history/history_trim.h"
 #include "coord/primitive/kv/kv.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

@@ -1,7 +1,7 @@
 /* Watchers read a large revision from the history, part by part. A revision that takes most of the history by
  * itself would be trimmed before they could, so it is kept for a grace period. Its size consists of deleted
  * values, which were on disk before. */
-#include "coord/event_row.h"
+#include "coord/history/event_row.h"
 #include "coord/level.h"
 #include "coord/watch/watch.h"
 

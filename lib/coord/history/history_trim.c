@@ -1,7 +1,7 @@
 /* See history_trim.h. */
-#include "coord/history_trim.h"
+#include "coord/history/history_trim.h"
 
-#include "coord/event_row.h"
+#include "coord/history/event_row.h"
 
 static const struct field trim_fields[] = {
     FIELD(1, UINT, history_trim_args, kept_bytes, "kept_bytes",
