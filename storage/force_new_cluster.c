@@ -2,9 +2,18 @@
 
 #include "coord/coord.h"
 #include "coord/event.h"
+#include "coord/store/stored.h"
 
 #include <stdio.h>
 #include <time.h>
+
+enum { CONVERTED_BYTES_MAX = 4 * 1024 * 1024 };
+
+/* The history can be larger than the memory. If the disk is full, the last commit reports that. */
+static void commit_part(void *state)
+{
+    if (state_commit(state)) rows_limit_buffer(state_rows(state), SIZE_MAX, NULL, NULL);
+}
 
 /* Converts the rows for the new cluster, as if by a log entry at index mark->applied. */
 static void convert_rows(struct next_state *next, const struct state_mark *mark, uint64_t gap)
@@ -12,7 +21,9 @@ static void convert_rows(struct next_state *next, const struct state_mark *mark,
     struct arena arena = {0};
     struct apply apply;
     apply_begin(&apply, state_rows(next->state), &arena, mark->applied, mark->term, mark->time_ms);
+    rows_limit_buffer(apply.rows, CONVERTED_BYTES_MAX, commit_part, next->state);
     coord_force_new_cluster(&apply, gap);
+    rows_limit_buffer(apply.rows, SIZE_MAX, NULL, NULL);
     arena_free(&arena);
     state_adopt_mark(next->state, mark);
 }

@@ -47,6 +47,13 @@ void disk_text(const struct node_disk *disk, struct buffer *out)
     gauge(out, "state_map_bytes",
           "Size of the memory map that limits the state file. It doubles when the file fills half of it.",
           disk->state_map_bytes);
+    gauge(out, "history_bytes", "Size of the events and old versions of keys, before compression.",
+          disk->history_bytes);
+    gauge(out, "history_seconds", "How far back the history reaches.", disk->history_ms / 1000);
+    gauge(out, "history_short",
+          "1 if the history is shorter than its setting `keep`, because of `max_bytes` or a disk that runs "
+          "low; otherwise 0.",
+          disk->history_short);
     histogram(out, "log_flush_duration_seconds",
               "Time to write a batch of entries to the Raft log and flush it.", &disk->flushes);
     histogram(out, "state_commit_duration_seconds", "Time to commit the state to its file.", &disk->commits);

@@ -16,7 +16,8 @@ struct disk_times {
 struct node_disk {
     struct disk_times flushes, commits; /* flushes of the Raft log, commits of the state store */
     uint64_t free_bytes, state_bytes, state_free_bytes, state_map_bytes;
-    bool slow;
+    uint64_t history_bytes, history_ms;
+    bool slow, history_short;
 };
 
 void disk_time_add(struct disk_times *times, uint64_t took_us);

@@ -251,6 +251,7 @@ bool node_turn(struct node *node)
     pending_deliver(node->pending);
     watches_post(node->watches);
     disk_health_refresh(node);
+    history_care_tick(node);
     committing_tick(node);
     stop_when_idle(node);
     peers_flush(node->peers);

@@ -285,7 +285,8 @@ void watches_open(struct watches *watches, struct call *call)
     struct watch_request request = {0};
     uint64_t floor = events_floor(watches->view.rows), applied = watches->view.applied;
     call->work.operation->watch(&call->arena, call->work.args, &request);
-    bool gone = call->work.since_given && call->work.since < floor,
+    bool gone = call->work.since_given && !history_is_complete(watches->view.rows, request.scopes[0].path,
+                                                               request.scopes[0].prefix, call->work.since),
          cut = call->work.since_given && !call->work.since && request.initial; /* see send_nothing_yet */
     if (request.refusal.size) {
         refuse(watches, call, OUTCOME_SENSELESS, NULL, request.refusal);

@@ -28,9 +28,9 @@ static void join(struct watches *watches)
 static bool has_gap(const struct watches *watches, const struct watcher *watcher, uint64_t floor)
 {
     if (watcher->seen >= floor) return false;
-    if (!watcher->keys) return true;
     uint64_t seen = watcher->seen > watches->catchup_revision ? watcher->seen : watches->catchup_revision;
-    return !watch_keys_can_resume(watches->view.rows, watcher->topic->path, watcher->topic->prefix, seen);
+    return !(watcher->keys ? watch_keys_can_resume : history_is_complete)(
+        watches->view.rows, watcher->topic->path, watcher->topic->prefix, seen);
 }
 
 /* The history was trimmed past some of them. */

@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "coord/access/access.h"
 #include "coord/event_cursor.h"
+#include "coord/history/dropped.h"
 #include "coord/watch/watch.h"
 #include "coordd/watch/watch.h"
 

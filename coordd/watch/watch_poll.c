@@ -21,8 +21,9 @@ static bool is_touched(struct watches *watches, const struct call *call)
     struct arena arena = {0};
     uint64_t at =
         call->work.since > call->work.unchanged_through ? call->work.since : call->work.unchanged_through;
-    bool touched = at < events_floor(watches->view.rows);
     watch_object(&request, &arena, call->work.operation, call->work.args);
+    bool touched =
+        !history_is_complete(watches->view.rows, request.scopes[0].path, request.scopes[0].prefix, at);
     for (size_t rows = 0, events = 0; !touched && at < watches->view.applied; rows++) {
         struct event_cursor cursor;
         if (!event_cursor_after(&cursor, watches->view.rows, at)) break;

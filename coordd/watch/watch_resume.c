@@ -31,7 +31,7 @@ static uint64_t last_change(struct apply *reading, uint64_t floor)
 bool watch_keys_can_resume(struct rows *rows, struct slice path, bool prefix, uint64_t since)
 {
     uint64_t floor = events_floor(rows);
-    if (since >= floor) return true;
+    if (history_is_complete(rows, path, prefix, since)) return true;
     if (events_lost(rows, since)) return false;
     struct arena arena = {0};
     struct apply reading = {.rows = rows, .arena = &arena};

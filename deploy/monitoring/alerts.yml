@@ -85,6 +85,14 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left, which may not last a day
 
+      - alert: CoorddHistoryShort
+        expr: min by (job) (coordd_history_seconds and coordd_history_short == 1)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The history covers only {{ $value | humanizeDuration }}, which is less than its setting keep
+          description: Raise max_bytes with PUT /v1/cluster/history, or enlarge the smallest disk.
+
       - alert: CoorddDiskSlow
         expr: coordd_disk_slow == 1
         for: 5m

@@ -1,13 +1,5 @@
-/* The event history records what happened to each object, in log order. Watches read it, and it is trimmed
- * by size. An entry stores its events in one row, or in several if there are many. The key is KEY_EVENT,
- * entry index, part, and the value is:
- *
- *   varint total    the size of all events ever emitted, up to and including this row
- *   varint before   the entry index of the previous row; 0 for the first row
- *   varint time     milliseconds since 1970
- *   for each event: primitive code (1 byte), kind code (1 byte), varint size + path, varint size + record
- *
- * A row without events marks a reset of the history.
+/* The event history records what happened to each object, in log order. Watches read it.
+ * history/README.md describes how it is stored and trimmed.
  *
  * Invariants:
  * 1. `total` increases from row to row, and `before` never decreases. Only the oldest rows are trimmed, the
@@ -20,7 +12,7 @@
 #include "coord/apply.h"
 
 #ifndef EVENT_BYTES_KEPT
-/* The simulator sets a lower limit, because its runs are short. */
+/* This much of the history is kept regardless of its age. Some tests set a lower limit. */
 #define EVENT_BYTES_KEPT (64u * 1024 * 1024)
 #endif
 

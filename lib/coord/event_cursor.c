@@ -9,7 +9,8 @@ static void begin(struct event_cursor *cursor, struct rows *rows, const struct e
     *cursor = (struct event_cursor){.event = {.revision = row->index, .time_ms = row->time_ms},
                                     .rows = rows,
                                     .next = {.revision = row->index, .part = row->part},
-                                    .part = row->events};
+                                    .part = row->events,
+                                    .whole = row->in_block};
 }
 
 void event_cursor_open(struct event_cursor *cursor, struct rows *rows, struct event_place place)
@@ -32,7 +33,7 @@ bool event_cursor_after(struct event_cursor *cursor, struct rows *rows, uint64_t
 static bool next_part(struct event_cursor *cursor)
 {
     struct event_row row;
-    if (!event_row_from(cursor->rows, cursor->next.revision, cursor->next.part + 1, &row) ||
+    if (cursor->whole || !event_row_from(cursor->rows, cursor->next.revision, cursor->next.part + 1, &row) ||
         row.index != cursor->next.revision)
         return false;
     cursor->part = row.events;

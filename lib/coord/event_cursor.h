@@ -19,6 +19,7 @@ struct event_cursor {
     struct rows *rows;
     struct event_place next;
     struct slice part; /* the encoded events of the current part */
+    bool whole;        /* The revision is known to have no other part. */
 };
 
 /* Both put the cursor before an event. event_cursor_after finds the first revision after `after`, and returns

@@ -96,6 +96,11 @@ void level_raise(struct apply *apply, const void *arguments)
     bool begins = !rule_holds(apply, RULE_WALL_TIME) && holds_at(args->level, RULE_WALL_TIME);
     for (size_t p = 0; begins && primitives[p]; p++)
         if (primitives[p]->clock_set) primitives[p]->clock_set(apply);
+    uint64_t before = apply->level; /* The entry's events are stored at that level. */
+    apply->level = args->level;
+    for (size_t p = 0; primitives[p]; p++)
+        if (primitives[p]->level_raised) primitives[p]->level_raised(apply);
+    apply->level = before;
 }
 
 /* --- the details of the cluster_level error --- */

@@ -53,7 +53,7 @@ enum {
     WATCH_KEEPALIVE_LEVEL = 5,    /* Hold streams carry keepalive events. */
     ISSUER_REVISION_LEVEL = 6,    /* An issuer has a revision. */
     PACKED_VALUES_LEVEL = 6,      /* The state file stores large values compressed, in a new format. */
-    HISTORY_TRIM_LEVEL = 6,       /* The leader can trim the event history to free disk space. */
+    HISTORY_TRIM_LEVEL = 6,       /* Nodes can trim, limit and pin the event history. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
 };
 
@@ -172,6 +172,8 @@ enum {
     X(LONG_JOURNAL_PATHS, 6, "the journal records the whole path of a key of up to 4 KiB")                   \
     X(DELETES_CONTINUE, 6, "a range that is too large for one entry is deleted by several")                  \
     X(CHALLENGER_RIGHTS, 6, "a candidate that has lost its rights no longer asks the leader to yield")       \
+    X(HISTORY_BLOCKS, 6, "the event history is stored in blocks, and kept by time")                          \
+    X(KEYS_COUNTED, 6, "an index counts the keys of a large store")                                          \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 
 enum rule {

@@ -4,6 +4,7 @@ import pytest
 
 from tests.support.node import until
 from tests.support.stream import BROWSER, Stream
+from tests.support.short_history import shorten_history
 
 SINCE = 1 << 40  # of a cluster that is no more
 
@@ -71,9 +72,10 @@ def test_cut_off_before_the_first_bookmark(own_node, watch):
 
 
 def test_trimmed_history(own_node, watch):
-    node = own_node()
+    node = shorten_history(own_node())
     with node.client() as client:
         first = put(client, "big", "v")
+        put(client, "small", "missed")
 
         def trimmed():
             put(client, "big", b"v" * 1_000_000)

@@ -10,6 +10,7 @@ import pytest
 from conftest import Raw
 from tests.support.node import until
 from test_statuses import lease, problem
+from tests.support.short_history import shorten_history
 
 ENVELOPE = {"key", "value", "size", "revision", "create_revision", "version", "lease", "expires_in_ms"}
 JSON = {"Accept": "application/json"}
@@ -236,7 +237,7 @@ def test_the_past_can_be_read(client, node, key):
 
 
 def test_410_beyond_the_history(own_node, key):
-    node = own_node()
+    node = shorten_history(own_node())
     value = b"x" * MIB
     with node.client() as client:
         first = put(client, key, b"one")

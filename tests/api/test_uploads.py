@@ -12,7 +12,8 @@ BODIES = {
     "policy.put": ({"rules": [{"path": "/kv/*", "may": ["read"]}]}, {"rules": [{"path": "/kv/a", "may": ["read"]}]}),
 }
 # These write a value, or a member, which has its own tests below. test_jwt.py covers issuers, whose keys and names are required.
-OTHERS = {"kv.put", "counter.set", "latch.set", "group.join", "issuer.put"}
+# test_history.py covers the history, which has no name.
+OTHERS = {"history.put", "kv.put", "counter.set", "latch.set", "group.join", "issuer.put"}
 
 
 @pytest.fixture(scope="module")

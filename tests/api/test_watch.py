@@ -10,6 +10,7 @@ import pytest
 
 from tests.support.node import until
 from tests.support.stream import Stream
+from tests.support.short_history import shorten_history
 
 numbers = itertools.count(1)
 SLOW = bool(os.environ.get("TEST_SANITIZE"))
@@ -471,7 +472,7 @@ def test_a_slow_reader_catches_up(own_node, watch):
 
 
 def test_a_reader_that_is_too_slow_gets_a_last_event(own_node, watch):
-    node = own_node()
+    node = shorten_history(own_node())
     with node.client() as client:
         slow = watch("/v1/watch?prefix=/kv/", at=node, receive_buffer=65536)
         slow.head()

@@ -77,6 +77,8 @@ tests:
       - {series: 'coordd_leaderships_total{job="coordd", instance="n1:7400"}', values: 1+1x40}
       - {series: 'coordd_storage_full{job="coordd", instance="n1:7400"}', values: 1x40}
       - {series: 'coordd_disk_slow{job="coordd", instance="n1:7400"}', values: 1x40}
+      - {series: 'coordd_history_short{job="coordd", instance="n1:7400"}', values: 1x40}
+      - {series: 'coordd_history_seconds{job="coordd", instance="n1:7400"}', values: 1x40}
       - {series: 'coordd_disk_free_bytes{job="coordd", instance="n1:7400"}', values: 50000000000-100000000x40}
       - {series: 'coordd_disk_free_bytes{job="coordd", instance="n2:7400"}', values: 536870912x40}
       - {series: 'coordd_http_refused_total{job="coordd", instance="n1:7400", limit="connections_max"}', values: 7+1x40}
@@ -90,6 +92,7 @@ tests:
           - {labels: '{alertname="CoorddUnavailable", severity="critical"}', value: 1}
           - {labels: '{alertname="CoorddNodeNotReady", severity="warning", instance="n1:7400"}', value: 1}
           - {labels: '{alertname="CoorddLeaderChanges", severity="warning"}', value: 1}
+          - {labels: '{alertname="CoorddHistoryShort", severity="warning"}', value: 1}
           - {labels: '{alertname="CoorddStorageFull", severity="critical", instance="n1:7400"}', value: 1}
           - {labels: '{alertname="CoorddDiskFilling", severity="warning", instance="n1:7400"}', value: 1}
           - {labels: '{alertname="CoorddDiskFilling", severity="warning", instance="n2:7400"}', value: 1}

@@ -13,6 +13,7 @@ from tests.etcd.servers import EtcdNode, metric
 from tests.etcd.test_watch import ADMIN, create, put_together, watch
 from tests.support.node import until
 from tests.support.stream import Stream
+from tests.support.short_history import shorten_history
 
 MEMORY = 384 << 20
 VALUE = b"v" * 1_000_000
@@ -89,6 +90,7 @@ def test_the_largest_range_delete_reaches_every_form_beside_many_watchers(node):
 
 @pytest.mark.timing  # The watchers must finish within the revision's grace period.
 def test_a_delete_that_exceeds_the_history_reaches_the_watchers_that_can_take_it(node):
+    shorten_history(node)
     keys = [b"a/%03d" % i for i in range(140)]
     with contextlib.ExitStack() as stack:
         client = stack.enter_context(node.grpc())

@@ -251,6 +251,7 @@ static void fill(struct life *life)
     level_begin(state_rows(life->state), LEVEL_NEWEST);
     struct apply apply = apply_args(life, operation_lease_session, &session);
     life->origin = number_of(&apply, "lease");
+    run(life, "history.put keep=0s");
     run(life, "queue.put queue=bulk retain_max=%u", TIMES);
     for (uint64_t i = 0; i < TIMES; i++) { /* From now on, each completion deletes an older task. */
         enqueue(life, i);

@@ -13,6 +13,7 @@ import time
 import pytest
 
 from tests.support.node import BROKEN, Node, read_answer, until
+from tests.support.short_history import shorten_history
 
 SHIM = os.environ.get("TEST_SHIM")
 SANITIZED = bool(os.environ.get("TEST_SANITIZE"))
@@ -210,6 +211,7 @@ def test_what_is_deleted_makes_room(tmp_path, small_disk):
 
 def delete_much(client):
     """Of what was deleted, watches can still read the newest 64 MiB; more than that is free then."""
+    shorten_history(client)
     value = os.urandom(900_000)
     assert client.request("PUT", "/v1/kv/stays", b"here")[0] == 201
     for number in range(200):

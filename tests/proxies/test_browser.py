@@ -7,6 +7,7 @@ from tests.proxies.conftest import need, site
 from tests.proxies.proxy import Proxy
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
+from tests.support.short_history import shorten_history
 
 pytestmark = pytest.mark.campaign
 
@@ -68,7 +69,8 @@ def test_trimmed_history(browser, node, tmp_path):
     with proxy:
         page = Page(browser, proxy.port)
         page.follows(node)
-    with node.client() as client:
+    with shorten_history(node).client() as client:
+        client.request("PUT", "/v1/kv/app/a", "missed")
         for _ in range(80):
             client.request("PUT", "/v1/kv/big", b"v" * 1_000_000)
     assert not page.told("reset")

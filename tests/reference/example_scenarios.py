@@ -209,6 +209,8 @@ def status(api):
     api.call("lock.acquire", name="deploy", ttl=TTL)
     api.call("lock.break", name="deploy", reason="the worker hangs")
     api.show("journal.list", limit=1)
+    api.show("history.put", keep="1h")
+    api.show("history.get")
     for operation in ("node.health", "node.ready", "node.live", "node.version", "node.metrics", "node.stats", "backup.get"):
         api.show(operation)
 

@@ -49,7 +49,7 @@ NAMED_LIMITS = {
         ("lib/coord/budget.h", "BUDGET_ROWS", "", "Work of a transaction, where inspecting one record counts as 1"),
         ("lib/coord/budget.h", "MOVED_REJECT", "bytes", "Large records that a transaction or a batch of tasks reads and writes"),
         ("lib/coord/watch/watch.h", "WATCH_SCOPES_MAX", "", "Paths and prefixes of one watch"),
-        ("lib/coord/event.h", "EVENT_BYTES_KEPT", "bytes", "Size of the event history; older events are trimmed"),
+        ("lib/coord/event.h", "EVENT_BYTES_KEPT", "bytes", "Size of the event history that is kept regardless of its age"),
     ],
     "Queues and schedules": [
         (P + "queue/queue.h", "QUEUE_MANY_MAX", "", "Tasks that one request enqueues, purges or redrives"),

@@ -2,7 +2,7 @@
 #include "coordd/node/disk/space_recovery.h"
 
 #include "base/memory_share.h"
-#include "coord/history/history_trim.h"
+#include "coord/history/history.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/lease/lease.h"

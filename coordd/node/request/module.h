@@ -8,6 +8,7 @@
 #include "coordd/node/request/costs.h"
 #include "coordd/node/request/denied_waits.h"
 #include "coordd/node/request/follower_streams.h"
+#include "coordd/node/request/history_care.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
@@ -32,6 +33,7 @@ struct request_module {
     struct costs costs;
     struct postponed postponed;
     struct authorization authorization;
+    struct history_care history_care;
     struct denied_waits denied_waits;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;

@@ -145,6 +145,7 @@ static void serve_call(struct node *node, const struct queued_read *read)
     struct answer answer;
     if (!read->confirmed) call->response.age_ms = age_ms(node);
     query(node, read, &apply);
+    history_care_reading(node, apply.continues_at);
     if (watches_keep(node->watches, call, &apply, &answer)) return;
     if (read->confirmed)
         pending_reply(node->pending, call, &answer, node->apply.index);

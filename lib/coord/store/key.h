@@ -30,6 +30,8 @@ enum key_kind {
     KEY_LOCK_KEPT = 'F',       /* eviction index of locks */
     KEY_LOCK_MANY = 'M',       /* index of the request -> lock_many: a wait for several locks */
     KEY_EVENT = 'e',           /* index -> the events of that entry (event.h) */
+    KEY_HISTORY = '>',         /* (none) -> retention; revision -> end of its pin (history/retention.h) */
+    KEY_DROPPED = '~',         /* (none) -> the paths of dropped events (history/dropped.h) */
     KEY_ELECTION = 'E',        /* name -> election_row */
     KEY_CANDIDATE = 'C',       /* name 0, queue position -> candidate_row */
     KEY_ELECTION_KEPT = 'G',   /* eviction index of elections */
@@ -37,6 +39,7 @@ enum key_kind {
     KEY_KEY_DELETED = 'x',     /* deleted KV key -> its newest kv_version, for the history */
     KEY_VERSION = 'v',         /* index, KV key -> kv_version with the value */
     KEY_SPACE = 'K',           /* (none) -> kv_space: the dense revision */
+    KEY_COUNT = '=',           /* tier, KV key -> the number of keys in that bucket (kv/kv_count.h) */
     KEY_COMPACTED = '<',       /* (none) -> the revision of the last etcd compaction */
     KEY_LEASE_KEYS = 'n',      /* lease -> number of its KV keys, if more than one */
     KEY_DELETION = ';',        /* index -> deletion: a large range that is being deleted */

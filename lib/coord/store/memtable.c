@@ -3,7 +3,7 @@
 #include "base/memory.h"
 
 /* CAPACITY_STEP is the alignment of the arena, so the rounded size of an allocation is usable. */
-enum { CAPACITY_STEP = 16, SLOTS_MIN = 64 };
+enum { GROWING_MAX = 32 * 1024, CAPACITY_STEP = 16, SLOTS_MIN = 64 };
 
 /* --- the hash table --- */
 
@@ -144,7 +144,12 @@ void memtable_set(struct memtable *table, struct buffered *row, struct slice val
         link_last(&table->kinds[row->key[0]], row);
         row->deleted = false;
     }
-    if (value.size > row->capacity) {
+    if (value.size > row->capacity && row->capacity && value.size <= GROWING_MAX) {
+        /* A row that grows, such as the newest block of the history, must not leave a copy for each step. */
+        row->capacity = (uint32_t)round_capacity(2 * value.size);
+        row->value = memcpy(arena_alloc(&table->arena, row->capacity), value.data, value.size);
+        table->bytes += row->capacity;
+    } else if (value.size > row->capacity) {
         row->capacity = (uint32_t)round_capacity(value.size);
         // NOLINTNEXTLINE(performance-no-int-to-ptr): arena_alloc would zero the copy first
         row->value = (uint8_t *)(uintptr_t)arena_copy(&table->arena, value).data;

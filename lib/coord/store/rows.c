@@ -8,7 +8,8 @@ static uint64_t mix(uint64_t hash, struct slice bytes)
 {
     uint64_t word = 0;
     size_t at = 0;
-    for (; bytes.size - at >= 8; at += 8) {
+#pragma GCC unroll 4
+    for (; at + 8 <= bytes.size; at += 8) {
         memcpy(&word, bytes.data + at, 8); /* little-endian machines only, as the build checks */
         hash = (hash ^ word) * 0x9e3779b97f4a7c15u;
         hash ^= hash >> 29;

@@ -4,7 +4,6 @@
 #include "coord/watch/watch.h"
 
 #include "base/check.h"
-#include "coord/history/history_trim.h"
 #include "coord/apply.h"
 #include "coord/event.h"
 #include "coord/legacy/details.h"
@@ -415,13 +414,6 @@ static const struct operation operations[] = {
      .watch = watch_keys,
      .about = "Streams changes to a range of keys for the etcd API.",
      .outcomes = "ok revision_gone"},
-    {.code = HISTORY_TRIM_CODE,
-     .name = "history.trim",
-     .level = HISTORY_TRIM_LEVEL,
-     .kind = OPERATION_COMMAND,
-     .args = &history_trim_record,
-     .apply = history_trim,
-     .about = "Removes the oldest events and key versions, to free space on a full disk."},
     {.code = 125,
      .name = "wait",
      .may = MAY_PARTS,

@@ -1,6 +1,7 @@
 // links: lib support
 /* Elections in numbers: many that one entry decides, long queues, and the forgetting of idle ones. */
 #include "coord/primitive/election/election.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/bare_world.h"
 
 #include <stdio.h>
@@ -154,12 +155,11 @@ static void those_held_at_once_are_forgotten_when_they_become_idle(void **state)
         RUN(world, OUTCOME_OK, "election.resign", "name", name, "token", token);
     }
     world_check(world);
-    /* Each had an election, its place in the index, a lease with an attachment, and told one event; the end
-     * told another. */
+    /* Each had an election, its place in the index, and a lease with an attachment. */
     size_t each = (held - before) / (ELECTION_KEPT_MAX + 3000);
-    assert_int_equal(each, 5);
+    assert_int_equal(each, 4);
     assert_true(rows_memory_count(world->rows) <=
-                2 * ELECTION_KEPT_MAX + 2 * (ELECTION_KEPT_MAX + 3000) + 10);
+                2 * ELECTION_KEPT_MAX + rows_of_kind(world->rows, KEY_EVENT) + 10);
 }
 
 int main(void)

@@ -5,6 +5,7 @@
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/store/undo.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -142,6 +143,12 @@ static size_t count(const struct event *event)
     return count;
 }
 
+static size_t stored(struct coord_world *world)
+{
+    return rows_memory_count(world->rows) - rows_of_kind(world->rows, KEY_HISTORY) -
+           rows_of_kind(world->rows, KEY_DROPPED);
+}
+
 /* --- parts --- */
 
 static void tell_many(struct coord_world *world, size_t many, uint64_t extra_bytes)
@@ -161,7 +168,7 @@ static void an_entry_that_tells_much_has_parts(void **state)
     struct coord_world *world = *state;
     tell_one(world, "/guards/before", "x", 0);
     tell_many(world, 3000, 0); /* about 750 KB: three rows */
-    assert_int_equal(rows_memory_count(world->rows), 1 + 3);
+    assert_int_equal(stored(world), 1 + 3);
     tell_one(world, "/guards/after", "x", 0);
     const struct event *event = next(world, 8);
     assert_int_equal(count(event), 3000);
@@ -176,6 +183,7 @@ static void an_entry_that_tells_much_has_parts(void **state)
 static void a_part_is_not_the_entry(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     tell_many(world, 3000, 0);
     struct slice key, value;
     uint64_t first_total = 0, total = 0;
@@ -195,43 +203,46 @@ static void a_part_is_not_the_entry(void **state)
 static void the_history_is_trimmed_by_size(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     for (uint64_t i = 0; i < KEPT_MIB - 1; i++) tell_one(world, "/guards/a", "x", MIB);
     assert_int_equal(events_floor(world->rows), 0);
-    assert_int_equal(rows_memory_count(world->rows), KEPT_MIB - 1);
+    assert_int_equal(stored(world), KEPT_MIB - 1);
     for (int i = 0; i < 10; i++) {
         tell_one(world, "/guards/a", "x", MIB);
-        assert_true(rows_memory_count(world->rows) <= KEPT_MIB);
+        assert_true(stored(world) <= KEPT_MIB);
         uint64_t floor = events_floor(world->rows);
         if (!floor) continue;
         assert_int_equal(floor, next(world, 0)->revision - 1);
         is(next(world, floor), floor + 1, "/guards/a", "x");
     }
-    assert_int_equal(events_floor(world->rows), world->index - rows_memory_count(world->rows));
+    assert_int_equal(events_floor(world->rows), world->index - stored(world));
 }
 
 /* A prefix of many large values is deleted: no entry pays for it alone, and nobody has to write for it. */
 static void what_is_far_too_much_is_deferred(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     for (uint64_t i = 0; i < KEPT_MIB; i++) tell_one(world, "/guards/a", "x", MIB);
-    size_t before = rows_memory_count(world->rows), entries = 0;
+    size_t before = stored(world), entries = 0;
     tell_one(world, "/guards/b", "x", 20 * MIB);
-    assert_in_range(before + 2 /* the event, the deferred work */ - rows_memory_count(world->rows), 1, 2);
+    assert_in_range(before + 2 /* the event, the deferred work */ - stored(world), 1, 2);
     for (; coord_has_deferred(world->rows); entries++) {
-        before = rows_memory_count(world->rows);
+        before = stored(world);
         coord_world_do(world, "pulse", "{}");
-        assert_true(before - rows_memory_count(world->rows) <= 3);
+        assert_true(before - stored(world) <= 3);
     }
     assert_in_range(entries, 9, 20);
-    assert_in_range(rows_memory_count(world->rows), KEPT_MIB - 20, KEPT_MIB - 18);
+    assert_in_range(stored(world), KEPT_MIB - 20, KEPT_MIB - 18);
     coord_world_do(world, "pulse", "{}"); /* what is kept stays */
-    assert_in_range(rows_memory_count(world->rows), KEPT_MIB - 20, KEPT_MIB - 18);
+    assert_in_range(stored(world), KEPT_MIB - 20, KEPT_MIB - 18);
 }
 
 /* Else what was deleted at once would take its room until somebody writes, who may not for want of room. */
 static void the_newest_entry_is_trimmed_by_deferred_work(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     for (uint64_t i = 0; i < 10; i++) tell_one(world, "/guards/a", "x", MIB);
     tell_many(world, 300, MIB);
     uint64_t newest = world->index;
@@ -241,7 +252,7 @@ static void the_newest_entry_is_trimmed_by_deferred_work(void **state)
     world->time_ms = coord_timer_ms(world->rows);
     coord_world_do(world, "due", "{}");
     while (coord_has_deferred(world->rows)) coord_world_do(world, "pulse", "{}");
-    assert_int_equal(rows_memory_count(world->rows), KEPT_MIB);
+    assert_int_equal(stored(world), KEPT_MIB);
     assert_int_equal(events_floor(world->rows), newest); /* who lacks a part lacks all of it */
 }
 
@@ -259,6 +270,7 @@ static void a_very_large_entry_has_no_grace_period_below_level_6(void **state)
 static void the_grace_period_ends_when_a_whole_history_follows(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     tell_many(world, 300, MIB);
     uint64_t large = world->index;
     for (uint64_t i = 1; i < KEPT_MIB; i++) tell_one(world, "/guards/a", "x", MIB);
@@ -273,11 +285,11 @@ static void at_level_1_it_goes_by_and_by(void **state)
     struct coord_world *world = *state;
     level_begin(world->rows, 1);
     tell_many(world, 300, MIB);
-    size_t left = rows_memory_count(world->rows), entries = 0;
+    size_t left = stored(world), entries = 0;
     assert_int_equal(left, 300);
     for (; left > KEPT_MIB; entries++) {
         tell_one(world, "/guards/a", "x", MIB);
-        size_t now = rows_memory_count(world->rows);
+        size_t now = stored(world);
         assert_true(now <= left && left + 1 - now <= 18);
         left = now;
     }
@@ -287,7 +299,8 @@ static void at_level_1_it_goes_by_and_by(void **state)
 static void the_floor_is_the_last_that_went(void **state)
 {
     struct coord_world *world = *state;
-    tell_one(world, "/guards/a", "x", 0); /* 8 */
+    shorten_history(world->rows);
+    tell_one(world, "/guards/a", "x", MIB); /* 8 */
     world->index += 5;
     tell_one(world, "/guards/b", "x", 0); /* 14 */
     world->index += 5;
@@ -299,9 +312,10 @@ static void the_floor_is_the_last_that_went(void **state)
 static void the_newest_entry_stays(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     tell_one(world, "/guards/a", "x", 0);
     tell_one(world, "/guards/b", "x", 3ull * EVENT_BYTES_KEPT);
-    assert_int_equal(rows_memory_count(world->rows), 1);
+    assert_int_equal(stored(world), 1);
     is(next(world, 8), 9, "/guards/b", "x");
     assert_int_equal(events_floor(world->rows), 8);
     tell_many(world, 3000, MIB); /* all its parts, too */
@@ -313,14 +327,14 @@ static void the_newest_entry_stays(void **state)
 static void rows_kept_for_an_event_go_with_it(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     assert_int_equal(coord_world_do(world, "kv.put", "{\"key\":\"k\",\"value\":\"1\"}"), OUTCOME_CREATED);
     assert_int_equal(coord_world_do(world, "kv.put", "{\"key\":\"k\",\"value\":\"2\"}"), OUTCOME_OK);
     assert_int_equal(coord_world_do(world, "kv.delete", "{\"key\":\"k\"}"), OUTCOME_OK);
     assert_int_equal(coord_world_ask(world, "kv.get", "{\"key\":\"k\",\"at\":8}"), OUTCOME_OK);
-    size_t before = rows_memory_count(world->rows);
+    size_t before = stored(world);
     tell_one(world, "/guards/big", "x", EVENT_BYTES_KEPT); /* drives the three out */
-    assert_int_equal(rows_memory_count(world->rows),
-                     before - 3 /* events */ - 3 /* versions */ - 1 /* key */ + 1);
+    assert_int_equal(stored(world), before - 1 /* block */ - 3 /* versions */ - 1 /* key */ + 1);
     assert_int_equal(coord_world_ask(world, "kv.get", "{\"key\":\"k\",\"at\":8}"), OUTCOME_REVISION_GONE);
     coord_check(world->rows, &world->arena);
 }
@@ -328,6 +342,7 @@ static void rows_kept_for_an_event_go_with_it(void **state)
 static void a_new_cluster_has_a_history_of_its_own(void **state)
 {
     struct coord_world *world = *state;
+    shorten_history(world->rows);
     struct apply apply;
     for (int i = 0; i < 3; i++)
         assert_true(coord_world_do(world, "kv.put", "{\"key\":\"k\",\"value\":\"1\"}") <= OUTCOME_CREATED);

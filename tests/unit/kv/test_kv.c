@@ -10,6 +10,7 @@ static uint64_t kept_bytes = 64u * 1024 * 1024;
 #include "coord/coord.h"
 #include "coord/primitive/kv/kv.h"
 #include "tests/support/rows_memory.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/kv/kv_arguments.h"
 
@@ -301,6 +302,7 @@ static void push_out(void)
 {
     struct slice value = slice_of(arena_alloc(&arena, 16384), 16384);
     kept_bytes = 1;
+    shorten_history(rows);
     for (int i = 0; i < 2; i++) {
         struct args args = put_args(SLICE("zz"), value);
         run(&args);

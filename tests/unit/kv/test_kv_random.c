@@ -15,6 +15,7 @@ static uint64_t kept_bytes, looks_max;
 #include "coord/coord.h"
 #include "coord/primitive/kv/kv.h"
 #include "tests/support/rows_memory.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/kv/kv_model.h"
 
@@ -646,6 +647,7 @@ static void keys_are_what_a_list_of_changes_says(void **unused)
         kept_bytes = kept[seed % (sizeof kept / sizeof *kept)];
         looks_max = draw(2) ? 1 + draw(4) : 1000;
         rows = rows_memory_begun();
+        shorten_history(rows);
         model = (struct model){.dense = 1};
         floor_before = 0;
         now_ms = 1000000;

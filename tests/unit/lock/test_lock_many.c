@@ -2,6 +2,7 @@
 /* Locks in numbers: many grants in one entry, and the forgetting of idle locks. */
 #include "coord/event.h"
 #include "coord/primitive/lock/lock.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/bare_world.h"
 
 #include <stdio.h>
@@ -12,15 +13,7 @@
 /* Rows but for those of the history. */
 static size_t rows_of_locks(struct world *world)
 {
-    size_t count = rows_memory_count(world->rows);
-    for (uint64_t after = 0; after < world->index; after++) {
-        struct event *event = events_next(world->rows, &world->arena, after);
-        if (!event) break;
-        after = event->revision - 1;
-        count--;
-        arena_reset(&world->arena);
-    }
-    return count;
+    return rows_memory_count(world->rows) - rows_of_kind(world->rows, KEY_EVENT);
 }
 
 /* A lease that holds thousands of locks ends: each has a waiter that needs a lease of its own. */

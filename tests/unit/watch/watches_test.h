@@ -10,6 +10,7 @@
 #include "coord/coord.h"
 #include "coord/watch/watch.h"
 #include "tests/support/rows_memory.h"
+#include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>
@@ -242,6 +243,7 @@ static inline int open_world(void **state)
 {
     struct world *world = memory_new(sizeof *world);
     world->rows = rows_memory_begun();
+    shorten_history(world->rows);
     world->pending = pending_new();
     world->leases = lease_clock_new(100);
     pending_clock(world->pending, world->leases, 1000);

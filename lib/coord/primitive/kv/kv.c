@@ -7,6 +7,7 @@
 #include "coord/level.h"
 #include "coord/legacy/details.h"
 #include "coord/object/object.h"
+#include "coord/primitive/kv/kv_count.h"
 #include "coord/txn/txn.h"
 
 /* --- put --- */
@@ -497,6 +498,8 @@ const struct primitive kv_primitive = {
     .event_count = KV_EVENTS,
     .event_read = kv_event_read,
     .event_gone = kv_event_gone,
+    .deferred = kv_count_build,
+    .level_raised = kv_count_begin,
     .conditions = conditions,
     .check = kv_check,
 };

@@ -2,6 +2,7 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
+#include "coord/primitive/kv/kv_count.h"
 
 static bool agree(const struct kv_version *a, const struct kv_version *b)
 {
@@ -140,5 +141,6 @@ void kv_check(struct rows *rows, struct arena *arena)
     check_keys(&apply, KEY_KEY_DELETED, &versions, &attached);
     CHECK(check_space(&apply, keys) == versions);
     check_attachments(&apply, attached);
+    kv_count_check(rows);
     kv_guard_check(rows, arena);
 }

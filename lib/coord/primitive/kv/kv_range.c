@@ -274,6 +274,8 @@ void kv_range(struct apply *apply, const void *arguments)
         result->keys = selected_items(apply, &selection);
         result->more = !args->count_only && result->matched > result->keys.count;
         result->revision = args->at ? args->at : apply->index;
+        if (result->cursor.size || (result->more && args->order == KV_ORDER_KEY))
+            apply->continues_at = result->revision;
         apply_answer(apply, OUTCOME_OK, &kv_range_record, result);
     }
     buffer_free(&selection.memory);
@@ -293,7 +295,7 @@ uint64_t kv_compaction_mark(struct rows *rows)
     return rows_number(rows, key_slice(&key));
 }
 
-/* The history is trimmed by its size alone, so a mark below its floor is as valid as any other. */
+/* The history is trimmed regardless of the mark, so a mark below its floor is as valid as any other. */
 void kv_compact(struct apply *apply, const void *arguments)
 {
     const struct kv_compact_args *args = arguments;

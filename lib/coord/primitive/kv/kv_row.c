@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
+#include "coord/primitive/kv/kv_count.h"
 
 enum { ROW_BYTES = 64 /* of a version's row beside key and value, about */ };
 
@@ -186,6 +187,7 @@ void kv_write(struct apply *apply, struct slice key, const struct kv_version *ol
     else if (old)
         link_back(apply, key, old, made);
     put_both(apply, key, old, made);
+    if (created) kv_count_created(apply, key);
     kv_tell_put(apply, key, made->before, old ? row_bytes(key, old) : 0);
 }
 
@@ -208,11 +210,13 @@ static void erase(struct apply *apply, struct slice key, const struct kv_version
 void kv_erase(struct apply *apply, struct slice key, const struct kv_version *old, uint64_t reason)
 {
     erase(apply, key, old, reason, advance(apply, 0, 1));
+    kv_count_deleted(apply, &(struct kv_found){.key = key});
 }
 
 void kv_delete_all(struct apply *apply, const struct kv_found *found, uint64_t count)
 {
     uint64_t space_revision = count ? advance(apply, 0, count) : 0;
+    kv_count_deleted(apply, found);
     for (; found; found = found->link.next) {
         if (found->version.lease) kv_detach(apply, found->key, found->version.lease);
         erase(apply, found->key, &found->version, KV_END_DELETED, space_revision);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/primitive/kv/kv_count.h"
 
 enum {
     LIST_DEFAULT = 100,
@@ -175,7 +176,7 @@ static const struct field list_args_fields[] = {
     FIELD(7, BOOL, list_args, keys_only, "keys_only", .about = "Omit the values."),
     FIELD(8, BOOL, list_args, count_only, "count_only",
           .about =
-              "Return only `count`. One request counts up to 50,000 items; continue with `cursor` for more."),
+              "Return only `count`. If the response has a `cursor`, continue with it and add up the counts."),
     FIELD(9, BYTES, list_args, separator, "separator", .max = SEPARATOR_MAX, .level = 5,
           .about = "List one level of a key tree. Keys that contain this string after `prefix` are grouped, "
                    "and each group is returned once in `prefixes`."),
@@ -360,13 +361,18 @@ void kv_list(struct apply *apply, const void *arguments)
     struct kv_version version;
     struct slice name;
     result->revision = at == KV_NEWEST ? apply->index : at;
-    if (args->count_only)
-        while (next_item(apply, &listing, &name, &version)) result->count++;
-    else
+    bool counts_all =
+        !args->separator.size &&
+        (!apply->restricted || identity_may(access_identity(apply), MAY_READ,
+                                            access_path(apply->arena, "/kv/", args->prefix), true));
+    if (!args->count_only)
         collect(apply, &listing, result);
+    else if (!counts_all || !kv_count(apply, &listing.scan, &result->count))
+        while (next_item(apply, &listing, &name, &version)) result->count++;
     if (!listing.looks && !result->cursor.size)
         result->cursor = arena_copy(apply->arena, listing.group.size ? long_key_slice(&listing.group)
                                                                      : kv_scan_last(&listing.scan));
     result->more = result->cursor.size > 0;
+    if (result->more) apply->continues_at = result->revision;
     apply_answer(apply, OUTCOME_OK, &kv_list_record, result);
 }

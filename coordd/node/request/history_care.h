@@ -1,0 +1,21 @@
+/* Proposes what this node needs of the history (lib/coord/history/README.md): a limit if its disk runs low,
+ * and pins for the revisions that its clients are reading. It also publishes the history's metrics. */
+#ifndef COORDD_NODE_REQUEST_HISTORY_CARE_H
+#define COORDD_NODE_REQUEST_HISTORY_CARE_H
+
+#include <stdint.h>
+
+struct node;
+
+/* A struct of zeroes is ready for use. */
+struct history_care {
+    uint64_t checked_ms;
+    uint64_t reading;     /* The lowest revision of the unfinished reads since the last check, or 0. */
+    uint64_t proposed_at; /* The applied index when a command was last proposed. */
+};
+
+/* A client has read a part of a range at this revision. 0 is ignored. */
+void history_care_reading(struct node *node, uint64_t revision);
+void history_care_tick(struct node *node);
+
+#endif

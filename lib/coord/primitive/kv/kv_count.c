@@ -1,0 +1,239 @@
+#include "coord/primitive/kv/kv_count.h"
+
+#include "base/check.h"
+#include "coord/budget.h"
+
+#ifndef KV_BUCKET_KEYS /* Tests set lower limits. */
+#define KV_BUCKET_KEYS 256
+#define KV_TIER_FACTOR 64
+#endif
+enum {
+    KEYS_TIER = 0,
+    TOP_TIER = 2,
+    INDEXED_KEYS_MIN = 4 * KV_BUCKET_KEYS,
+    BUILT_PER_ENTRY = 4 * KV_BUCKET_KEYS
+};
+
+static const uint8_t progress_key[] = {KEY_COUNT};
+
+/* --- buckets --- */
+
+/* In KEYS_TIER, each key is a bucket by itself. `first` is valid until the rows change. */
+struct bucket {
+    struct slice first;
+    uint64_t count;
+};
+
+enum where { BEFORE, AT_OR_BEFORE, AT_OR_AFTER, AFTER };
+
+static uint64_t capacity(unsigned tier)
+{
+    return tier == TOP_TIER ? (uint64_t)KV_BUCKET_KEYS * KV_TIER_FACTOR : KV_BUCKET_KEYS;
+}
+
+static bool find(struct rows *rows, unsigned tier, enum where where, struct slice key, struct bucket *bucket)
+{
+    uint8_t from[KV_KEY_MAX + 8];
+    size_t head = tier == KEYS_TIER ? 1 : 2, size = head + key.size;
+    struct slice found, value;
+    CHECK(size < sizeof from);
+    from[0] = tier == KEYS_TIER ? KEY_KEY : KEY_COUNT;
+    from[1] = (uint8_t)tier;
+    if (key.size) memcpy(from + head, key.data, key.size);
+    if (where == AT_OR_BEFORE || where == AFTER) from[size++] = 0;
+    if (!(where >= AT_OR_AFTER ? rows_seek : rows_seek_back)(rows, slice_of(from, size), &found, &value) ||
+        !slice_starts_with(found, slice_of(from, head)))
+        return false;
+    *bucket = (struct bucket){slice_skip(found, head), 1};
+    CHECK(tier == KEYS_TIER || take_u64le(&value, &bucket->count));
+    return true;
+}
+
+/* An empty bucket is removed, except for the first one, whose first key is empty. */
+static void store(struct rows *rows, unsigned tier, struct slice first, uint64_t count)
+{
+    uint8_t key[KV_KEY_MAX + 2];
+    key[0] = KEY_COUNT;
+    key[1] = (uint8_t)tier;
+    if (first.size) memcpy(key + 2, first.data, first.size);
+    if (count || !first.size)
+        rows_put(rows, slice_of(key, first.size + 2), slice_of(&count, sizeof count));
+    else
+        rows_delete(rows, slice_of(key, first.size + 2));
+}
+
+/* --- counting --- */
+
+/* A NULL `to` is above all keys. */
+static bool is_below(struct slice key, const struct slice *to)
+{
+    return !to || slice_compare(key, *to) < 0;
+}
+
+static uint64_t count_between(struct apply *apply, unsigned tier, struct slice from, const struct slice *to)
+{
+    struct bucket bucket, next = {0};
+    bool more = find(apply->rows, tier, AT_OR_AFTER, from, &next) && is_below(next.first, to);
+    uint64_t count = tier == KEYS_TIER ? 0 : count_between(apply, tier - 1, from, more ? &next.first : to);
+    while (more) {
+        bucket = next;
+        budget_spend(apply, 1);
+        more = find(apply->rows, tier, AFTER, bucket.first, &next) && is_below(next.first, to);
+        count += more || tier == KEYS_TIER ? bucket.count : count_between(apply, tier - 1, bucket.first, to);
+    }
+    return count;
+}
+
+bool kv_count(struct apply *apply, const struct kv_scan *scan, uint64_t *count)
+{
+    struct slice progress, next = slice_of(scan->next.bytes + 1, scan->next.size - 1);
+    if (!rows_get(apply->rows, slice_of(progress_key, 1), &progress) || progress.size ||
+        scan->at < kv_space(apply).revision)
+        return false;
+    *count = scan->reverse ? count_between(apply, TOP_TIER, scan->to, &next)
+                           : count_between(apply, TOP_TIER, next, scan->endless ? NULL : &scan->to);
+    return true;
+}
+
+/* --- changes --- */
+
+/* Divides a bucket at a bucket of the tier below. That work is rare, and is not charged to a transaction. */
+static void split(struct apply *apply, unsigned tier, struct bucket bucket)
+{
+    struct slice first = arena_copy(apply->arena, bucket.first);
+    struct bucket middle;
+    CHECK(find(apply->rows, tier - 1, AT_OR_AFTER, first, &middle));
+    for (uint64_t passed = 0; passed < bucket.count / 2;) {
+        passed += middle.count;
+        CHECK(find(apply->rows, tier - 1, AFTER, middle.first, &middle));
+    }
+    uint64_t lower = count_between(&(struct apply){.rows = apply->rows}, tier - 1, first, &middle.first);
+    store(apply->rows, tier, middle.first, bucket.count - lower);
+    store(apply->rows, tier, first, lower);
+}
+
+static void add(struct apply *apply, struct slice key)
+{
+    for (unsigned tier = 1; tier <= TOP_TIER; tier++) {
+        struct bucket bucket;
+        CHECK(find(apply->rows, tier, AT_OR_BEFORE, key, &bucket));
+        if (++bucket.count > capacity(tier))
+            split(apply, tier, bucket);
+        else
+            store(apply->rows, tier, bucket.first, bucket.count);
+    }
+}
+
+/* Stores a bucket that has shrunk, and merges it with its neighbors while the result is at most half full. */
+static void shrink(struct apply *apply, unsigned tier, struct bucket bucket)
+{
+    uint8_t first[KV_KEY_MAX];
+    struct bucket other;
+    uint64_t half = capacity(tier) / 2;
+    bool small = bucket.count <= half / 2;
+    bucket.first.data = memcpy(first, bucket.first.data, bucket.first.size);
+    if (small && find(apply->rows, tier, AFTER, bucket.first, &other) && bucket.count + other.count <= half) {
+        bucket.count += other.count;
+        store(apply->rows, tier, other.first, 0);
+    }
+    if (small && find(apply->rows, tier, BEFORE, bucket.first, &other) &&
+        bucket.count + other.count <= half) {
+        store(apply->rows, tier, other.first, bucket.count + other.count);
+        bucket.count = 0;
+    }
+    store(apply->rows, tier, bucket.first, bucket.count);
+}
+
+static bool is_indexed(struct rows *rows, struct slice key)
+{
+    struct slice progress;
+    return rows_get(rows, slice_of(progress_key, 1), &progress) &&
+           (!progress.size || slice_compare(key, slice_skip(progress, 1)) < 0);
+}
+
+void kv_count_created(struct apply *apply, struct slice key)
+{
+    if (is_indexed(apply->rows, key))
+        add(apply, key);
+    else
+        kv_count_begin(apply);
+}
+
+/* Subtracts the leading keys of the list that are in one bucket, and returns the rest of the list. */
+static const struct kv_found *subtract(struct apply *apply, unsigned tier, const struct kv_found *found)
+{
+    struct bucket bucket, next;
+    if (!is_indexed(apply->rows, found->key)) return found->link.next;
+    CHECK(find(apply->rows, tier, AT_OR_BEFORE, found->key, &bucket));
+    const struct slice *end =
+        found->link.next && find(apply->rows, tier, AFTER, found->key, &next) ? &next.first : NULL;
+    for (; found && !is_below(found->key, &bucket.first) && is_below(found->key, end);
+         found = found->link.next)
+        bucket.count -= is_indexed(apply->rows, found->key);
+    shrink(apply, tier, bucket);
+    return found;
+}
+
+void kv_count_deleted(struct apply *apply, const struct kv_found *found)
+{
+    for (unsigned tier = 1; tier <= TOP_TIER; tier++)
+        for (const struct kv_found *rest = found; rest;) rest = subtract(apply, tier, rest);
+}
+
+/* --- building --- */
+
+static void continue_at(struct apply *apply, struct slice key)
+{
+    struct buffer progress = {0};
+    buffer_add_byte(&progress, 1);
+    buffer_add_slice(&progress, key);
+    rows_put(apply->rows, slice_of(progress_key, 1), buffer_slice(&progress));
+    buffer_free(&progress);
+    work_defer(apply, KV_CODE, (struct slice){0});
+}
+
+void kv_count_begin(struct apply *apply)
+{
+    struct slice progress;
+    if (!rule_holds(apply, RULE_KEYS_COUNTED) ||
+        rows_get(apply->rows, slice_of(progress_key, 1), &progress) ||
+        kv_space(apply).keys < INDEXED_KEYS_MIN)
+        return;
+    for (unsigned tier = 1; tier <= TOP_TIER; tier++) store(apply->rows, tier, (struct slice){0}, 0);
+    continue_at(apply, (struct slice){0});
+}
+
+void kv_count_build(struct apply *apply, struct slice tag)
+{
+    struct slice progress;
+    struct bucket key;
+    (void)tag;
+    CHECK(rows_get(apply->rows, slice_of(progress_key, 1), &progress) && progress.size);
+    bool more = find(apply->rows, KEYS_TIER, AT_OR_AFTER, slice_skip(progress, 1), &key);
+    for (size_t built = 0; more && built < BUILT_PER_ENTRY; built++) {
+        struct slice copy = arena_copy(apply->arena, key.first);
+        add(apply, copy);
+        more = find(apply->rows, KEYS_TIER, AFTER, copy, &key);
+    }
+    if (more)
+        continue_at(apply, key.first);
+    else
+        rows_put(apply->rows, slice_of(progress_key, 1), (struct slice){0});
+}
+
+void kv_count_check(struct rows *rows)
+{
+    struct slice progress;
+    if (!rows_get(rows, slice_of(progress_key, 1), &progress)) return;
+    struct slice built = slice_skip(progress, progress.size > 0);
+    for (unsigned tier = 1; tier <= TOP_TIER; tier++) {
+        struct bucket bucket, next = {0};
+        CHECK(find(rows, tier, AT_OR_BEFORE, (struct slice){0}, &bucket));
+        for (bool more = true; more; bucket = next) {
+            more = find(rows, tier, AFTER, bucket.first, &next);
+            const struct slice *to = more ? &next.first : progress.size ? &built : NULL;
+            CHECK(bucket.count <= capacity(tier));
+            CHECK(bucket.count == count_between(&(struct apply){.rows = rows}, KEYS_TIER, bucket.first, to));
+        }
+    }
+}
