@@ -110,7 +110,7 @@ static void limit_answer(struct model *model, const struct answer *answer, const
 
 static void limit_event(struct model *model, const struct event *event, uint64_t index)
 {
-    if (strcmp(event->kind->name, "reset") != 0) return;
+    if (strcmp(event->kind->name, "refilled") != 0) return;
     model->taken_to = 0;
     model->reset_index = index;
 }
