@@ -153,6 +153,8 @@ bool memory_fence(const struct memory *memory, struct slice *lock, uint64_t *tok
 struct call *generator_call(const struct memory *memory);
 /* The next page, when the answer was one of several; NULL: it was not. */
 struct call *generator_next_page(const struct call *answered);
+/* In some seeds, replaces the random keys of an issuer.put with valid ones. */
+void give_issuer_keys(struct call *call);
 /* A request to that operation; NULL: no arguments came up that the table allows. */
 struct call *generator_call_to(const struct memory *memory, const struct operation *operation);
 

@@ -320,6 +320,7 @@ struct call *generator_call_to(const struct memory *memory, const struct operati
     call->request.args = arena_alloc(&call->arena, operation->args->size);
     if (arguments_draw(&asker.drawing, operation->args, call->request.args)) {
         make_secret(call);
+        give_issuer_keys(call);
         draw_manner(call);
         return call;
     }
