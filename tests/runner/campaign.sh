@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154
 
 # Each group's tests are dealt out to this many parts. A group needs at least one test for each part.
-declare -A part_counts=([seeds]=5 [bugs]=6 [compute]=1 [nodes]=16 [tsan]=8 [asan]=8 [fuzz]=6 [deploy]=1)
+declare -A part_counts=([seeds]=10 [bugs]=6 [compute]=1 [nodes]=16 [tsan]=8 [asan]=8 [fuzz]=6 [deploy]=1)
 mapfile -t groups < <(printf '%s\n' "${!part_counts[@]}" | sort)
 
 # prepare GROUP installs and builds what the group needs, before the first of its parts.
@@ -78,6 +78,17 @@ complete_part() {
     mv "$reports" "$results/$1"
 }
 
+# Some of the simulator's marks are too rare for one part. Once all seeds have run, this prints those that none has reached.
+unseen_marks() {
+    local part files=()
+    for part in $(parts seeds); do
+        files+=("$results/$part/$part.xml")
+        [ -f "${files[-1]}" ] || return 0
+    done
+    sed -n 's/^marks://p' "${files[@]}" |
+        awk -v RS=';' 'NF {sum[$1] += $2} END {for (mark in sum) if (!sum[mark]) print mark; if (!NR) print "any mark"}'
+}
+
 # report PART... reports on all parts, and returns the exit status for the given ones.
 report() {
     local part result finished=() missing=0 status=0
@@ -92,6 +103,7 @@ report() {
         esac
     done
     [ ${#finished[@]} -eq 0 ] || /usr/bin/python3 -B tests/count.py "${finished[@]}"
+    if unseen_marks | sed 's/^/FAILED: no seed has reached /' | grep . && [[ $* = *seeds-* ]]; then status=1; fi
     [ $missing -eq 0 ] || echo "The campaign is incomplete: $missing of $((missing + ${#finished[@]})) parts have not run."
     return $status
 }

@@ -8,13 +8,14 @@ from tests.support.node import TOP
 
 CAMPAIGN = "bash tests/run.sh campaign"
 COMMIT = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -q --allow-empty -m test"
-COUNTS = {"sim": 5, "mutants": 7, "other": 2, "fuzz": 7, "api": 17}
+COUNTS = {"sim": 10, "mutants": 7, "other": 2, "fuzz": 7, "api": 17}
 
 
 @pytest.fixture(autouse=True)
 def tests(project):
     project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area == 'api' else 'compute'}" for area, count in COUNTS.items()
                         for n in range(1, count + 1) for number, tier in ((n, "campaign"), (f"short{n}", "full"))))
+    project.append("build/sim.10.sh", "echo faults:; echo 'marks: COMMON 1;'")
     assert project.run(f"git init -q && git add . && {COMMIT}")[0] == 0
 
 
@@ -38,8 +39,15 @@ def test_an_interrupted_run_loses_only_the_current_part(project, signal):
     status, output = project.run(f"{CAMPAIGN} --report")
     assert (status, finished(output), project.ran) == (3, {"seeds-1": "ok", "seeds-2": "ok"}, []), output
     status, output = project.run(f"{CAMPAIGN} seeds")
-    assert (status, project.ran) == (0, ["build sim.3", "build sim.4", "build sim.5"])
-    assert "5 passed, 0 failed\nThe campaign is incomplete" in output and re.search(r"deploy-1 +not run", output)
+    assert (status, project.ran) == (0, [f"build sim.{number}" for number in range(3, 11)])
+    assert "10 passed, 0 failed\nThe campaign is incomplete" in output and re.search(r"deploy-1 +not run", output)
+
+
+def test_all_seeds_together_must_reach_every_mark(project):
+    project.append("build/sim.1.sh", "echo faults:; echo 'marks: COMMON 0; RARE 0;'")
+    assert project.run(f"{CAMPAIGN} seeds-1")[0] == 0
+    status, output = project.run(f"{CAMPAIGN} seeds")
+    assert status == 1 and re.findall(r"no seed has reached (.*)", output) == ["RARE"], output
 
 
 def test_a_failure_stays_until_its_part_is_repeated(project):
@@ -75,6 +83,6 @@ def test_a_second_campaign_is_rejected(project):
     assert project.run(f"{CAMPAIGN} seeds-1")[0] == 0 and project.ran == ["build sim.1"]
 
 
-@pytest.mark.parametrize("arguments", ["seeds-6", "seed", "''", "--minutes", "--minutes soon"])
+@pytest.mark.parametrize("arguments", ["seeds-11", "seed", "''", "--minutes", "--minutes soon"])
 def test_bad_arguments_run_nothing(project, arguments):
     assert project.run(f"{CAMPAIGN} {arguments}")[0] == 2 and not project.ran

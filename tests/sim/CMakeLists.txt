@@ -22,13 +22,13 @@ target_link_libraries(sim PRIVATE lib)
 target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c
 
 # The tiers run consecutive ranges of seeds. With -c, clients must have succeeded with every operation,
-# which takes about 500 seeds. A run of 1,000 seeds or more must also have seen every mark.
+# which takes about 500 seeds. The campaign's report checks that its ranges together have seen every mark.
 add_tier_test(sim.first_seeds quick compute CORES 2 $<TARGET_FILE:sim> 1 8 1 2)
 add_tier_test(sim.next_seeds quick compute CORES 2 $<TARGET_FILE:sim> 9 22 1 2)
 add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> -c 31 500 1 2)
 set_tests_properties(sim.seeds PROPERTIES TIMEOUT 3600) # It gets only the processor time that the other tests leave.
-foreach(first RANGE 531 4531 1000)
-  add_tier_test(sim.more_seeds.${first} campaign compute CORES 2 $<TARGET_FILE:sim> -c ${first} 1000 1 2)
+foreach(first RANGE 531 5031 500)
+  add_tier_test(sim.more_seeds.${first} campaign compute CORES 2 $<TARGET_FILE:sim> -c ${first} 500 1 2)
 endforeach()
 add_tier_test(sim.handoffs quick compute $<TARGET_FILE:sim> --handoffs 1 2)
 add_tier_test(sim.largest full compute $<TARGET_FILE:sim> --largest 1 3)
