@@ -265,7 +265,7 @@ static int serve(int argc, char **argv)
         return refuse(&config, error);
     log_configure(config.log_level, config.log_format);
     if (!admin_tokens_read(&config, &admin, error, sizeof error)) return refuse(&config, error);
-    for (const struct config_warning *warning = config.warnings; warning; warning = warning->next)
+    for (const struct config_warning *warning = config.warnings.first; warning; warning = warning->link.next)
         LOG(WARN, "a setting is probably a mistake", {"why", warning->text});
     umask(077);
     limits_size_memory();

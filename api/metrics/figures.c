@@ -36,7 +36,7 @@ void figures_free(struct figures *figures)
 
 void figures_count(struct figures *figures, const struct event *events)
 {
-    for (const struct event *event = events; event; event = event->next)
+    for (const struct event *event = events; event; event = event->link.next)
         for (size_t i = 0; i < KINDS; i++) {
             if (event->primitive->code != kinds[i]->primitive) continue;
             pthread_mutex_lock(&figures->kept[i].mutex);

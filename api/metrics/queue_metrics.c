@@ -51,7 +51,7 @@ static void look_at(struct figures_kept *kept, struct rows *rows, struct queue_c
     uint64_t id;
     apply_begin(&apply, rows, &arena, 0, 0, 0);
     queue_load(&queue, &apply, slice_of(counts->name.name, counts->name.size));
-    struct key from = queue_key_of(KEY_TASK_STATE, queue.name);
+    struct key from = key_named(KEY_TASK_STATE, queue.name);
     key_byte(&from, TASK_READY);
     bool ready = queue_next_id(&apply, &from, from.size, &id) && task_get(&apply, id, &task);
     const struct queue_row *row = &queue.row;

@@ -17,7 +17,6 @@ extern char **environ;
 struct reading {
     struct config *config;
     bool given[CONFIG_ROWS_MAX];
-    const struct config_warning **warnings; /* where the next one goes */
     char *error;
     size_t error_size;
 };
@@ -28,8 +27,7 @@ static void add_warning(struct reading *reading, struct slice text)
 {
     struct config_warning *warning = arena_alloc(&reading->config->texts, sizeof *warning);
     *warning = (struct config_warning){.text = (const char *)text.data};
-    *reading->warnings = warning;
-    reading->warnings = &warning->next;
+    CHAIN_APPEND(&reading->config->warnings, warning, link);
 }
 
 #define WARN(reading, ...) add_warning(reading, arena_printf(&(reading)->config->texts, __VA_ARGS__))
@@ -289,7 +287,6 @@ bool config_read(struct config *config, int argc, char *const *argv, char *error
 {
     struct reading reading = {.config = config, .error = error, .error_size = error_size};
     *config = (struct config){.argc = argc, .argv = argv};
-    reading.warnings = &config->warnings;
     if (!read_flags(&reading, argc, argv) || !read_environment(&reading) || !read_file(&reading))
         return false;
     for (size_t i = 0; i < config_row_count; i++)

@@ -11,9 +11,10 @@
 
 #include "base/arena.h"
 #include "base/buffer.h"
+#include "base/chain.h"
 
 struct config_warning {
-    const struct config_warning *next;
+    CHAIN_LINK(config_warning) link;
     const char *text;
 };
 
@@ -33,8 +34,8 @@ struct config {
 
     int argc; /* The original arguments, kept so that a reload can parse them again. */
     char *const *argv;
-    struct arena texts; /* Owns the strings that do not point into argv or the environment. */
-    const struct config_warning *warnings; /* The caller logs these. */
+    struct arena texts;               /* Owns the strings that do not point into argv or the environment. */
+    CHAIN(, config_warning) warnings; /* The caller logs these. */
 };
 
 /* On failure, returns false with one line for the operator in `error`, and the settings read so far stay

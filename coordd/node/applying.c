@@ -46,8 +46,8 @@ static void handle_node_commands(struct node *node, const struct apply *apply, c
 {
     if (command->operation == operation_lease_session) {
         const struct lease_session_args *args = command->args;
-        CHECK(apply->answers);
-        const struct lease_session_result *result = apply->answers->data;
+        CHECK(apply->answers.first);
+        const struct lease_session_result *result = apply->answers.first->data;
         if (args->node == node->identity.node) session_opened(node, args->nonce, result->lease);
     } else if (command->operation == operation_wait_cancel) {
         pending_cancelled(node->pending, command->args);
@@ -56,7 +56,7 @@ static void handle_node_commands(struct node *node, const struct apply *apply, c
     } else if (command->operation == operation_digest) {
         digests_compare(node, command->args);
     }
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (change->ttl_ms == 0 && change->lease == node->request.session.id) session_end(node);
 }
 
@@ -64,17 +64,17 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
 {
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, apply->index);
-    contacts_apply(node, apply->lease_changes);
+    contacts_apply(node, apply->lease_changes.first);
     jwt_callers_applied(node, apply);
     authorize_explain(node, apply);
     if (node->leader.term) {
         lease_clock_set_backlog(node->leases, node->apply.behind_since_ms);
-        lease_clock_follow(node->leases, apply->lease_changes, node->now_ms);
-        heartbeats_follow(node->heartbeats, node->rows, &node->arena, apply->events, apply->lease_changes,
-                          node->now_ms);
+        lease_clock_follow(node->leases, apply->lease_changes.first, node->now_ms);
+        heartbeats_follow(node->heartbeats, node->rows, &node->arena, apply->events.first,
+                          apply->lease_changes.first, node->now_ms);
     }
-    for (const struct answer *each = apply->answers; each; each = each->next)
-        pending_answer(node->pending, each, apply->index, apply->lease_changes);
+    for (const struct answer *each = apply->answers.first; each; each = each->link.next)
+        pending_answer(node->pending, each, apply->index, apply->lease_changes.first);
     pending_applied(node->pending, apply->index);
     handle_node_commands(node, apply, command);
 }
@@ -111,10 +111,11 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
             proposals_measured(node, command.origin, command.request, ended_us - began_us);
             notify_modules(node, &apply, &command);
             watches_expire(node->watches, time_ms);
-            watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
-            audit_on_expire(&command, apply.events, &node->arena);
+            watches_applied(node->watches, &node->arena, entry->index, apply.events.first,
+                            apply.lease_changes.first);
+            audit_on_expire(&command, apply.events.first, &node->arena);
             if (apply.rights_changed) authorize_refresh(node);
-            if (node->settings.figures) figures_count(node->settings.figures, apply.events);
+            if (node->settings.figures) figures_count(node->settings.figures, apply.events.first);
             entry_time_follow(node, time_ms);
         }
     }

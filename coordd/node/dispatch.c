@@ -191,7 +191,7 @@ static void dispatch_greeting(struct node *node, const struct peer_frame *frame)
 
 void dispatch_frames(struct node *node, const struct peer_frame *frames)
 {
-    for (const struct peer_frame *frame = frames; frame; frame = frame->next) {
+    for (const struct peer_frame *frame = frames; frame; frame = frame->link.next) {
         if (frame->gone)
             leadership_peer_exited(node, frame->from);
         else if (frame->greeting)
@@ -204,6 +204,6 @@ void dispatch_frames(struct node *node, const struct peer_frame *frames)
 
 void dispatch_greetings(struct node *node, const struct peer_frame *frames)
 {
-    for (const struct peer_frame *frame = frames; frame; frame = frame->next)
+    for (const struct peer_frame *frame = frames; frame; frame = frame->link.next)
         if (frame->greeting) dispatch_greeting(node, frame);
 }

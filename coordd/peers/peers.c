@@ -76,7 +76,6 @@ struct peers *peers_open(const struct peers_settings *settings, char *error, siz
                                        .is_taken = is_taken,
                                        .is_client = is_client};
     peers->listen_fd = peers->found_fd = -1;
-    peers->frames_end = &peers->frames;
     if (peers_prepare(peers, error, error_size)) return peers;
     peers_close(peers);
     return NULL;
@@ -201,8 +200,7 @@ static void sweep(struct peers *peers)
 
 static void add_frame(struct peers *peers, struct peer_frame *frame)
 {
-    *peers->frames_end = frame;
-    peers->frames_end = (struct peer_frame **)(uintptr_t)&frame->next;
+    CHAIN_APPEND(&peers->frames, frame, link);
 }
 
 void peers_gone(struct peers *peers, uint64_t node)
@@ -264,9 +262,8 @@ const struct peer_frame *peers_take(struct peers *peers)
     struct arena swap = peers->taken;
     peers->taken = peers->inbox;
     peers->inbox = swap;
-    const struct peer_frame *first = peers->frames;
-    peers->frames = NULL;
-    peers->frames_end = &peers->frames;
+    const struct peer_frame *first = peers->frames.first;
+    peers->frames = (struct peer_frame_chain){0};
     return first;
 }
 
@@ -436,11 +433,11 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
     bool at_once = is_unreported(peers);
     do {
         uint64_t next_ms = tend(peers, now_ms);
-        at_once |= peers->frames != NULL;
+        at_once |= peers->frames.first != NULL;
         if (pass(peers, at_once ? 0 : span(until_ms < next_ms ? until_ms : next_ms, now_ms))) sweep(peers);
         at_once = false;
         now_ms = boottime_ms();
-    } while (!peers->frames && !peers->woken && now_ms < until_ms);
+    } while (!peers->frames.first && !peers->woken && now_ms < until_ms);
 }
 
 /* --- what goes --- */

@@ -11,6 +11,7 @@
 #ifndef COORDD_PEERS_H
 #define COORDD_PEERS_H
 
+#include "base/chain.h"
 #include "base/slice.h"
 #include "raft/raft.h"
 
@@ -114,7 +115,7 @@ void peers_wait(struct peers *peers, uint64_t until_ms);
  *   connections, or that a different process has greeted with the same node ID. A network partition or a
  *   dead machine produces no such notice. */
 struct peer_frame {
-    const struct peer_frame *next;
+    CHAIN_LINK(peer_frame) link;
     /* The sender's node ID. It is authenticated as a node of this cluster, but a shared secret does not
      * prove which node it is. */
     uint64_t from;
@@ -125,6 +126,7 @@ struct peer_frame {
     uint64_t level;             /* in a greeting: the highest level that the sender supports; 0 if unknown */
     struct slice body;
 };
+CHAIN(peer_frame_chain, peer_frame);
 const struct peer_frame *peers_take(struct peers *peers);
 
 /* Queues a frame on a link to node `to`. Returns false and drops the frame if there is no link or its

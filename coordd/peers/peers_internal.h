@@ -80,7 +80,7 @@ struct peers {
     struct target targets[PEERS_TARGETS_MAX];
     size_t target_count;
     struct arena inbox, taken;
-    struct peer_frame *frames, **frames_end;
+    struct peer_frame_chain frames;
     uint64_t complained_ms, uncomplained;
 };
 

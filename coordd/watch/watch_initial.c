@@ -145,7 +145,7 @@ static const struct answer *query(struct watches *watches, const struct watcher 
                 view->time_ms + view->idle_ms);
     apply.caller = &watcher->topic->reader->caller;
     coord_query(&apply, operation, args);
-    return apply.answers;
+    return apply.answers.first;
 }
 
 static bool set_owner(struct setting *setting, const struct list_of_objects *list)

@@ -161,7 +161,7 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
 
 bool watches_keep(struct watches *watches, struct call *call, struct apply *apply, struct answer *answer)
 {
-    *answer = *apply->answers;
+    *answer = *apply->answers.first;
     if (call->work.since_given && answer->outcome == OUTCOME_UNCHANGED)
         answer->outcome = OUTCOME_OK; /* any change */
     bool waits = call->work.operation->watch || call->work.since_given || call_waits_settled(call);
@@ -207,7 +207,7 @@ void polls_wake(struct watches *watches, struct topic *topic)
 
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes)
 {
-    for (; changes; changes = changes->next) {
+    for (; changes; changes = changes->link.next) {
         size_t count;
         if (changes->ttl_ms) continue;
         struct slice path = arena_printf(arena, "/leases/L%llx", (unsigned long long)changes->lease);

@@ -197,7 +197,7 @@ void revision_send_live(struct watches *watches, struct arena *arena, const stru
     uint64_t began_ms = boottime_ms();
     begin(&sending, watches, arena, events->revision, WATCHER_LIVE);
     sending.late = watches->live_spent_ms >= WATCH_LIVE_MS;
-    for (size_t ordinal = 0; events; events = events->next, ordinal++) {
+    for (size_t ordinal = 0; events; events = events->link.next, ordinal++) {
         struct match *match = survey_event(&sending, events->path, ordinal);
         if (match) match->event = events;
     }

@@ -61,6 +61,9 @@
         other_->first = other_->last = NULL;                                                                 \
     } while (0)
 
+/* The first item that was appended since `mark` was the chain's `last`. This evaluates `mark` twice. */
+#define CHAIN_SINCE(chain, mark, link) ((mark) ? (mark)->link.next : (chain)->first)
+
 /* Declares `item` and visits each item in order. The body may remove or free `item`, but no other item. */
 #define CHAIN_EACH(item, chain, link)                                                                        \
     for (__typeof__(*(chain)->first) *item = (chain)->first, *item##_next;                                   \

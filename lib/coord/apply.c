@@ -13,9 +13,6 @@ void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, ui
                             .term = term,
                             .time_ms = time_ms,
                             .level = level_of(rows)};
-    apply->answers_end = &apply->answers;
-    apply->lease_changes_end = &apply->lease_changes;
-    apply->events_end = &apply->events;
 }
 
 static void add_answer(struct apply *apply, struct answer answer)
@@ -26,8 +23,7 @@ static void add_answer(struct apply *apply, struct answer answer)
     }
     struct answer *added = arena_alloc(apply->arena, sizeof *added);
     *added = answer;
-    *apply->answers_end = added;
-    apply->answers_end = &added->next;
+    CHAIN_APPEND(&apply->answers, added, link);
 }
 
 void apply_answer(struct apply *apply, enum outcome outcome, const struct record *shape, const void *data)
@@ -83,8 +79,7 @@ void apply_lease_change(struct apply *apply, uint64_t lease, uint64_t ttl_ms, ui
 {
     struct lease_change *added = arena_alloc(apply->arena, sizeof *added);
     *added = (struct lease_change){.lease = lease, .ttl_ms = ttl_ms, .generation = generation};
-    *apply->lease_changes_end = added;
-    apply->lease_changes_end = &added->next;
+    CHAIN_APPEND(&apply->lease_changes, added, link);
 }
 
 void apply_renews(struct apply *apply, uint64_t lease)

@@ -12,7 +12,7 @@
 #include "coord/object/scratch.h"
 
 struct answer {
-    struct answer *next;
+    CHAIN_LINK(answer) link;
     uint64_t to_index; /* The entry of the request that receives this response. */
     enum outcome outcome;
     const struct record *shape; /* The record type of `data`, or NULL if there is no data. */
@@ -24,7 +24,7 @@ struct answer {
 
 /* A lease that an entry created, touched or ended. The leader's lease clock follows these changes. */
 struct lease_change {
-    struct lease_change *next;
+    CHAIN_LINK(lease_change) link;
     uint64_t lease;
     uint64_t ttl_ms;     /* 0 means that the lease ended. */
     uint64_t generation; /* Increases whenever a logged command touches the lease. */
@@ -44,14 +44,14 @@ struct apply {
     uint64_t level;  /* The cluster feature level at the start of the entry (level.h). */
     uint64_t origin; /* The session lease of the node that has the client's connection, or 0. */
     /* The output of the entry. Each list is in the order of creation. */
-    struct answer *answers, **answers_end;
-    struct lease_change *lease_changes, **lease_changes_end;
-    struct event *events, **events_end; /* The events that this entry emitted (event.h). */
-    bool settled;                       /* Internal: this entry's request has a response or is waiting. */
-    uint64_t deferred_count;            /* Internal: how many pieces of work this entry deferred. */
-    uint64_t lease_count;               /* The number of leases that this entry created. */
-    uint64_t budget_spent;              /* The work that transactions have done in this entry (budget.h). */
-    uint64_t bytes_moved;               /* The bytes that this entry has read and written (budget.h). */
+    CHAIN(answer_chain, answer) answers;
+    CHAIN(lease_change_chain, lease_change) lease_changes;
+    CHAIN(event_chain, event) events; /* The events that this entry emitted (event.h). */
+    bool settled;                     /* Internal: this entry's request has a response or is waiting. */
+    uint64_t deferred_count;          /* Internal: how many pieces of work this entry deferred. */
+    uint64_t lease_count;             /* The number of leases that this entry created. */
+    uint64_t budget_spent;            /* The work that transactions have done in this entry (budget.h). */
+    uint64_t bytes_moved;             /* The bytes that this entry has read and written (budget.h). */
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;
@@ -93,6 +93,9 @@ struct apply {
  * the last entry. */
 void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, uint64_t index, uint64_t term,
                  uint64_t time_ms);
+
+/* Undoes everything since rows_savepoint. `before` is a copy of *apply from that moment. */
+void apply_roll_back(struct apply *apply, const struct apply *before);
 
 /* These functions respond to the current command or query, and apply_answer_to responds to an earlier
  * request that is waiting. `data` must be static or allocated in apply->arena. */

@@ -101,7 +101,7 @@ void coord_query(struct apply *apply, const struct operation *operation, const v
         access_begin(apply, operation);
         operation->apply(apply, args);
     }
-    CHECK(apply->answers);
+    CHECK(apply->answers.first);
 }
 
 void coord_force_new_cluster(struct apply *apply, uint64_t gap)

@@ -79,8 +79,7 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
                             .shape = told->kept,
                             .data = data,
                             .extra_bytes = extra_bytes};
-    *apply->events_end = event;
-    apply->events_end = &event->next;
+    CHAIN_APPEND(&apply->events, event, link);
 }
 
 static void encode(const struct event *event, uint64_t level, struct buffer *out)
@@ -110,36 +109,34 @@ struct event *event_decode(struct arena *arena, struct slice *from)
     return event;
 }
 
-static struct event **decode(struct arena *arena, const struct event_row *row, struct event **end)
+static void decode(struct arena *arena, const struct event_row *row, struct event_chain *events)
 {
     struct slice from = arena_copy(arena, row->events);
     while (from.size) {
         struct event *event = event_decode(arena, &from);
         event->revision = row->index;
         event->time_ms = row->time_ms;
-        *end = event;
-        end = &event->next;
+        CHAIN_APPEND(events, event, link);
     }
-    return end;
 }
 
 void events_complete(struct rows *rows, struct arena *arena, struct event *events)
 {
-    for (struct event *event = events; event; event = event->next)
+    for (struct event *event = events; event; event = event->link.next)
         if (event->primitive->event_read) event->primitive->event_read(rows, arena, event);
 }
 
 struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after)
 {
     struct event_row row;
-    struct event *events = NULL, **end = &events;
+    struct event_chain events = {0};
     if (after == UINT64_MAX || !event_row_from(rows, after + 1, 0, &row)) return NULL;
     for (uint64_t index = row.index; row.index == index;) {
-        end = decode(arena, &row, end);
+        decode(arena, &row, &events);
         if (!event_row_from(rows, index, row.part + 1, &row)) break;
     }
-    events_complete(rows, arena, events);
-    return events;
+    events_complete(rows, arena, events.first);
+    return events.first;
 }
 
 uint64_t events_floor(struct rows *rows)
@@ -166,11 +163,11 @@ static bool leaves_something(struct slice events)
 
 void event_row_drop(struct apply *apply, const struct event_row *row)
 {
-    struct event *events = NULL;
+    struct event_chain events = {0};
     if (leaves_something(row->events)) decode(apply->arena, row, &events);
     struct key key = event_key(row->index, row->part);
     rows_delete(apply->rows, key_slice(&key));
-    for (struct event *event = events; event; event = event->next)
+    CHAIN_EACH (event, &events, link)
         if (event->primitive->event_gone) event->primitive->event_gone(apply, event);
 }
 
@@ -224,7 +221,7 @@ static void put_row(struct apply *apply, const struct event_row *row, struct sli
 
 void events_keep(struct apply *apply)
 {
-    if (!apply->events) return;
+    if (!apply->events.first) return;
     struct event_row row, newest = {0};
     uint8_t room[1024];
     struct buffer events = BUFFER_ON(room);
@@ -232,12 +229,12 @@ void events_keep(struct apply *apply)
     event_row_last(apply->rows, UINT64_MAX, &newest);
     row = (struct event_row){
         .index = apply->index, .total = newest.total, .before = newest.index, .time_ms = apply->time_ms};
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         size_t before = events.size;
         encode(event, apply->level, &events);
         row.total += events.size - before + event->extra_bytes;
         extra_bytes += event->extra_bytes;
-        if (event->next && events.size + extra_bytes < ROW_BYTES) continue;
+        if (event->link.next && events.size + extra_bytes < ROW_BYTES) continue;
         put_row(apply, &row, buffer_slice(&events));
         row.part++;
         row.before = apply->index; /* whoever lacks a part lacks the entry */
@@ -287,9 +284,9 @@ void events_check(struct rows *rows, struct arena *arena)
     while (event_row_from(rows, last.index, first ? 0 : last.part + 1, &row)) {
         CHECK(row.total > last.total && row.before <= row.index);
         if (!first) CHECK(row.before == last.index && (row.index > last.index || row.part == last.part + 1));
-        struct event *events = NULL;
+        struct event_chain events = {0};
         decode(arena, &row, &events);
-        CHECK(events || row.before == row.index);
+        CHECK(events.first || row.before == row.index);
         last = row;
         first = false;
     }

@@ -37,8 +37,8 @@ struct event_kind {
 };
 
 struct event {
-    struct event *next; /* The next event of the same entry. */
-    uint64_t revision;  /* The index of the entry. */
+    CHAIN_LINK(event) link; /* The events of the same entry. */
+    uint64_t revision;      /* The index of the entry. */
     uint64_t time_ms;
     const struct primitive *primitive;
     const struct event_kind *kind;

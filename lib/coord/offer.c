@@ -273,7 +273,7 @@ static bool is_still_valid(const struct apply *apply, uint64_t index, const stru
 void offer_accept_present(struct apply *apply, struct list sessions)
 {
     if (!rule_holds(apply, RULE_OFFERS_CONFIRMED_EARLY)) return;
-    for (struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         if (!answer->offered) continue;
         struct key key = key_numbered(KEY_OFFER, answer->to_index);
         struct offer offer;

@@ -64,7 +64,7 @@ static void join(struct bench *bench, uint64_t number)
     bench->index++;
     begin(bench, &apply);
     coord_apply(&apply, &command);
-    CHECK(apply.answers->outcome == OUTCOME_CREATED);
+    CHECK(apply.answers.first->outcome == OUTCOME_CREATED);
     bench->tokens[number] = bench->index;
     state_set_mark(bench->state, bench->index, 1, 1700000000000);
     arena_reset(&bench->arena);
@@ -111,7 +111,7 @@ static void batch(struct bench *bench, struct slice json, double *parsing, doubl
     operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
     *renewing += now_ms() - from;
     from = now_ms();
-    record_json(apply.answers->shape, apply.answers->data, &(struct json){&out, false});
+    record_json(apply.answers.first->shape, apply.answers.first->data, &(struct json){&out, false});
     *answering += now_ms() - from;
     buffer_free(&out);
     arena_reset(&bench->arena);
@@ -156,8 +156,8 @@ static void suspect_all(struct bench *bench)
         begin(bench, &apply);
         apply.time_ms = command.time_ms;
         coord_apply(&apply, &command);
-        heartbeats_follow(bench->heartbeats, bench->rows, &bench->arena, apply.events, apply.lease_changes,
-                          LATER_MS);
+        heartbeats_follow(bench->heartbeats, bench->rows, &bench->arena, apply.events.first,
+                          apply.lease_changes.first, LATER_MS);
         state_set_mark(bench->state, bench->index, 1, command.time_ms);
         arena_reset(&bench->arena);
         if (now_ms() - from > longest) longest = now_ms() - from;

@@ -110,7 +110,7 @@ __attribute__((format(printf, 2, 3))) static struct apply run(struct life *life,
 
 static uint64_t number_of(const struct apply *apply, const char *name)
 {
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         uint64_t number = answer->shape ? record_number(answer->shape, answer->data, name) : 0;
         if (number) return number;
     }
@@ -138,10 +138,10 @@ static void hand_over(struct life *life, uint64_t i)
     }
     run(life, "lock.acquire name=one wait=60s");
     struct apply apply = run(life, "lock.release name=one token=%llu", (unsigned long long)token);
-    CHECK(apply.answers->next);
+    CHECK(apply.answers.first->link.next);
     token = life->index;
-    struct wait_take_args take = {apply.answers->next->to_index};
-    if (apply.answers->next->offered) apply_args(life, operation_wait_take, &take);
+    struct wait_take_args take = {apply.answers.first->link.next->to_index};
+    if (apply.answers.first->link.next->offered) apply_args(life, operation_wait_take, &take);
 }
 
 static void renewal(struct life *life, uint64_t i)
@@ -178,7 +178,7 @@ static void complete(struct life *life, uint64_t i)
 {
     struct apply apply = run(life, "queue.complete queue=bulk id=%llu token=%llu",
                              (unsigned long long)++life->completed, (unsigned long long)life->tokens[i]);
-    CHECK(apply.answers->outcome == OUTCOME_OK);
+    CHECK(apply.answers.first->outcome == OUTCOME_OK);
 }
 
 /* Runs an operation whose argument `list` has BATCH items. `item` returns the arguments of one item. */
@@ -196,7 +196,7 @@ static void run_batch(struct life *life, const char *name, const char *list, uin
                       item(life, i));
     }
     set_arguments(&setting, SLICE("queue=bulk"));
-    CHECK(apply_args(life, operation, args).events);
+    CHECK(apply_args(life, operation, args).events.first);
 }
 
 static struct slice new_task(struct life *life, uint64_t i)

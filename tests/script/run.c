@@ -73,7 +73,7 @@ static void check_outcome(struct script *script, const struct operation *operati
 static void print_effects(struct script *script, const struct operation *operation, const struct apply *apply)
 {
     bool own = false;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         own |= answer->to_index == apply->index;
         print_answer(script, answer);
         check_outcome(script,
@@ -81,7 +81,7 @@ static void print_effects(struct script *script, const struct operation *operati
                       answer);
     }
     if (!own) buffer_printf(&script->out, "%llu waits\n", (unsigned long long)apply->index);
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next) {
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next) {
         if (change->ttl_ms)
             buffer_printf(&script->out, "lease L%llx lives %llu\n", (unsigned long long)change->lease,
                           (unsigned long long)change->ttl_ms);
@@ -132,7 +132,7 @@ static void run_renewal(struct script *script, const struct operation *operation
     struct lease_row row;
     begin(script, &apply);
     operation->renews(&apply, args);
-    if (!apply.answers) {
+    if (!apply.answers.first) {
         for (size_t i = 0; i < apply.renewal_count; i++)
             apply.renewals[i].renewed = lease_get(&apply, apply.renewals[i].lease, &row);
         operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
@@ -200,7 +200,7 @@ static void run_session(struct script *script, struct slice line)
     script->origin = 0;
     struct apply apply = run_command(script, operation_lease_session, &args, true);
     script->origin = origin;
-    for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
         if (answer->to_index == apply.index)
             script->origin = ((const struct lease_session_result *)answer->data)->lease;
 }
@@ -217,7 +217,7 @@ static void print_events(struct script *script, uint64_t after)
     struct event *event;
     while ((event = events_next(script->rows, &script->arena, after))) {
         after = event->revision;
-        for (; event; event = event->next) {
+        for (; event; event = event->link.next) {
             buffer_printf(&script->out, "%llu %s %.*s ", (unsigned long long)event->revision,
                           event->kind->name, SLICE_ARGS(event->path));
             output_record(event->shape, event->data, &script->out);

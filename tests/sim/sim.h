@@ -302,7 +302,7 @@ struct sim_node {
     size_t target_count;
     char advertise[ADDRESS_SIZE];
     uint64_t greet_at_ms;
-    struct peer_frame *frames, **frames_end;
+    struct peer_frame_chain frames;
     struct arena inbox, taken;
     bool cut[NODES_MAX + 1];                  /* nothing gets from here to there */
     uint64_t clogged_until_ms[NODES_MAX + 1]; /* what goes from here to there waits so long */

@@ -82,10 +82,10 @@ static const char *run(struct fixture *fixture, const struct operation *operatio
         assert_true(command_decode(buffer_slice(&payload), &fixture->arena, &decoded));
         coord_apply(&apply, &decoded);
     }
-    assert_non_null(apply.answers);
-    buffer_printf(&text, "%s ", outcome_facts(apply.answers->outcome)->code);
-    if (apply.answers->shape)
-        record_json(apply.answers->shape, apply.answers->data, &(struct json){&text, false});
+    assert_non_null(apply.answers.first);
+    buffer_printf(&text, "%s ", outcome_facts(apply.answers.first->outcome)->code);
+    if (apply.answers.first->shape)
+        record_json(apply.answers.first->shape, apply.answers.first->data, &(struct json){&text, false});
     const char *copy =
         (const char *)arena_printf(&fixture->arena, "%.*s", SLICE_ARGS(buffer_slice(&text))).data;
     coord_check(fixture->rows, &fixture->arena);

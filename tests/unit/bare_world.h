@@ -64,7 +64,7 @@ static inline size_t run_pairs(struct world *world, enum outcome outcome, const 
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, 1000);
     coord_apply(&apply, &(struct command){.operation = operation, .args = args});
     size_t count = 0;
-    for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
         count += answer->outcome == outcome;
     arena_reset(&world->arena);
     return count;

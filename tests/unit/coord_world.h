@@ -106,7 +106,7 @@ static inline void note_all(struct coord_world *world, const struct answer *answ
     world->answer.size = 0;
     world->outcome = (enum outcome)0;
     world->others = 0;
-    for (const struct answer *answer = answers; answer; answer = answer->next) {
+    for (const struct answer *answer = answers; answer; answer = answer->link.next) {
         if (answer->to_index == world->index) {
             note(world, answer);
             continue;
@@ -145,7 +145,7 @@ static inline enum outcome coord_world_guarded(struct coord_world *world, const 
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     if (!world->is_large) coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);
     return world->outcome;
@@ -165,7 +165,7 @@ static inline enum outcome coord_world_ask(struct coord_world *world, const char
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     apply.caller = world->caller;
     coord_query(&apply, operation, args);
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     return world->outcome;
 }
 

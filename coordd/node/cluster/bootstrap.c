@@ -587,7 +587,7 @@ bool bootstrap_turn(struct node *node)
     count_listening_time(node, boottime_ms());
     arena_reset(&node->turn);
     for (const struct peer_frame *frame = peers_take(node->peers); frame && node->cluster.bootstrap;
-         frame = frame->next)
+         frame = frame->link.next)
         receive_frame(node, frame);
     if (node->cluster.bootstrap && node->cluster.bootstrap->restored)
         tick_restored(node, node->cluster.bootstrap->listened_ms - listened_ms);

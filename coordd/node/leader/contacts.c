@@ -67,7 +67,7 @@ void contacts_discard(struct node *node)
 void contacts_apply(struct node *node, const struct lease_change *changes)
 {
     for (; changes && (node->leader.contacts.complete || node->leader.contacts.previous);
-         changes = changes->next) {
+         changes = changes->link.next) {
         if (!changes->ttl_ms)
             map_remove(&node->leader.contacts.times, changes->lease);
         else if (changes->generation > node->leader.contacts.applied)

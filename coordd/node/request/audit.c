@@ -129,7 +129,7 @@ static void warn_of_failed_actions(const struct event *events, struct arena *are
 {
     const struct event *first = NULL;
     uint64_t count = 0;
-    for (const struct event *event = events; event; event = event->next) {
+    for (const struct event *event = events; event; event = event->link.next) {
         if (event->primitive != &lease_primitive || event->kind->code != LEASE_ON_EXPIRE) continue;
         if (((const struct lease_done *)event->data)->refused.size && !count++) first = event;
     }
@@ -147,7 +147,7 @@ void audit_on_expire(const struct command *command, const struct event *events, 
 {
     if (command->operation != operation_lease_expire && command->operation != operation_deferred) return;
     warn_of_failed_actions(events, arena);
-    for (const struct event *event = events; event; event = event->next) {
+    for (const struct event *event = events; event; event = event->link.next) {
         const struct journal_entry *entry = event->data;
         if (event->primitive != &journal_primitive || entry->kind != JOURNAL_ACTION) continue;
         struct line line = {.count = 1, .arena = arena};

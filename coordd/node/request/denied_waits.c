@@ -19,7 +19,7 @@ static bool is_denial(enum outcome outcome)
 static const struct answer *denial_of(struct apply *check, const struct call *call)
 {
     check->caller = access_stored_caller(check->arena, call->work.caller);
-    return access_admits(check, call->work.operation, call->work.args) ? NULL : check->answers;
+    return access_admits(check, call->work.operation, call->work.args) ? NULL : check->answers.first;
 }
 
 static void note_expiry(struct denied_waits *waits, const struct identity *identity)
@@ -39,7 +39,7 @@ static void explain(struct node *node, const struct apply *apply, struct answer 
     struct apply check;
     if (!call) return;
     if (is_denial(call->response.outcome)) {
-        *answer = (struct answer){.next = answer->next,
+        *answer = (struct answer){.link = answer->link,
                                   .to_index = answer->to_index,
                                   .outcome = call->response.outcome,
                                   .detail = call->response.detail};
@@ -52,7 +52,7 @@ static void explain(struct node *node, const struct apply *apply, struct answer 
 
 void denied_waits_applied(struct node *node, const struct apply *apply)
 {
-    for (struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (outcome_facts(answer->outcome)->status >= 400) explain(node, apply, answer);
     const struct call *call = pending_call_at(node->pending, apply->index);
     if (!call || !call->request.wait_ms || !call_has_jwt(call)) return;

@@ -168,7 +168,7 @@ bool jwt_callers_retry(struct node *node, struct call *call)
 
 void jwt_callers_applied(struct node *node, const struct apply *apply)
 {
-    const struct answer *answer = apply->answers;
+    const struct answer *answer = apply->answers.first;
     if (!answer || answer->outcome != OUTCOME_FORBIDDEN || answer->to_index != apply->index) return;
     const struct call *call = pending_call_at(node->pending, apply->index);
     if (call && call_has_jwt(call) && call->work.issuers_revision != issuers_revision(node->rows))

@@ -75,7 +75,7 @@ static uint64_t put_remaining_ttl(void *context, uint64_t lease)
 static bool ttl_from_changes(const struct lease_change *changes, uint64_t lease, uint64_t *remaining_ms)
 {
     bool known = false;
-    for (; changes; changes = changes->next) {
+    for (; changes; changes = changes->link.next) {
         if (changes->lease != lease) continue;
         known = true;
         *remaining_ms = changes->ttl_ms;

@@ -149,7 +149,7 @@ static void prepare(struct node *node, struct read_request *request)
         if (request->call->work.operation->kind != OPERATION_RENEWAL) break;
         begin_apply(node, &apply);
         renewals_collect(node, request->call, &apply);
-        if (!apply.answers) set_renewals(request, &apply);
+        if (!apply.answers.first) set_renewals(request, &apply);
         arena_reset(&node->arena);
         break;
     case READ_REMOTE:
@@ -341,7 +341,7 @@ static void recheck_permission(struct node *node, struct call *call)
     begin_apply(node, &apply);
     apply.caller = call->work.caller;
     bool admits = access_admits(&apply, call->work.operation, call->work.args);
-    if (!admits) pending_reply(node->pending, call, apply.answers, node->apply.index);
+    if (!admits) pending_reply(node->pending, call, apply.answers.first, node->apply.index);
     arena_reset(&node->arena);
     if (!admits) return;
     call->work.needs_fresh_check = false;
@@ -356,11 +356,11 @@ static bool serve_renewal(struct node *node, struct read_request *request)
     if (renewals_postpone(node, request, BATCH_COMPLETE)) return false;
     begin_apply(node, &apply);
     bool done = renewals_done(node, request, &apply);
-    CHECK(!done || apply.answers);
+    CHECK(!done || apply.answers.first);
     if (done && node->leader.term) {
-        pending_reply(node->pending, request->call, apply.answers, node->apply.index);
+        pending_reply(node->pending, request->call, apply.answers.first, node->apply.index);
     } else if (done) {
-        renewals_reply(node, request, apply.answers);
+        renewals_reply(node, request, apply.answers.first);
     } else if (!node->leader.term) {
         reset_request(&node->request.read_index, request);
         node_run_again(node);
@@ -393,9 +393,9 @@ static void deliver_forwarded_response(struct node *node, struct read_request *r
     bool admitted =
         /* The leader does not know the caller, so this node checks the permission. */
         access_admits(&apply, call->work.operation, call->work.args);
-    if (admitted) apply.answers = request->answer;
+    if (admitted) CHAIN_APPEND(&apply.answers, request->answer, link);
     if (!admitted)
-        pending_reply(node->pending, call, apply.answers, node->apply.index);
+        pending_reply(node->pending, call, apply.answers.first, node->apply.index);
     else if (call->request.min_revision > request->index)
         pending_refuse(node->pending, call, OUTCOME_MIN_REVISION_AHEAD, "");
     else if (!watches_keep(node->watches, call, &apply, &answer))

@@ -116,7 +116,7 @@ static void serve_remote(struct node *node, const struct queued_read *read)
     struct apply apply;
     struct buffer data = {0};
     query(node, read, &apply);
-    const struct answer *answer = apply.answers;
+    const struct answer *answer = apply.answers.first;
     struct wire_answer wire = {.number = read->number,
                                .outcome = answer->outcome,
                                .revision = node->apply.index,

@@ -128,7 +128,7 @@ static bool renew_on_leader(struct node *node, struct read_request *request, str
 {
     struct call *call = request->call;
     renewals_collect(node, call, apply);
-    if (apply->answers) return true;
+    if (apply->answers.first) return true;
     for (size_t i = 0; i < apply->renewal_count; i++)
         if (!renewals_may_renew(node, request, i, apply->renewals[i].lease)) return false;
     if (any_is_delayed(node, apply, call->work.arrived_ms)) return false;
@@ -151,7 +151,7 @@ static bool complete_on_follower(struct node *node, struct read_request *request
 {
     struct call *call = request->call;
     renewals_collect(node, call, apply);
-    if (apply->answers) return true;
+    if (apply->answers.first) return true;
     bool same = request->renews && apply->renewal_count == request->count;
     for (size_t i = 0; same && i < request->count; i++) {
         same = apply->renewals[i].lease == request->leases[i];
@@ -167,12 +167,12 @@ static bool complete_on_follower(struct node *node, struct read_request *request
 void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer)
 {
     struct lease_change *changes = arena_alloc(&node->turn, request->count * sizeof *changes);
-    for (size_t i = 0; i < request->count; i++)
-        changes[i] = (struct lease_change){.next = i + 1 < request->count ? &changes[i + 1] : NULL,
-                                           .lease = request->leases[i],
-                                           .ttl_ms = request->remaining_ms[i]};
-    pending_reply_with_ttls(node->pending, request->call, answer, node->apply.index,
-                            request->count ? changes : NULL);
+    struct lease_change_chain chain = {0};
+    for (size_t i = 0; i < request->count; i++) {
+        changes[i] = (struct lease_change){.lease = request->leases[i], .ttl_ms = request->remaining_ms[i]};
+        CHAIN_APPEND(&chain, &changes[i], link);
+    }
+    pending_reply_with_ttls(node->pending, request->call, answer, node->apply.index, chain.first);
 }
 
 bool renewals_done(struct node *node, struct read_request *request, struct apply *apply)

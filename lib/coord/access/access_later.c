@@ -161,7 +161,7 @@ enum outcome access_wait_refusal(struct apply *apply, uint64_t request)
 
 void access_wait_conceal(struct apply *apply, uint64_t request, enum outcome refusal)
 {
-    for (struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->to_index == request && outcome_facts(answer->outcome)->status >= 400)
-            *answer = (struct answer){.next = answer->next, .to_index = request, .outcome = refusal};
+            *answer = (struct answer){.link = answer->link, .to_index = request, .outcome = refusal};
 }

@@ -188,7 +188,7 @@ void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms)
 
 void lease_clock_follow(struct lease_clock *clock, const struct lease_change *changes, uint64_t now_ms)
 {
-    for (; changes; changes = changes->next) {
+    for (; changes; changes = changes->link.next) {
         if (changes->ttl_ms)
             start(clock, changes->lease, changes->ttl_ms, changes->generation, now_ms);
         else

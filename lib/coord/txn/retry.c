@@ -184,7 +184,7 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
 
 void retry_answered(struct apply *apply)
 {
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         struct key wait = key_numbered(KEY_RETRY_WAIT, answer->to_index);
         struct retry_row row;
         struct slice value;
@@ -408,9 +408,10 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
 
 static void run_noted(struct apply *apply, const struct operation_item *item)
 {
-    struct answer **place = apply->answers_end;
+    const struct answer *place = apply->answers.last;
     item->operation->apply(apply, item->args);
-    for (const struct answer *answer = *place; answer; answer = answer->next)
+    for (const struct answer *answer = CHAIN_SINCE(&apply->answers, place, link); answer;
+         answer = answer->link.next)
         if (answer->to_index == apply->index) txn_note(apply, item, answer);
 }
 

@@ -54,13 +54,11 @@ static const struct record refused_record = RECORD("txn_refused", txn_refusal, r
 /* --- one operation --- */
 
 /* Takes the answer to this entry out of those that came behind `place`. */
-static const struct answer *take_own(struct apply *apply, struct answer **place)
+static const struct answer *take_own(struct apply *apply, const struct answer *place)
 {
-    for (; *place; place = &(*place)->next) {
-        const struct answer *found = *place;
+    for (struct answer *found = CHAIN_SINCE(&apply->answers, place, link); found; found = found->link.next) {
         if (found->to_index != apply->index) continue;
-        *place = found->next;
-        if (!found->next) apply->answers_end = place;
+        CHAIN_REMOVE(&apply->answers, found, link);
         return found;
     }
     return NULL;
@@ -79,7 +77,7 @@ static void count_work(struct apply *apply, const struct operation *operation, u
 {
     if (budget_spent(apply) != spent_before) return;
     budget_spend(apply, gives_pages(operation) ? BUDGET_PAGE : BUDGET_OPERATION);
-    for (; events; events = events->next) budget_spend(apply, BUDGET_EVENT);
+    for (; events; events = events->link.next) budget_spend(apply, BUDGET_EVENT);
 }
 
 static struct slice reason_of(const struct apply *apply, const struct operation_item *item)
@@ -120,14 +118,14 @@ void txn_note(struct apply *apply, const struct operation_item *item, const stru
 bool txn_run(struct apply *apply, const struct operation_item *item, struct operation_result *result,
              bool *replayed)
 {
-    struct answer **place = apply->answers_end;
-    struct event **events = apply->events_end;
+    const struct answer *place = apply->answers.last;
+    const struct event *events = apply->events.last;
     uint64_t spent = budget_spent(apply);
     apply->settled = false;
     access_begin(apply, item->operation);
     item->operation->apply(apply, item->args);
     CHECK(apply->settled);
-    count_work(apply, item->operation, spent, *events);
+    count_work(apply, item->operation, spent, CHAIN_SINCE(&apply->events, events, link));
     const struct answer *answer = take_own(apply, place);
     if (!answer) return false;
     *result = (struct operation_result){item->operation, answer->outcome, answer->shape, answer->data,
@@ -363,16 +361,6 @@ static bool is_too_large(const struct apply *apply, const struct txn_result *res
     return large;
 }
 
-/* Back to how the entry stood before. */
-static void take_back(struct apply *apply, const struct apply *before)
-{
-    rows_savepoint_end(apply->rows, false);
-    *apply = *before;
-    *apply->answers_end = NULL;
-    *apply->lease_changes_end = NULL;
-    *apply->events_end = NULL;
-}
-
 static void refuse(struct apply *apply, const struct txn_refusal *refusal)
 {
     if (refusal == &too_large)
@@ -408,7 +396,7 @@ static void txn(struct apply *apply, const void *arguments)
     if (!refusal) refusal = run(apply, args, &decisions, result);
     if (!refusal && is_too_large(apply, result)) refusal = &too_large;
     if (refusal)
-        take_back(apply, &before);
+        apply_roll_back(apply, &before);
     else
         rows_savepoint_end(apply->rows, true);
     apply->in_txn = false;

@@ -37,7 +37,7 @@ struct txn_refusal {
 };
 extern const struct operation *const operation_txn;
 
-/* Runs one operation within the current log entry, and moves its response from apply->answers to `result`.
+/* Runs one operation within the current log entry, and moves its response from apply->answers.first to `result`.
  * Returns false if the operation is waiting and has no response yet. */
 bool txn_run(struct apply *apply, const struct operation_item *item, struct operation_result *result,
              bool *replayed);

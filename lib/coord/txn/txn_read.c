@@ -29,5 +29,5 @@ void txn_read(struct apply *apply, void *args, const struct guarded_args *guard)
     apply->reads_only = true;
     guarded_apply(apply, &guarded);
     apply->requested = NULL;
-    CHECK(apply->answers && rows_digest(apply->rows) == digest);
+    CHECK(apply->answers.first && rows_digest(apply->rows) == digest);
 }

@@ -57,7 +57,7 @@ struct call *crowd_call(void)
 
 void crowd_entry(const struct apply *apply)
 {
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (event->primitive->code == GROUP_CODE && event->kind->code == GROUP_GUARDED &&
             view_number(event->shape, event->data, "guarded_for") == GUARD_ALL)
             mark(MARK_GROUPS_GUARDED_FOR_ALL);

@@ -410,7 +410,7 @@ void members_told(unsigned number, const struct call *call, uint64_t from_ms, bo
 void members_entry(const struct apply *apply)
 {
     crowd_entry(apply);
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         if (event->primitive->code != GROUP_CODE) continue;
         if (event->kind->code == GROUP_SUSPECTED) mark(MARK_MEMBER_SUSPECTED);
         if (event->kind->code == GROUP_CLEARED) mark(MARK_MEMBER_CLEARED);

@@ -52,7 +52,7 @@ static const struct event *expected(struct reader *reader, struct arena *arena, 
     for (uint64_t at = reader->last; (events = events_next(judge_rows(), arena, at)); at = events->revision) {
         const struct event *found = NULL;
         size_t nth = 0;
-        for (const struct event *event = events; event; event = event->next) {
+        for (const struct event *event = events; event; event = event->link.next) {
             if (!wants(reader, event)) continue;
             if (nth == reader->told) found = event;
             *more = nth++ > reader->told;

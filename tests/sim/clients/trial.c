@@ -15,7 +15,7 @@ static void begin(struct apply *apply)
 /* No answer yet: it waits. */
 static bool is_good(const struct apply *apply)
 {
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->to_index == apply->index) return outcome_facts(answer->outcome)->status < 300;
     return true;
 }

@@ -13,7 +13,7 @@ static size_t count;
 
 void ending_leases_begin_entry(struct apply *apply, const struct command *command)
 {
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next) {
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next) {
         if (change->ttl_ms || !lease_is_ending(apply, change->lease)) continue;
         CHECK(count < ENDING_MAX);
         endings[count++] = (struct ending){change->lease, command->operation == operation_lease_expire};

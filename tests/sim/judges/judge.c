@@ -85,7 +85,7 @@ const struct answer *judge_ask(const char *name, const char *line)
     make_args(&setting, line);
     apply_begin(&apply, judge.rows, &judge.arena, judge.count, 0, judge.time_ms);
     coord_query(&apply, operation, args);
-    return apply.answers;
+    return apply.answers.first;
 }
 
 /* --- what was promised --- */
@@ -112,7 +112,7 @@ static void check_expiry(const struct apply *apply, const struct command *comman
 {
     size_t ended = 0;
     if (command->operation != operation_lease_expire) return;
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next) {
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next) {
         if (change->ttl_ms || !is_to_expire(command, change->lease)) continue;
         mark(MARK_LEASE_EXPIRED);
         if (++ended == STORM) mark(MARK_LEASE_STORM);
@@ -166,7 +166,8 @@ static void look_at_locks(uint64_t index, uint64_t term, struct seen_entry *seen
               setting_done(&setting));
         apply_begin(&apply, judge.rows, &judge.arena, index, term, judge.time_ms);
         coord_query(&apply, get, args);
-        seen->locks[i] = apply.answers->shape ? hash_of(apply.answers->shape, apply.answers->data) : 0;
+        seen->locks[i] =
+            apply.answers.first->shape ? hash_of(apply.answers.first->shape, apply.answers.first->data) : 0;
     }
 }
 
@@ -189,7 +190,7 @@ static uint64_t tasks_hash(const struct record *shape, const void *data)
 
 static void note_answers(const struct apply *apply)
 {
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         uint64_t number = (uint64_t)(uintptr_t)map_get(&judge.requests, answer->to_index);
         struct given *given = number ? map_get(&judge.executed, number) : NULL;
         uint64_t token = answer->shape ? record_number(answer->shape, answer->data, "token") : 0;
@@ -428,7 +429,7 @@ void judge_query(const struct call *call, uint64_t time_ms)
         txn_read(&apply, call->request.args, call->request.guard);
     else
         coord_query(&apply, call->request.operation, call->work.args);
-    struct answer *answer = apply.answers;
+    struct answer *answer = apply.answers.first;
     if (call->request.since_given && answer->outcome == OUTCOME_UNCHANGED) answer->outcome = OUTCOME_OK;
     if (polled && answer->outcome == OUTCOME_LEASE_OVER)
         sim_fail("request %llu was told that nothing has changed of a lease that is over",
@@ -457,7 +458,7 @@ void judge_unchanged(const struct call *call, uint64_t since)
         return; /* it was not there, and is not there again */
     watch_object(&request, &judge.arena, call->request.operation, call->request.args);
     for (; (events = events_next(judge.rows, &judge.arena, since)); since = events->revision)
-        for (const struct event *event = events; event; event = event->next)
+        for (const struct event *event = events; event; event = event->link.next)
             if (watch_scope_holds(&request.scopes[0], event->path))
                 sim_fail("request %llu (%s) was told that nothing has changed, but %.*s has at %llu",
                          (unsigned long long)call->number, call->request.operation->name,

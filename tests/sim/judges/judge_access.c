@@ -113,7 +113,7 @@ void judge_access_entry(const struct apply *apply, const struct command *command
     const struct guarded_args *guard = command->operation == operation_guarded ? command->args : NULL;
     const struct answer *own = NULL;
     if (!callers_live()) return;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->to_index == apply->index)
             own = answer;
         else

@@ -55,8 +55,8 @@ static void breaker_event(struct model *model, const struct event *event, uint64
 {
     uint64_t token = view_number(event->kind->kept, event->data, "token");
     /* A change by an operator is followed by the event "set". */
-    bool by_hand = event->next && event->next->primitive == event->primitive &&
-                   strcmp(event->next->kind->name, "set") == 0;
+    bool by_hand = event->link.next && event->link.next->primitive == event->primitive &&
+                   strcmp(event->link.next->kind->name, "set") == 0;
     if (model->held && token != model->token && !by_hand)
         sim_fail("%s is held open, but changes its state", model->path);
     model->held = view_bool(event->kind->kept, event->data, "held");
@@ -123,14 +123,14 @@ static void note_lease(const struct apply *apply, const struct command *command)
 {
     if (strcmp(command->operation->name, "lease.create") != 0) return;
     if (!view_list(command->operation->args, command->args, "on_expire").count) return;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->outcome == OUTCOME_CREATED)
             map_put(&to_do, record_number(answer->shape, answer->data, "lease"), &to_do);
 }
 
 static void judge_on_expire(const struct apply *apply, const struct command *command)
 {
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         if (event->primitive != &lease_primitive) continue;
         uint64_t lease = record_number(event->kind->kept, event->data, "lease");
         bool done = event->kind->code == LEASE_ON_EXPIRE, ended = event->kind->code == LEASE_ENDED;
@@ -141,7 +141,7 @@ static void judge_on_expire(const struct apply *apply, const struct command *com
         if (!ended || !map_remove(&to_do, lease)) continue;
         bool expired = command->operation == operation_lease_expire;
         size_t times = 0;
-        for (const struct event *other = apply->events; other; other = other->next)
+        for (const struct event *other = apply->events.first; other; other = other->link.next)
             times += other->primitive == &lease_primitive && other->kind->code == LEASE_ON_EXPIRE &&
                      record_number(other->kind->kept, other->data, "lease") == lease;
         if (times != expired)
@@ -178,12 +178,12 @@ void judge_commit_entry(const struct apply *apply, const struct command *command
 {
     note_lease(apply, command);
     judge_on_expire(apply, command);
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         const char *primitive = event->primitive->name;
         if (strcmp(primitive, "commit") == 0) commit_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "breaker") == 0) breaker_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "limit") == 0) limit_event(model_at(event->path), event, apply->index);
     }
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         judge_answer(apply, answer);
 }

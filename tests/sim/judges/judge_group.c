@@ -193,10 +193,10 @@ static void member_event(const struct apply *apply, const struct command *comman
 /* Later in the same entry: the group goes, and who led it with it. */
 static bool goes_now(const struct event *event)
 {
-    const struct event *later = event->next;
+    const struct event *later = event->link.next;
     while (later && !(later->primitive == &group_primitive && later->kind->code == GROUP_REMOVED &&
                       slice_equal(later->path, event->path)))
-        later = later->next;
+        later = later->link.next;
     return later;
 }
 
@@ -398,14 +398,14 @@ void judge_group_entry(const struct apply *apply, const struct command *command)
     bool any = false;
     if (command->operation->kind == OPERATION_RENEWAL)
         sim_fail("%s is in the log, entry %llu", command->operation->name, (unsigned long long)apply->index);
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (event->primitive == &group_primitive) {
             any = true;
             member_event(apply, command, event);
             group_event(apply, event);
             broadcast_event(event);
         }
-    for (const struct event *event = any ? apply->events : NULL; event; event = event->next)
+    for (const struct event *event = any ? apply->events.first : NULL; event; event = event->link.next)
         if (event->primitive == &group_primitive) shard_event(apply, command, event);
     if (any) check_owners();
     for (struct group_seen *group = apply->index % LOOK_EVERY ? NULL : groups; group; group = group->next)

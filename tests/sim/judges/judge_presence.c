@@ -125,7 +125,7 @@ void judge_presence_entry(const struct apply *apply, const struct command *comma
 {
     if (command->present.count && !rule_holds(apply, RULE_OFFERS_CONFIRMED_EARLY))
         sim_fail("entry %llu names sessions at level %llu", (number)apply->index, (number)apply->level);
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         struct asked *asked = answer->to_index == apply->index ? NULL : ledger_asked_at(answer->to_index);
         if (!asked || !asked->operation->undo || answer->offered || answer->shape != asked->operation->result)
             continue;

@@ -329,7 +329,7 @@ static void judge_answer(const struct apply *apply, const struct command *comman
 
 static bool lease_ended(const struct apply *apply, uint64_t lease)
 {
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (change->lease == lease && !change->ttl_ms) return true;
     return false;
 }
@@ -370,7 +370,7 @@ static bool is_taken_back(const struct apply *apply, const struct command *comma
     bool left = command->operation == operation_wait_cancel && cancel->reason == END_CLIENT_GONE &&
                 cancel->index == task->left_offered;
     bool late = command->operation == operation_timer && time_has_come(apply, task);
-    if (!task->left_offered || !(left || late || apply->lease_changes)) return false;
+    if (!task->left_offered || !(left || late || apply->lease_changes.first)) return false;
     model_not_claimed(task);
     return true;
 }
@@ -435,7 +435,8 @@ static void judge_tasks(const struct apply *apply, const struct command *command
                      (number)apply->index);
         if (task->most && task->claims - task->releases > task->most)
             sim_fail("task %llu is handed out the %lluth time", (number)task->id, (number)task->claims);
-        if (apply->lease_changes && lease_ended(apply, task->lease) && !ending_leases_include(task->lease))
+        if (apply->lease_changes.first && lease_ended(apply, task->lease) &&
+            !ending_leases_include(task->lease))
             sim_fail("lease L%llx has ended, but task %llu is still claimed by it", (number)task->lease,
                      (number)task->id);
     }
@@ -463,18 +464,18 @@ void judge_queue_entry(struct apply *apply, const struct command *command)
 {
     if (!proved_from && rule_holds(apply, RULE_LOSSES_PROVED)) proved_from = apply->index;
     bool any = false;
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (event->primitive == &queue_primitive) {
             any = true;
             model_event(apply, command, event);
         }
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (event->primitive == &schedule_primitive) judge_schedule_event(apply, event);
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         judge_answer(apply, command, answer);
     if (any && strcmp(model_operation(command)->name, "queue.next") == 0)
         judge_next(apply, model_operation(command), args_of(command), NULL);
-    if (any || apply->lease_changes) judge_tasks(apply, command);
+    if (any || apply->lease_changes.first) judge_tasks(apply, command);
     note_gone(command);
     look_again(apply, command);
 }

@@ -84,13 +84,13 @@ static void barrier_answer(const struct answer *answer)
 
 void judge_small_entry(const struct apply *apply)
 {
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         const char *primitive = event->primitive->name;
         if (strcmp(primitive, "counter") == 0) counter_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "latch") == 0) latch_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "barrier") == 0) barrier_event(model_at(event->path), event, apply->index);
     }
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         const struct asked *asked = ledger_asked_at(answer->to_index);
         if (asked && strcmp(asked->operation->name, "barrier.enter") == 0 && !answer->replayed &&
             answer->outcome == OUTCOME_CREATED)

@@ -213,7 +213,7 @@ uint64_t kept_heard_ms(void)
 
 void kept_entry(const struct apply *apply)
 {
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (change->ttl_ms) touch(change->lease, world.now_ms);
 }
 

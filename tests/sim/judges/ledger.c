@@ -125,7 +125,7 @@ struct sim_node *ledger_node(uint64_t session)
 static void note_session(const struct apply *apply, const struct command *command)
 {
     if (command->operation != operation_lease_session) return;
-    const struct lease_session_result *result = apply->answers->data;
+    const struct lease_session_result *result = apply->answers.first->data;
     for (size_t n = 1; n <= world.node_count; n++)
         if (nodes[n].id == result->node) {
             map_put(&sessions, result->lease, &nodes[n]);
@@ -324,7 +324,7 @@ static void judge_upgrade(struct grant *grant, struct grant *replaced)
 static void judge_count(const struct apply *apply, const struct grant *grant, uint64_t count)
 {
     if (grant->adds_none) return;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->outcome == OUTCOME_WAIT_BROKEN_OFF && count > grant->count)
             sim_fail("%s, token %llu, counts for a request that was never told of it", grant->thing->path,
                      (number)grant->token);
@@ -471,7 +471,7 @@ static void note_taken(const struct command *command)
 
 static void note_answers(const struct apply *apply)
 {
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         struct asked *asked = map_get(&by_entry, answer->to_index);
         if (asked && answer->shape && outcome_facts(answer->outcome)->status < 300)
             ledger_taken(asked->operation, answer->shape, answer->data, told, asked);
@@ -484,9 +484,9 @@ void ledger_entry(const struct apply *apply, const struct command *command)
     note_session(apply, command);
     note_taken(command);
     kept_entry(apply);
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (!change->ttl_ms) map_put(&over, change->lease, &over);
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         if (event->primitive == &lock_primitive) lock_event(apply, command, event);
         if (event->primitive == &election_primitive) election_event(apply, command, event);
         if (event->primitive == &queue_primitive) task_event(apply, command, event);

@@ -343,7 +343,7 @@ static void observe_last(void)
         struct apply apply;
         apply_begin(&apply, judge_rows(), &look->arena, judge_last(), 0, 0);
         coord_query(&apply, look->request.operation, look->request.args);
-        see(&anew.observers[i], apply.answers->shape, apply.answers->data, judge_last());
+        see(&anew.observers[i], apply.answers.first->shape, apply.answers.first->data, judge_last());
         call_free(look);
     }
 }
@@ -368,7 +368,7 @@ static void look_at_state(struct sim_node *sim)
         struct apply apply;
         apply_begin(&apply, node->rows, &check->arena, node->apply.index, node->apply.term, 0);
         coord_query(&apply, check->request.operation, check->request.args);
-        holder->holds = apply.answers->outcome == OUTCOME_OK;
+        holder->holds = apply.answers.first->outcome == OUTCOME_OK;
         call_free(check);
     }
 }

@@ -53,8 +53,7 @@ struct peers *peers_open(const struct peers_settings *settings, char *error, siz
 
 void network_forget(struct sim_node *sim)
 {
-    sim->frames = NULL;
-    sim->frames_end = &sim->frames;
+    sim->frames = (struct peer_frame_chain){0};
     arena_free(&sim->inbox);
     arena_free(&sim->taken);
     sim->target_count = 0;
@@ -226,7 +225,7 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
 {
     struct sim_node *sim = of_peers(peers);
     greet(sim);
-    sim->took_input = sim->frames || sim->calls.first || sim->notices.first;
+    sim->took_input = sim->frames.first || sim->calls.first || sim->notices.first;
     uint64_t local_ms = boottime_ms();
     uint64_t wait_ms = until_ms > local_ms ? until_ms - local_ms : 0;
     if (sim->took_input) wait_ms = 0;
@@ -242,9 +241,8 @@ const struct peer_frame *peers_take(struct peers *peers)
     arena_free(&sim->taken);
     sim->taken = sim->inbox;
     sim->inbox = (struct arena){0};
-    const struct peer_frame *first = sim->frames;
-    sim->frames = NULL;
-    sim->frames_end = &sim->frames;
+    const struct peer_frame *first = sim->frames.first;
+    sim->frames = (struct peer_frame_chain){0};
     return first;
 }
 
@@ -297,8 +295,7 @@ static void deliver(const struct packet *packet)
                                  .level = packet->level,
                                  .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
     judge_presence_frame(to, frame->body, packet->turn_ms);
-    *to->frames_end = frame;
-    to->frames_end = (struct peer_frame **)(uintptr_t)&frame->next;
+    CHAIN_APPEND(&to->frames, frame, link);
     if (to->run_at_ms > world.now_ms) to->run_at_ms = world.now_ms;
     if (packet->greeting == GREETING) post(to, packet->from, packet->id, GREETING_BACK, slice_of(NULL, 0));
 }

@@ -274,7 +274,7 @@ static bool last_entry_changed(const char *prefix)
 {
     struct coord_world *world = model.world;
     for (const struct event *event = events_next(world->rows, &world->arena, world->index - 1); event;
-         event = event->next)
+         event = event->link.next)
         if (slice_starts_with(event->path, slice_text(prefix))) return true;
     return false;
 }

@@ -17,8 +17,8 @@ static inline void apply_one(const struct operation *operation, const void *args
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    figures_count(figures, apply.events);
-    note_all(world, apply.answers);
+    figures_count(figures, apply.events.first);
+    note_all(world, apply.answers.first);
 }
 
 static inline void act(const char *name, const char *json)

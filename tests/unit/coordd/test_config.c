@@ -37,7 +37,7 @@ static bool reads(const char *text)
 /* "": none. */
 static const char *first_warning(void)
 {
-    return config.warnings ? config.warnings->text : "";
+    return config.warnings.first ? config.warnings.first->text : "";
 }
 
 static void assert_warned(const char *says)
@@ -86,7 +86,7 @@ static void lines_are_read_as_people_save_them(void **state)
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         if (!reads(lines[i].text)) fail_msg("%s: %s", lines[i].text, error);
         assert_string_equal(config.data_dir, lines[i].value);
-        if (config.warnings) fail_msg("%s: %s", lines[i].text, first_warning());
+        if (config.warnings.first) fail_msg("%s: %s", lines[i].text, first_warning());
     }
     assert_true(reads_bytes("name = n\n\0\0\0", 12));
     assert_true(reads("") && reads("\n") && reads("# nothing\r\n") && reads("\xef\xbb\xbf"));
@@ -132,7 +132,7 @@ static void a_directory_of_the_former_name_is_not_passed_over(void **state)
     unsetenv("COORDD_DATA_DIR");
     assert_true(reads("data-dir = \"d  # note\"\n"));
     assert_string_equal(config.data_dir, "d  # note");
-    assert_null(config.warnings);
+    assert_null(config.warnings.first);
     assert_true(reads("data-dir = d\n"));
     assert_true(reads("data-dir = d  # another note\n"));
     assert_int_equal(rmdir("d  # note") | rmdir("'d'"), 0);
@@ -177,7 +177,7 @@ static void what_a_service_tells_is_left_alone(void **state)
     if (!reads_flags(0, NULL)) fail_msg("%s", error);
     assert_string_equal(config.name, "n7");
     assert_warned("from a Service called coordd");
-    assert_null(config.warnings->next);
+    assert_null(config.warnings.first->link.next);
     for (size_t i = 0; i < COUNT; i++) unsetenv(told[i][0]);
     unsetenv("COORDD_NAME");
 }
@@ -209,7 +209,7 @@ static void hosts_are_taken_as_meant(void **state)
         "",    "*",         "a",         "coord.example, other_one,10.0.0.1", "[::1],[fe80::1]", "A.b",
         "a;b", "a,\n\tb\n", "\"a\", 'b'"};
     for (size_t i = 0; i < sizeof good / sizeof *good; i++)
-        if (!takes("--hosts", good[i]) || config.warnings) fail_msg("%s: %s", good[i], first_warning());
+        if (!takes("--hosts", good[i]) || config.warnings.first) fail_msg("%s: %s", good[i], first_warning());
     static char *const odd[][3] = {{"http://x", ",x", "'http://x' (using x)"},
                                    {"a,https://coord.example:443/v1", ",a,coord.example", "using"},
                                    {"coord.example:7400", ",coord.example", "using"},
@@ -235,8 +235,8 @@ static void ports_are_in_range(void **state)
     assert_true(takes("--peer-listen", "127.0.0.1:0") && takes("--peer-listen", ":65535"));
     assert_false(takes("--peer-listen", "127.0.0.1:86567"));
     assert_non_null(strstr(error, "'127.0.0.1:86567' must be from 0 to 65535"));
-    assert_true(takes("--initial-cluster", "n1=a:1,n2=[::1]:65535") && !config.warnings);
-    assert_true(takes("--join", "a:7401") && !config.warnings);
+    assert_true(takes("--initial-cluster", "n1=a:1,n2=[::1]:65535") && !config.warnings.first);
+    assert_true(takes("--join", "a:7401") && !config.warnings.first);
     static char *const wrong[][3] = {
         {"--join", "a:0", "must be from 1 to 65535"},
         {"--advertise-peer", "a:65536", "must be from 1 to 65535"},
@@ -254,10 +254,10 @@ static void a_duration_that_may_mean_seconds_gets_a_warning(void **state)
     assert_true(takes("--idle-timeout", "3600"));
     assert_int_equal(config.idle_timeout_ms, 3600);
     assert_warned("write 3600s");
-    assert_true(takes("--idle-timeout", "3600s") && !config.warnings);
-    assert_true(takes("--idle-timeout", "3600ms") && !config.warnings);
-    assert_true(takes("--idle-timeout", "120000") && !config.warnings);
-    assert_true(takes("--election-timeout-ms", "1000") && !config.warnings);
+    assert_true(takes("--idle-timeout", "3600s") && !config.warnings.first);
+    assert_true(takes("--idle-timeout", "3600ms") && !config.warnings.first);
+    assert_true(takes("--idle-timeout", "120000") && !config.warnings.first);
+    assert_true(takes("--election-timeout-ms", "1000") && !config.warnings.first);
 }
 
 static void a_switch_needs_no_value(void **state)

@@ -18,7 +18,7 @@ static uint64_t question(struct world *world, const char *name, const char *numb
     struct list list;
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, 1000);
     coord_query(&apply, operation, args);
-    const struct answer *answer = apply.answers;
+    const struct answer *answer = apply.answers.first;
     const struct field *field = record_field(answer->shape, slice_text(list_name));
     memcpy(&list, (const char *)answer->data + field->offset, sizeof list);
     uint64_t found = record_number(answer->shape, answer->data, number);

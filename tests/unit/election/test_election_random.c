@@ -16,7 +16,7 @@
 static void look_at_answers(struct world *world, const struct apply *apply)
 {
     size_t count = 0;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next, count++) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next, count++) {
         size_t i = 0;
         assert_int_equal(answer->offered,
                          answer->outcome == OUTCOME_CREATED && offer_to(world, answer->to_index));
@@ -35,7 +35,7 @@ static void look_at_answers(struct world *world, const struct apply *apply)
 static void look_at_events(struct world *world, const struct apply *apply)
 {
     size_t count = 0;
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         if (event->primitive != &election_primitive) continue;
         size_t i = 0;
         uint64_t token = record_number(event->shape, event->data, "token");

@@ -173,7 +173,7 @@ static void what_would_wait_is_refused(void **state)
     apply_begin(&apply, world->rows, &world->arena, world->index + 1, 1, world->time_ms);
     apply.in_txn = true;
     operation->apply(&apply, args);
-    assert_int_equal(apply.answers->outcome, OUTCOME_SENSELESS);
+    assert_int_equal(apply.answers.first->outcome, OUTCOME_SENSELESS);
     assert_true(rows_digest(world->rows) == digest);
 }
 
@@ -189,15 +189,15 @@ static void a_renewal_that_came_too_late(void **state)
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     operation->renews(&apply, args);
     assert_int_equal(apply.renewal_count, 1);
-    assert_null(apply.answers);
+    assert_null(apply.answers.first);
     struct apply later;
     apply_begin(&later, world->rows, &world->arena, world->index, 1, world->time_ms);
     operation->renewed(&later, args, apply.renewals, 1);
-    assert_int_equal(later.answers->outcome, OUTCOME_LEASE_OVER);
+    assert_int_equal(later.answers.first->outcome, OUTCOME_LEASE_OVER);
     apply.renewals[0].renewed = true;
     apply_begin(&later, world->rows, &world->arena, world->index, 1, world->time_ms);
     operation->renewed(&later, args, apply.renewals, 1);
-    assert_int_equal(later.answers->outcome, OUTCOME_OK);
+    assert_int_equal(later.answers.first->outcome, OUTCOME_OK);
 }
 
 int main(void)

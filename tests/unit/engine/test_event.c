@@ -84,7 +84,7 @@ static void entries_are_read_in_the_order_of_the_log(void **state)
     is(next(world, 8), 19, "/guards/b", "two");
     assert_int_equal(next(world, 0)->time_ms, world->time_ms - 500);
     assert_int_equal(next(world, 18)->time_ms, world->time_ms);
-    assert_null(next(world, 8)->next);
+    assert_null(next(world, 8)->link.next);
     assert_null(next(world, 19));
     assert_null(next(world, UINT64_MAX));
     assert_int_equal(events_floor(world->rows), 0);
@@ -98,16 +98,16 @@ static void events_of_an_entry_come_together(void **state)
     tell(&apply, SLICE("/guards/a"), "first", 0);
     tell(&apply, SLICE("/guards/a"), "second", 0);
     tell(&apply, SLICE("/guards/b"), "", 0);
-    const struct event *live = apply.events;
-    events_complete(world->rows, &world->arena, apply.events); /* as the live ones are shown */
+    const struct event *live = apply.events.first;
+    events_complete(world->rows, &world->arena, apply.events.first); /* as the live ones are shown */
     is(live, 8, "/guards/a", "first");
-    is(live->next->next, 8, "/guards/b", "");
+    is(live->link.next->link.next, 8, "/guards/b", "");
     end(world, &apply);
     const struct event *event = next(world, 0);
     is(event, 8, "/guards/a", "first");
-    is(event->next, 8, "/guards/a", "second");
-    is(event->next->next, 8, "/guards/b", "");
-    assert_null(event->next->next->next);
+    is(event->link.next, 8, "/guards/a", "second");
+    is(event->link.next->link.next, 8, "/guards/b", "");
+    assert_null(event->link.next->link.next->link.next);
 }
 
 static void a_path_is_any_bytes(void **state)
@@ -138,7 +138,7 @@ static void the_path_is_copied(void **state)
 static size_t count(const struct event *event)
 {
     size_t count = 0;
-    for (; event; event = event->next) count++;
+    for (; event; event = event->link.next) count++;
     return count;
 }
 
@@ -165,7 +165,7 @@ static void an_entry_that_tells_much_has_parts(void **state)
     tell_one(world, "/guards/after", "x", 0);
     const struct event *event = next(world, 8);
     assert_int_equal(count(event), 3000);
-    for (size_t i = 0; i < 3000; i++, event = event->next) {
+    for (size_t i = 0; i < 3000; i++, event = event->link.next) {
         assert_int_equal(event->revision, 9);
         assert_int_equal(strtoul((const char *)event->path.data + 8, NULL, 10), i);
     }

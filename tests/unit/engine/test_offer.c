@@ -29,8 +29,8 @@ static void offer(struct coord_world *world, uint64_t ttl_ms)
     assert_true(lock_holder(&lock, REQUEST, &holder));
     offer_grant(&apply, REQUEST, world->origin, ttl_ms, operation_by_name(SLICE("lock.acquire")),
                 OUTCOME_CREATED, lock_granted(&lock, &holder, 0));
-    assert_int_equal(apply.answers->offered, ttl_ms == 0 || ttl_ms > 30000);
-    note_all(world, apply.answers);
+    assert_int_equal(apply.answers.first->offered, ttl_ms == 0 || ttl_ms > 30000);
+    note_all(world, apply.answers.first);
     coord_check(world->rows, &world->arena);
 }
 
@@ -122,7 +122,7 @@ static void it_is_settled_once(void **state)
     offer(world, 0);
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     assert_true(offer_settle(&apply, REQUEST));
-    assert_int_equal(apply.answers->outcome, OUTCOME_WAIT_BROKEN_OFF);
+    assert_int_equal(apply.answers.first->outcome, OUTCOME_WAIT_BROKEN_OFF);
     assert_false(offer_settle(&apply, REQUEST));
     DO("lease.session", "{\"node\":1,\"nonce\":2,\"ttl\":\"10s\"}");
     assert_held(world, true);

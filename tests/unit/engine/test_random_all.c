@@ -245,12 +245,12 @@ static void apply_on(struct replica *replica, struct slice payload, struct apply
     CHECK(command_decode(arena_copy(&replica->arena, payload), &replica->arena, &command));
     coord_apply(apply, &command);
     replica->told.size = 0;
-    tell_answers(&replica->told, apply->answers);
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    tell_answers(&replica->told, apply->answers.first);
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         buffer_printf(&replica->told, "\nlease %llx %llu %llu", (unsigned long long)change->lease,
                       (unsigned long long)change->ttl_ms, (unsigned long long)change->generation);
-    events_complete(replica->rows, &replica->arena, apply->events);
-    tell_events(&replica->told, apply->events);
+    events_complete(replica->rows, &replica->arena, apply->events.first);
+    tell_events(&replica->told, apply->events.first);
 }
 
 static void lose(const struct answer *answer)
@@ -267,7 +267,7 @@ static void lose(const struct answer *answer)
 static void note_answers(const struct apply *apply)
 {
     bool own = false;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         if (answer->to_index == world->index) {
             assert_false(own);
             own = true;
@@ -281,7 +281,7 @@ static void note_answers(const struct apply *apply)
         if (token) world->tokens[world->token_count < TOKENS ? world->token_count++ : draw(TOKENS)] = token;
     }
     world->waits[world->index] = !own;
-    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (change->ttl_ms && !draw(2))
             world->leases[world->lease_count < LEASES ? world->lease_count++ : draw(LEASES)] = change->lease;
 }
@@ -344,8 +344,9 @@ static void question(const struct operation *operation, const void *args)
         apply_begin(&apply, replica->rows, &replica->arena, world->index, world->term, world->time_ms);
         coord_query(&apply, operation, args);
         replica->told.size = 0;
-        tell_answers(&replica->told, apply.answers);
-        assert_true(rows_digest(replica->rows) == before && !apply.events && !apply.lease_changes);
+        tell_answers(&replica->told, apply.answers.first);
+        assert_true(rows_digest(replica->rows) == before && !apply.events.first &&
+                    !apply.lease_changes.first);
     }
     assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
 }

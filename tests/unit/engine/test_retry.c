@@ -354,8 +354,8 @@ static void there_is_room_for_so_many(void **state)
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, 8, 1, world->time_ms);
     coord_apply(&apply, &(struct command){.operation = operation_guarded, .args = &guarded});
-    assert_int_equal(apply.answers->outcome, OUTCOME_RETRY_FULL);
-    assert_null(apply.answers->next);
+    assert_int_equal(apply.answers.first->outcome, OUTCOME_RETRY_FULL);
+    assert_null(apply.answers.first->link.next);
     assert_true(rows_digest(world->rows) == digest);
 }
 
@@ -369,7 +369,7 @@ static void keyed_unchecked(struct coord_world *world, const char *name, const c
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &(struct command){.operation = operation_guarded, .args = &guarded});
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
 }
 
 /* Of one beyond that is kept that it was given: nothing is done twice. */

@@ -43,7 +43,7 @@ static const struct answer *on_small_stack(struct coord_world *world, const stru
     assert_int_equal(pthread_create(&thread, &attributes, apply_entry, &entry), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
     pthread_attr_destroy(&attributes);
-    return entry.apply.answers;
+    return entry.apply.answers.first;
 }
 
 static const struct answer *do_on_small_stack(struct coord_world *world, const char *name, const char *json)
@@ -56,7 +56,7 @@ static const struct answer *do_on_small_stack(struct coord_world *world, const c
 static size_t count_outcome(const struct answer *answers, enum outcome outcome)
 {
     size_t count = 0;
-    for (; answers; answers = answers->next) count += answers->outcome == outcome;
+    for (; answers; answers = answers->link.next) count += answers->outcome == outcome;
     return count;
 }
 
@@ -108,7 +108,7 @@ static void fill_barrier(struct coord_world *world, uint64_t lease)
 static void expect_in_order(const struct answer *answer, uint64_t first, enum outcome outcome)
 {
     size_t count = 0;
-    for (; answer; answer = answer->next)
+    for (; answer; answer = answer->link.next)
         if (answer->outcome == outcome) assert_int_equal(answer->to_index, first + count++);
     assert_int_equal(count, LENGTH);
 }

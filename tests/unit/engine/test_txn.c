@@ -103,7 +103,7 @@ static size_t bytes_of(struct coord_world *world, const char *json)
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &(struct command){.operation = operation, .args = args});
     after = mallinfo2();
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     return after.uordblks + after.hblkhd - before.uordblks - before.hblkhd;
 }
 
@@ -251,7 +251,7 @@ static void one_entry_tells_it_all(void **state)
     const struct event *event = events_next(world->rows, &world->arena, 8);
     assert_non_null(event);
     static const char *const paths[] = {"/locks/a", "/kv/x", "/kv/y"};
-    for (size_t i = 0; i < 3; event = event->next)
+    for (size_t i = 0; i < 3; event = event->link.next)
         if (slice_is(event->path, paths[i])) i++, assert_int_equal(event->revision, 9);
 }
 

@@ -48,8 +48,8 @@ static void do_untold(struct coord_world *world, struct lost *lost, const char *
     const struct operation *operation = read_command(world, name, json, &args);
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &(struct command){.operation = operation, .args = args, .origin = world->origin});
-    const struct answer *answer = apply.answers;
-    while (answer->to_index != world->index) answer = answer->next;
+    const struct answer *answer = apply.answers.first;
+    while (answer->to_index != world->index) answer = answer->link.next;
     assert_true(outcome_facts(answer->outcome)->status < 300);
     note_undo(world, lost, operation, answer->shape, answer->data);
     const struct field *field = record_field(answer->shape, SLICE("results"));
@@ -71,7 +71,7 @@ static void take_back(struct coord_world *world, struct lost *lost)
         struct apply apply;
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
         coord_apply(&apply, &(struct command){.operation = lost->undos[i / 2], .args = lost->args[i / 2]});
-        for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+        for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
             if (answer->to_index != world->index) world->other_outcome = answer->outcome;
         coord_check(world->rows, &world->arena);
         arena_reset(&world->arena);

@@ -21,7 +21,7 @@ static void acquire_abortably(struct coord_world *world)
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply,
                 &(struct command){.operation = operation_guarded, .origin = world->origin, .args = &guard});
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
 }
 
 /* Returns the index of a request that has been offered the lock. */

@@ -16,7 +16,7 @@ static inline void group_world_propose(struct coord_world *world, const struct o
     struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);
 }
@@ -30,7 +30,7 @@ static inline enum outcome group_world_quickly(struct coord_world *world, const 
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    enum outcome outcome = apply.answers->outcome;
+    enum outcome outcome = apply.answers.first->outcome;
     arena_reset(&world->arena);
     return outcome;
 }

@@ -103,7 +103,7 @@ static inline uint64_t left(void *context, uint64_t lease)
 
 static inline void note_answer(struct leader *leader, const struct apply *apply)
 {
-    const struct answer *answer = apply->answers;
+    const struct answer *answer = apply->answers.first;
     CHECK(answer);
     leader->outcome = answer->outcome;
     leader->answer.size = 0;
@@ -122,9 +122,9 @@ static inline void run(struct leader *leader, const struct operation *operation,
     struct command command = {.time_ms = wall_ms(leader), .operation = operation, .args = args};
     apply_begin(&apply, leader->rows, &leader->arena, ++leader->index, term, command.time_ms);
     coord_apply(&apply, &command);
-    lease_clock_follow(leader->leases, apply.lease_changes, leader->now_ms);
-    heartbeats_follow(leader->heartbeats, leader->rows, &leader->arena, apply.events, apply.lease_changes,
-                      leader->now_ms);
+    lease_clock_follow(leader->leases, apply.lease_changes.first, leader->now_ms);
+    heartbeats_follow(leader->heartbeats, leader->rows, &leader->arena, apply.events.first,
+                      apply.lease_changes.first, leader->now_ms);
     note_answer(leader, &apply);
     coord_check(leader->rows, &leader->arena);
     heartbeats_check(leader->heartbeats);
@@ -165,13 +165,13 @@ static inline enum outcome renew(struct leader *leader, const char *name, const 
     apply_begin(&apply, leader->rows, &leader->arena, leader->index, TERM, wall_ms(leader));
     heartbeats_clock(leader->heartbeats, leader->now_ms, wall_ms(leader));
     operation->renews(&apply, args);
-    for (size_t i = 0; !apply.answers && i < apply.renewal_count; i++) {
+    for (size_t i = 0; !apply.answers.first && i < apply.renewal_count; i++) {
         struct renewal *renewal = &apply.renewals[i];
         renewal->renewed = lease_clock_renew(leader->leases, renewal->lease, leader->now_ms);
         if (renewal->renewed)
             heartbeats_hear(leader->heartbeats, renewal->lease, leader->now_ms, renewal->note);
     }
-    if (!apply.answers) operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
+    if (!apply.answers.first) operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
     note_answer(leader, &apply);
     heartbeats_check(leader->heartbeats);
     arena_reset(&leader->arena);

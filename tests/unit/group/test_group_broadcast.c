@@ -22,9 +22,9 @@ static size_t do_telling(struct coord_world *world, enum group_event kind, const
     size_t count = 0;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    for (const struct event *event = apply.events; event; event = event->next)
+    for (const struct event *event = apply.events.first; event; event = event->link.next)
         count += event->primitive == &group_primitive && event->kind->code == kind;
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     arena_reset(&world->arena);
     return count;
 }

@@ -13,7 +13,7 @@ struct told {
 static void note_leaders(const struct apply *apply, struct told *told)
 {
     const struct record *shape = group_events[GROUP_LEADER - 1].kept;
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         if (event->primitive != &group_primitive || event->kind->code != GROUP_LEADER) continue;
         const char *data = event->data;
         struct slice leader;
@@ -33,7 +33,7 @@ static void apply_one(struct coord_world *world, const struct operation *operati
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
     note_leaders(&apply, told);
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);
 }

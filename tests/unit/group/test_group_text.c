@@ -19,8 +19,8 @@ static struct slice text(struct coord_world *world, void (*write)(struct apply *
     struct slice value;
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     write(&apply, &args);
-    assert_true(apply.answers && apply.answers->outcome == OUTCOME_OK);
-    memcpy(&value, apply.answers->data, sizeof value); /* its only field */
+    assert_true(apply.answers.first && apply.answers.first->outcome == OUTCOME_OK);
+    memcpy(&value, apply.answers.first->data, sizeof value); /* its only field */
     value = arena_copy(&world->arena, value);
     return value;
 }

@@ -52,12 +52,13 @@ static void begin(void)
 static const struct answer *run_in(struct apply *apply, struct args *args)
 {
     assert_true(setting_done(&args->setting));
-    struct answer **end = apply->answers_end;
+    const struct answer *end = apply->answers.last;
     apply->settled = false;
     apply->fence.lock = fence;
     args->operation->apply(apply, args->setting.data);
-    assert_non_null(*end);
-    return *end;
+    const struct answer *added = CHAIN_SINCE(&apply->answers, end, link);
+    assert_non_null(added);
+    return added;
 }
 
 /* An entry of its own, or for a query none. */
@@ -128,7 +129,7 @@ static size_t count_events(uint64_t index)
 {
     size_t count = 0;
     for (struct event *event = events_next(rows, &arena, index - 1); event && event->revision == index;
-         event = event->next)
+         event = event->link.next)
         count++;
     return count;
 }
@@ -230,7 +231,7 @@ static void a_lease_has_ten_thousand_keys_at_most(void **unused)
     const struct event *event = events_next(rows, &arena, after);
     struct slice last = {0};
     size_t count = 0;
-    for (; event && event->revision == entry_index; event = event->next) {
+    for (; event && event->revision == entry_index; event = event->link.next) {
         if (event->primitive != &kv_primitive) continue;
         assert_true(slice_compare(last, event->path) < 0);
         last = event->path;
@@ -421,7 +422,7 @@ static void a_lease_may_take_what_the_entry_put(void **unused)
     struct event *event = events_next(rows, &arena, entry_index - 1);
     assert_true(event->primitive == &kv_primitive && event->kind->code == KV_PUT);
     assert_true(slice_is(bytes_at(event->shape, event->data, "value"), "1"));
-    while (event->next) event = event->next;
+    while (event->link.next) event = event->link.next;
     assert_true(event->primitive == &kv_primitive && event->kind->code == KV_DELETED);
     const void *prev = pointer_at(event->shape, event->data, "prev");
     assert_true(slice_is(bytes_at(&kv_prev_record, prev, "value"), "1"));

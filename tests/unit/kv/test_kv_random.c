@@ -26,13 +26,14 @@ static uint64_t kept_bytes, looks_max;
 static const struct answer *run(struct apply *apply, struct args *args)
 {
     assert_true(setting_done(&args->setting));
-    struct answer **end = apply->answers_end;
+    const struct answer *end = apply->answers.last;
     apply->settled = false;
     apply->fence.lock = fence ? slice_text(locks[fence - 1]) : (struct slice){0};
     args->operation->apply(apply, args->setting.data);
-    assert_non_null(*end);
-    assert_null((*end)->next);
-    return *end;
+    const struct answer *added = CHAIN_SINCE(&apply->answers, end, link);
+    assert_non_null(added);
+    assert_null(added->link.next);
+    return added;
 }
 
 static const struct answer *run_query(struct args *args)
@@ -429,7 +430,7 @@ static void replay(uint64_t after)
     for (struct event *event = events_next(rows, &arena, after); event;
          event = events_next(rows, &arena, after)) {
         after = event->revision;
-        for (; event; event = event->next) {
+        for (; event; event = event->link.next) {
             if (event->primitive != &kv_primitive) continue;
             assert_true(place < model.changes);
             same_event(event, &changes[place], place);

@@ -31,7 +31,7 @@ static void expire(struct coord_world *world, unsigned from, unsigned to)
 static const char *told(struct coord_world *world)
 {
     for (const struct event *event = events_next(world->rows, &world->arena, world->index - 1); event;
-         event = event->next) {
+         event = event->link.next) {
         const struct lease_done *done = event->data;
         if (event->primitive != &lease_primitive || event->kind->code != LEASE_ON_EXPIRE) continue;
         return done->refused.size

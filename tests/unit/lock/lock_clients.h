@@ -232,7 +232,7 @@ static const struct answer *apply(const struct operation *operation, const void 
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms += draw(50));
     coord_apply(&apply, &(struct command){.operation = operation, .args = args, .origin = origin});
     if (getenv("SHOW")) printf("%llu %s\n", (unsigned long long)world->index, operation->name);
-    for (const struct answer *answer = apply.answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next) {
         struct client *client = waiting(answer->to_index);
         if (getenv("SHOW"))
             printf(

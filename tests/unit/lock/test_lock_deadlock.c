@@ -18,7 +18,7 @@ static int run(struct world *world, const char *name, const char *line)
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, 1000);
     coord_apply(&apply, &(struct command){.operation = operation, .args = args});
     int outcome = WAITS;
-    for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
         if (answer->to_index == world->index) outcome = (int)answer->outcome;
     arena_reset(&world->arena);
     return outcome;

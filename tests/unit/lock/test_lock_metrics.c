@@ -22,7 +22,7 @@ static void tell(const char *name, uint8_t kind, uint64_t time_ms, const struct 
         lock_tell_ended(&lock, holder, (enum end_reason)(kind - LOCK_ENDED), SLICE(""));
     else
         lock_emit(&lock, (enum lock_event)kind, holder);
-    figures_count(figures, apply.events);
+    figures_count(figures, apply.events.first);
     arena_reset(&arena);
 }
 

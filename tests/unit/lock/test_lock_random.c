@@ -102,7 +102,7 @@ static void look_at_cycle(struct world *world, const struct answer *answer)
 static void look_at_answers(struct world *world, const struct apply *apply, bool transfer)
 {
     bool own = false;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         bool taken = world->offered[answer->to_index];
         assert_true(answer->to_index <= world->index);
         if (answer->offered) {
@@ -165,7 +165,7 @@ static void apply_command(struct world *world, const struct operation *operation
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms += draw(world, 50));
     coord_apply(&apply, &(struct command){.operation = operation, .args = args, .origin = world->session});
     look_at_answers(world, &apply, slice_is(slice_text(operation->name), "lock.transfer"));
-    for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
         if (answer->to_index == world->index && answer->outcome == OUTCOME_DEADLOCK)
             is_a_deadlock(world, operation, args);
     coord_check(world->rows, &world->kept);

@@ -15,7 +15,7 @@ static const struct answer *apply(struct world *world, const struct operation *o
     world->index++;
     apply_begin(&last, world->rows, &world->arena, world->index, 1, 1000 + world->index);
     coord_apply(&last, &(struct command){.operation = operation, .args = args});
-    for (const struct answer *answer = last.answers; answer; answer = answer->next)
+    for (const struct answer *answer = last.answers.first; answer; answer = answer->link.next)
         if (answer->to_index == world->index) own = answer;
     world_check(world);
     return own;
@@ -61,7 +61,7 @@ static const struct answer *run_txn(struct world *world, const char *const *line
         assert_int_equal(record_number(answer_->shape, answer_->data, "position"), which);                   \
         assert_int_equal(refused_outcome(answer_), why);                                                     \
         assert_true(rows_digest((world)->rows) == digest_before);                                            \
-        assert_null(last.events);                                                                            \
+        assert_null(last.events.first);                                                                      \
     } while (0)
 
 static enum outcome refused_outcome(const struct answer *answer)
@@ -140,10 +140,10 @@ static void a_waiter_comes_before_the_rest_of_the_transaction(void **state)
     run(world, "lock.acquire name=a");
     assert_null(run(world, "lock.acquire name=a wait=1m owner=w"));
     ASSERT_REFUSED(world, 1, OUTCOME_LOCK_HELD, "lock.release name=a token=1", "lock.acquire name=a");
-    assert_null(last.answers->next); /* the waiter was not told of what was taken back */
+    assert_null(last.answers.first->link.next); /* the waiter was not told of what was taken back */
     assert_int_equal(TXN(world, "lock.break name=a", "lock.acquire name=b")->outcome, OUTCOME_OK);
     assert_int_equal(token_of(world, "a"), 4);
-    assert_int_equal(last.answers->to_index, 2);
+    assert_int_equal(last.answers.first->to_index, 2);
 }
 
 static void an_upgrade_within_a_transaction_is_done_or_refused(void **state)

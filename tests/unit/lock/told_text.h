@@ -17,7 +17,7 @@ static inline void tell_record(struct buffer *told, const struct record *shape, 
 
 static inline void tell_answers(struct buffer *told, const struct answer *answers)
 {
-    for (const struct answer *answer = answers; answer; answer = answer->next) {
+    for (const struct answer *answer = answers; answer; answer = answer->link.next) {
         buffer_printf(told, "\n%llu %d %d %s ", (unsigned long long)answer->to_index, (int)answer->outcome,
                       answer->replayed, answer->shape ? answer->shape->name : "-");
         tell_record(told, answer->shape, answer->data);
@@ -27,7 +27,7 @@ static inline void tell_answers(struct buffer *told, const struct answer *answer
 
 static inline void tell_events(struct buffer *told, const struct event *events)
 {
-    for (const struct event *event = events; event; event = event->next) {
+    for (const struct event *event = events; event; event = event->link.next) {
         buffer_printf(told, "\n%llu %llu %s %.*s ", (unsigned long long)event->revision,
                       (unsigned long long)event->time_ms, event->kind->name, SLICE_ARGS(event->path));
         tell_record(told, event->shape, event->data);

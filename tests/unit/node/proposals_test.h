@@ -84,7 +84,7 @@ static void apply_next(struct node *node)
     const struct lease_session_args *args = command.args;
     if (command.operation == operation_lease_session && args->node == node->identity.node)
         session_opened(node, args->nonce, node->apply.index << LEASE_ENTRY_BITS);
-    for (const struct lease_change *change = apply.lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply.lease_changes.first; change; change = change->link.next)
         if (!change->ttl_ms && change->lease == node->request.session.id) session_end(node);
     arena_reset(&node->arena);
     session_publish(node);

@@ -96,7 +96,7 @@ static inline void follow(struct party *party, uint64_t node, const char *addres
 
 static inline void party_take(struct party *party)
 {
-    for (const struct peer_frame *frame = peers_take(party->peers); frame; frame = frame->next) {
+    for (const struct peer_frame *frame = peers_take(party->peers); frame; frame = frame->link.next) {
         party->from = frame->from;
         party->cluster = frame->cluster;
         if (frame->gone) {

@@ -332,7 +332,7 @@ static void extend(struct coord_world *world, uint64_t id, uint64_t token, bool 
         apply.renewals[0].renewed = renewed;
         operation->renewed(&apply, args, apply.renewals, 1);
     }
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
 }
 
 static void extending_renews_the_lease_and_tells_of_cancellation(void **state)

@@ -100,7 +100,7 @@ static void compare(struct apply *apply)
 static void note_waits(const struct apply *apply)
 {
     bool own = false;
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         if (answer->to_index == apply->index)
             own = true;
         else
@@ -126,15 +126,15 @@ static void apply_payload(const struct operation *operation, const void *args)
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
     note_waits(&apply);
-    for (const struct event *event = apply.events; event; event = event->next) follow(event);
+    for (const struct event *event = apply.events.first; event; event = event->link.next) follow(event);
     compare(&apply);
-    for (const struct lease_change *change = apply.lease_changes; change; change = change->next)
+    for (const struct lease_change *change = apply.lease_changes.first; change; change = change->link.next)
         if (change->ttl_ms && draw(2)) life.leases[draw(LEASES)] = change->lease;
     if (getenv("SHOW")) {
         printf("%llu %s", (unsigned long long)world->index, operation->name);
-        for (const struct answer *answer = apply.answers; answer; answer = answer->next)
+        for (const struct answer *answer = apply.answers.first; answer; answer = answer->link.next)
             printf(" [%llu %s]", (unsigned long long)answer->to_index, outcome_facts(answer->outcome)->code);
-        for (const struct event *event = apply.events; event; event = event->next)
+        for (const struct event *event = apply.events.first; event; event = event->link.next)
             printf(" %.*s %s", SLICE_ARGS(event->path), event->kind->name);
         printf("\n");
         fflush(stdout);
@@ -172,7 +172,7 @@ static void act(const char *name, struct text *json)
     struct apply apply;
     apply_begin(&apply, life.world->rows, &life.world->arena, life.world->index, 1, life.world->time_ms);
     coord_query(&apply, operation, args);
-    assert_non_null(apply.answers);
+    assert_non_null(apply.answers.first);
     arena_reset(&life.world->arena);
 }
 

@@ -140,7 +140,7 @@ static void do_unchecked(struct coord_world *world, const char *name, const char
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
-    note_all(world, apply.answers);
+    note_all(world, apply.answers.first);
 }
 
 static void wait_many(struct coord_world *world, int count, const char *more)

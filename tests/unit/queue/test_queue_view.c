@@ -374,7 +374,7 @@ static void workers_and_what_they_did(void **state)
 static struct event *last_event(struct coord_world *world)
 {
     struct event *event = events_next(world->rows, &world->arena, world->index - 1);
-    while (event->next) event = event->next;
+    while (event->link.next) event = event->link.next;
     return event;
 }
 

@@ -100,7 +100,7 @@ static inline size_t runs_after(struct coord_world *world, uint64_t index, bool 
     size_t count = 0;
     for (struct event *event; (event = events_next(world->rows, &world->arena, index));) {
         index = event->revision;
-        for (; event; event = event->next)
+        for (; event; event = event->link.next)
             if (event->primitive == &schedule_primitive &&
                 event->kind->code == (fired ? SCHEDULE_FIRED : SCHEDULE_SKIPPED) && count < room)
                 nominal[count++] = record_number(event->shape, event->data, "nominal");

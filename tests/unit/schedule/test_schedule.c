@@ -368,7 +368,7 @@ static void malformed_entries_are_refused(void **state)
         struct apply apply;
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
         coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config, {0}});
-        assert_int_equal(apply.answers->outcome, OUTCOME_SENSELESS);
+        assert_int_equal(apply.answers.first->outcome, OUTCOME_SENSELESS);
         config.cron = SLICE("@daily");
         config.time_zone = SLICE("Mars/Olympus nonsense");
     }
@@ -388,7 +388,7 @@ static void there_are_not_too_many(void **state)
         config.schedule = slice_text(name);
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
         coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config, {0}});
-        assert_int_equal(apply.answers->outcome,
+        assert_int_equal(apply.answers.first->outcome,
                          i < SCHEDULES_MAX ? OUTCOME_CREATED : OUTCOME_TOO_MANY_SCHEDULES);
         arena_reset(&world->arena);
     }

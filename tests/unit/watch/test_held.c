@@ -13,7 +13,7 @@ static const struct answer *run(struct world *world, const struct operation *ope
     world->index++;
     apply_begin(apply, world->rows, &world->arena, world->index, 1, 1000);
     coord_apply(apply, &(struct command){.operation = operation, .origin = world->origin, .args = args});
-    for (const struct answer *answer = apply->answers; answer; answer = answer->next)
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         if (answer->to_index == world->index) return answer;
     return NULL;
 }
@@ -149,7 +149,7 @@ static void thinks(struct world *world, const struct held *held, const char *nam
     size_t count = 0;
     run(world, operation, words_args(&world->arena, operation, line));
     for (const struct event *event = events_next(world->rows, &world->arena, world->index - 1); event;
-         event = event->next)
+         event = event->link.next)
         thoughts[count++] = held_ends(held, event) ? 'E' : held_concerns(held, event) ? 'c' : '-';
     assert_string_equal(thoughts, expected);
 }

@@ -67,9 +67,9 @@ static const struct answer *run(struct world *world, const struct operation *ope
     uint64_t index = ++world->view.applied;
     apply_begin(apply, world->rows, &world->arena, index, 1, 1000);
     coord_apply(apply, &(struct command){.operation = operation, .origin = world->session, .args = args});
-    lease_clock_follow(world->leases, apply->lease_changes, world->view.now_ms);
-    watches_applied(world->watches, &world->arena, index, apply->events, apply->lease_changes);
-    return apply->answers;
+    lease_clock_follow(world->leases, apply->lease_changes.first, world->view.now_ms);
+    watches_applied(world->watches, &world->arena, index, apply->events.first, apply->lease_changes.first);
+    return apply->answers.first;
 }
 
 static uint64_t open_session(struct world *world)

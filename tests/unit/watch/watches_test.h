@@ -307,8 +307,8 @@ static inline void end(struct world *world)
 {
     events_keep(&world->apply);
     world->view.applied = world->apply.index;
-    watches_applied(world->watches, &world->arena, world->apply.index, world->apply.events,
-                    world->apply.lease_changes);
+    watches_applied(world->watches, &world->arena, world->apply.index, world->apply.events.first,
+                    world->apply.lease_changes.first);
     arena_reset(&world->arena);
     watches_see(world->watches, &world->view);
 }

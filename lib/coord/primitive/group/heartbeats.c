@@ -114,12 +114,12 @@ void heartbeats_follow(struct heartbeats *heartbeats, struct rows *rows, struct 
                        const struct event *events, const struct lease_change *changes, uint64_t now_ms)
 {
     if (!heartbeats->leading) return;
-    for (const struct event *event = events; event; event = event->next) {
+    for (const struct event *event = events; event; event = event->link.next) {
         if (event->primitive->code != GROUP_CODE) continue;
         struct apply reading = {.rows = rows, .arena = arena, .time_ms = event->time_ms};
         follow_path(heartbeats, &reading, event->path, now_ms);
     }
-    for (; changes; changes = changes->next)
+    for (; changes; changes = changes->link.next)
         if (changes->ttl_ms && changes->generation != changes->lease >> LEASE_ENTRY_BITS)
             heartbeats_hear(heartbeats, changes->lease, now_ms, slice_of(NULL, 0));
 }

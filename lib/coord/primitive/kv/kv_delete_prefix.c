@@ -66,7 +66,7 @@ static uint64_t deleted_before(const struct apply *apply)
 {
     if (!rule_holds(apply, RULE_ALL_DELETES_COUNT)) return apply->kv.deleted_by_prefix;
     uint64_t count = 0;
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         count += event->primitive == &kv_primitive && event->kind->code == KV_DELETED;
     return count;
 }

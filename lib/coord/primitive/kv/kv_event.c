@@ -114,7 +114,7 @@ static bool is_of(const struct event *event, enum kv_event kind, struct slice ke
 bool kv_went_with_lease(const struct apply *apply, struct slice key)
 {
     bool went = false;
-    for (const struct event *event = apply->events; event; event = event->next)
+    for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (is_of(event, KV_DELETED, key)) went = ((const struct kept *)event->data)->reason >= KV_END_LEASE;
     return went;
 }
@@ -173,7 +173,7 @@ static bool is_put_later(const struct event *event, struct slice key)
         for (struct event_cursor later = *event->cursor; event_cursor_next(&later);)
             if (is_of(&later.event, KV_PUT, key)) return true;
     }
-    while ((event = event->next))
+    while ((event = event->link.next))
         if (is_of(event, KV_PUT, key)) return true;
     return false;
 }

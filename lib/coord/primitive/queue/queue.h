@@ -612,6 +612,4 @@ struct slice task_cursor(struct apply *apply, const struct task *task);
 extern const struct operation *const operation_queue_claim, *const operation_queue_next;
 extern const struct primitive queue_primitive;
 
-#define queue_key_of key_named
-
 #endif

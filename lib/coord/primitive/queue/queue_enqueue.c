@@ -533,12 +533,7 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
 /* Back to how the entry stood before. Within a transaction a refusal takes back all that was done anyway. */
 static void take_back(struct apply *apply, const struct apply *before)
 {
-    if (apply->in_txn) return;
-    rows_savepoint_end(apply->rows, false);
-    *apply = *before;
-    *apply->answers_end = NULL;
-    *apply->lease_changes_end = NULL;
-    *apply->events_end = NULL;
+    if (!apply->in_txn) apply_roll_back(apply, before);
 }
 
 void queue_enqueue_many(struct apply *apply, const void *arguments)
