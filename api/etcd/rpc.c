@@ -428,9 +428,10 @@ static void free_rpc(struct rpc *rpc)
     arena_free(&arena);
 }
 
-static void run_ready(struct rpc *rpc)
+static void run_ready(struct rpc_host *host)
 {
-    CHAIN_REMOVE(&rpc->host->ready, rpc, ready_link);
+    struct rpc *rpc = host->ready.first;
+    CHAIN_REMOVE(&host->ready, rpc, ready_link);
     rpc->ready = false;
     if (!rpc->transport) {
         if (!rpc->outliving) free_rpc(rpc);
@@ -487,7 +488,7 @@ void rpc_host_run(struct rpc_host *host)
         if (host->ready_calls.first)
             rpc_run_ready_call(host);
         else if (host->ready.first)
-            run_ready(host->ready.first);
+            run_ready(host);
         else
             break;
     }
