@@ -117,7 +117,7 @@ def test_bytes_may_arrive_one_at_a_time(node, client):
 def test_malformed_frames_and_floods_end_only_their_connection(raw, client, frames, error):
     raw.send(frames)
     assert raw.end() == error
-    assert client.get(b"a") is None
+    assert client.get(b"never written") is None
 
 
 def test_a_wrong_preface_ends_the_connection(node):

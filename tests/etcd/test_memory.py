@@ -201,6 +201,8 @@ def test_requests_that_never_arrive_yield_too(small_node):
         head = header_frames(1, "Put")[9:]
         for raw in silent:
             raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, head) for each in range(1, 128, 2)))
+            if raw is silent[0]:
+                raw.ping()  # Its streams must open before those of the others use up the memory.
         assert "not in use" in silent[0].status(1)[1]
 
 
