@@ -35,8 +35,7 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
                             .shape = told->kept,
                             .data = data,
                             .extra_bytes = extra_bytes};
-    *apply->events_end = event;
-    apply->events_end = &event->next;
+    CHAIN_APPEND(&apply->events, event, link);
 }
 
 static void encode(const struct event *event, uint64_t level, struct buffer *out)
@@ -66,22 +65,20 @@ struct event *event_decode(struct arena *arena, struct slice *from)
     return event;
 }
 
-static struct event **decode(struct arena *arena, const struct event_row *row, struct event **end)
+static void decode(struct arena *arena, const struct event_row *row, struct event_chain *events)
 {
     struct slice from = arena_copy(arena, row->events);
     while (from.size) {
         struct event *event = event_decode(arena, &from);
         event->revision = row->index;
         event->time_ms = row->time_ms;
-        *end = event;
-        end = &event->next;
+        CHAIN_APPEND(events, event, link);
     }
-    return end;
 }
 
 void events_complete(struct rows *rows, struct arena *arena, struct event *events)
 {
-    for (struct event *event = events; event; event = event->next) {
+    for (struct event *event = events; event; event = event->link.next) {
         if (!event->primitive->event_read) continue;
         event->primitive->event_read(rows, arena, event);
         if (event->shape) event->data = record_copy(event->shape, event->data, arena, NULL, NULL);
@@ -91,14 +88,14 @@ void events_complete(struct rows *rows, struct arena *arena, struct event *event
 struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after)
 {
     struct event_row row;
-    struct event *events = NULL, **end = &events;
+    struct event_chain events = {0};
     if (after == UINT64_MAX || !event_row_from(rows, after + 1, 0, &row)) return NULL;
     for (uint64_t index = row.index; row.index == index;) {
-        end = decode(arena, &row, end);
+        decode(arena, &row, &events);
         if (row.in_block || !event_row_from(rows, index, row.part + 1, &row)) break;
     }
-    events_complete(rows, arena, events);
-    return events;
+    events_complete(rows, arena, events.first);
+    return events.first;
 }
 
 uint64_t events_floor(struct rows *rows)
@@ -120,7 +117,7 @@ void events_deferred(struct apply *apply, struct slice tag)
 
 void events_keep(struct apply *apply)
 {
-    if (!apply->events) return;
+    if (!apply->events.first) return;
     bool blocks = rule_holds(apply, RULE_HISTORY_BLOCKS);
     uint64_t kept = EVENT_BYTES_KEPT,
              span = kept / BLOCKS_MIN < EVENT_ROW_BYTES ? kept / BLOCKS_MIN : EVENT_ROW_BYTES;
@@ -133,14 +130,14 @@ void events_keep(struct apply *apply)
                             .total = newest.last.total,
                             .before = newest.last.index,
                             .time_ms = apply->time_ms};
-    for (const struct event *event = apply->events; event; event = event->next) {
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
         size_t before = events.size;
         encode(event, apply->level, &events);
         row.total += events.size - before + event->extra_bytes;
         extra_bytes += event->extra_bytes;
-        if (event->next && events.size + extra_bytes < EVENT_ROW_BYTES) continue;
+        if (event->link.next && events.size + extra_bytes < EVENT_ROW_BYTES) continue;
         row.events = buffer_slice(&events);
-        if (blocks && !row.part && !event->next)
+        if (blocks && !row.part && !event->link.next)
             event_block_append(apply->rows, &newest, &row, span);
         else
             event_row_put(apply->rows, &row);
@@ -197,9 +194,9 @@ void events_check(struct rows *rows, struct arena *arena)
     while (event_row_from(rows, last.index, first ? 0 : last.part + 1, &row)) {
         CHECK(row.total > last.total && row.before <= row.index);
         if (!first) CHECK(row.before == last.index && (row.index > last.index || row.part == last.part + 1));
-        struct event *events = NULL;
+        struct event_chain events = {0};
         decode(arena, &row, &events);
-        CHECK(events || row.before == row.index);
+        CHECK(events.first || row.before == row.index);
         last = row;
         first = false;
     }
