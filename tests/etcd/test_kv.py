@@ -159,7 +159,7 @@ def test_too_large_a_deletion_or_result_changes_nothing(client, many, prefix):
         client.put(prefix + b"%d" % i, bytes(VALUE_MAX))
     assert "8 MiB" in client.error("DeleteRange", **prefix_range(prefix), prev_kv=True).message
     assert "4 MiB" in client.error("Txn", success=[put(prefix + b"x"), read(**prefix_range(prefix))]).message
-    heavy = [put(prefix + b"x")] + [read(**prefix_range(b"/many/"), count_only=True)] * 10
+    heavy = [put(prefix + b"x")] + [read(**prefix_range(b"/many/"), count_only=True, min_mod_revision=1)] * 10
     assert "budget_exceeded" in client.error("Txn", success=heavy).message
     assert client.call("DeleteRange", **prefix_range(prefix)).deleted == 6
 

@@ -19,7 +19,8 @@ def b64(text):
     return base64.b64encode(text.encode()).decode()
 
 
-COUNT = {"key": b64("a/"), "range_end": b64("a0"), "count_only": True}
+# With a filter, a count must inspect every key.
+COUNT = {"key": b64("a/"), "range_end": b64("a0"), "count_only": True, "min_mod_revision": 1}
 TWO_COUNTS = [{"request_range": COUNT}] * 2
 
 
