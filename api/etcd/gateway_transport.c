@@ -26,6 +26,8 @@ struct gateway_request {
     size_t written, unacknowledged; /* the bytes of `writing` that were sent, and those that h2o is sending */
     bool started, ended;            /* The head, or the end of the body, has been passed to h2o. */
     bool finished;
+    bool in_parts;    /* The single response is written while it is being produced. */
+    bool aborted;     /* That response has failed after its start. */
     int error_status; /* the HTTP status if the RPC failed before its first response; otherwise 0 */
 };
 
@@ -36,6 +38,11 @@ static __thread CHAIN(gateway_chain, gateway_request) scheduled, due;
 static bool is_stream(const struct gateway_request *gateway)
 {
     return gateway->method->flags & RPC_SERVER_STREAM;
+}
+
+static bool is_chunked(const struct gateway_request *gateway)
+{
+    return is_stream(gateway) || gateway->in_parts;
 }
 
 static void schedule(struct gateway_request *gateway)
@@ -115,14 +122,31 @@ static size_t count_unsent(const void *context)
     return gateway->queued.size + gateway->writing.size - gateway->written;
 }
 
+/* Returns the bytes that were queued since the buffer had the size `before`. */
+static size_t count_queued(struct gateway_request *gateway, size_t before)
+{
+    flight_set_unsent(gateway->request->connection, count_unsent(gateway));
+    schedule(gateway);
+    return gateway->queued.size - before;
+}
+
 static size_t on_send(void *context, const struct etcd_type *type, const void *message)
 {
     struct gateway_request *gateway = context;
     size_t before = gateway->queued.size;
     gateway_write_response(type, message, is_stream(gateway), &gateway->queued);
-    flight_set_unsent(gateway->request->connection, count_unsent(gateway));
-    schedule(gateway);
-    return gateway->queued.size - before;
+    return count_queued(gateway, before);
+}
+
+static size_t on_send_part(void *context, const struct etcd_type *fields, const void *message,
+                           struct etcd_part part, uint64_t owed)
+{
+    struct gateway_request *gateway = context;
+    size_t before = gateway->queued.size;
+    (void)owed;
+    gateway->in_parts = true;
+    etcd_encode_json_part(fields, message, part, &gateway->queued);
+    return count_queued(gateway, before);
 }
 
 static void on_finish(void *context, struct rpc_status status)
@@ -132,6 +156,8 @@ static void on_finish(void *context, struct rpc_status status)
     schedule(gateway);
     if (status.code == RPC_OK) return;
     if (!is_stream(gateway)) gateway->queued.size = 0;
+    gateway->aborted = gateway->in_parts && gateway->started;
+    if (gateway->aborted) return;
     bool first = !gateway->started && !gateway->queued.size;
     int http_status = gateway_write_error(status, is_stream(gateway), &gateway->queued);
     if (first) gateway->error_status = http_status;
@@ -147,7 +173,13 @@ static void close_connection(void *context)
     ((struct gateway_request *)context)->request->req->http1_is_persistent = 0;
 }
 
-static const struct rpc_transport transport = {on_send, on_finish, count_unsent, on_resume, close_connection};
+static const struct rpc_transport transport = {.send = on_send,
+                                               .send_part = on_send_part,
+                                               .response_max = UINT64_MAX,
+                                               .finish = on_finish,
+                                               .unsent = count_unsent,
+                                               .resume = on_resume,
+                                               .close_connection = close_connection};
 
 /* --- responses --- */
 
@@ -180,10 +212,19 @@ static void write_head(struct gateway_request *gateway)
     struct reply reply = {.status = 200, .type = "application/json", .live = is_stream(gateway)};
     gateway->started = true;
     request->generator = (h2o_generator_t){on_written, NULL};
-    if (is_stream(gateway)) request_begin_stream(request, request->guest_waits);
+    if (is_chunked(gateway)) request_begin_stream(request, request->guest_waits);
     send_head(request->connection->loop, request->req, &reply,
-              is_stream(gateway) ? SIZE_MAX : gateway->writing.size, &request->generator);
+              is_chunked(gateway) ? SIZE_MAX : gateway->writing.size, &request->generator);
     send_acknowledge_quickly(request->connection);
+}
+
+/* Prepares the last write. An aborted body gets no final chunk, so the client sees that it is incomplete. */
+static h2o_send_state_t end_body(const struct gateway_request *gateway)
+{
+    struct request *request = gateway->request;
+    request_release(request);
+    if (gateway->aborted || request->connection->loop->draining) request->req->http1_is_persistent = 0;
+    return gateway->aborted ? H2O_SEND_STATE_ERROR : H2O_SEND_STATE_FINAL;
 }
 
 /* Each response of a stream is a separate write and so a separate HTTP chunk, because clients such as etcd3gw
@@ -191,7 +232,7 @@ static void write_head(struct gateway_request *gateway)
 static void write_output(struct gateway_request *gateway)
 {
     struct request *request = gateway->request;
-    if (gateway->ended || gateway->unacknowledged || (!gateway->finished && !is_stream(gateway))) return;
+    if (gateway->ended || gateway->unacknowledged || (!gateway->finished && !is_chunked(gateway))) return;
     if (gateway->error_status) {
         gateway->ended = true;
         request_release(request);
@@ -214,10 +255,8 @@ static void write_output(struct gateway_request *gateway)
     gateway->unacknowledged = part.len;
     gateway->ended = gateway->finished && count_unsent(gateway) == part.len;
     if (!gateway->started) write_head(gateway);
-    if (gateway->ended) request_release(request);
-    if (gateway->ended && request->connection->loop->draining) request->req->http1_is_persistent = 0;
-    flight_send(request->connection, request->req, &part, part.len ? 1 : 0,
-                gateway->ended ? H2O_SEND_STATE_FINAL : H2O_SEND_STATE_IN_PROGRESS);
+    h2o_send_state_t state = gateway->ended ? end_body(gateway) : H2O_SEND_STATE_IN_PROGRESS;
+    flight_send(request->connection, request->req, &part, part.len ? 1 : 0, state);
 }
 
 bool gateway_proceed(void)

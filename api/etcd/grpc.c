@@ -236,8 +236,10 @@ bool grpc_output(struct grpc *grpc, struct buffer *out, size_t limit)
 
 bool grpc_is_done(const struct grpc *grpc)
 {
-    return !grpc->session ||
-           (!nghttp2_session_want_read(grpc->session) && !nghttp2_session_want_write(grpc->session));
+    if (!grpc->session) return true;
+    bool only_abandoned = grpc->abandoned_streams && grpc->abandoned_streams == grpc->account.streams;
+    return (only_abandoned || !nghttp2_session_want_read(grpc->session)) &&
+           !nghttp2_session_want_write(grpc->session);
 }
 
 size_t grpc_stream_count(const struct grpc *grpc)

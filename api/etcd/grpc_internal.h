@@ -48,6 +48,8 @@ struct grpc_stream {
     bool compressed; /* The request was rejected because it is compressed. */
     bool responding; /* The response headers have been submitted. */
     bool deferred;   /* libnghttp2 waits for nghttp2_session_resume_data. */
+    bool in_message; /* Some parts of a response have been queued, but not the last. */
+    bool abandoned;  /* It ends only with the connection, and counts in grpc->abandoned_streams. */
     bool finished;
 };
 
@@ -58,7 +60,7 @@ struct grpc {
     uint32_t error;           /* the code of that error, until its GOAWAY has been written */
     CHAIN(, grpc_stream) streams;
     struct rpc_account account; /* It includes `bytes`. */
-    size_t vital_streams;
+    size_t vital_streams, abandoned_streams;
     CHAIN(, grpc_stream) uploads; /* those that wait for their turn */
     size_t uploading;             /* the sizes of the other uploads */
     uint64_t uploaded_ms;         /* when an upload last arrived completely */

@@ -153,19 +153,40 @@ static void announce_output(struct grpc_stream *stream)
     grpc->options.on_output(grpc->options.context);
 }
 
+static void add_prefix(struct buffer *output, uint64_t size)
+{
+    uint8_t prefix[PREFIX_SIZE] = {0, (uint8_t)(size >> 24), (uint8_t)(size >> 16), (uint8_t)(size >> 8),
+                                   (uint8_t)size};
+    buffer_add(output, prefix, sizeof prefix);
+}
+
 static size_t send_message(void *context, const struct etcd_type *type, const void *message)
 {
     struct grpc_stream *stream = context;
     struct buffer *output = &stream->output;
     size_t size = etcd_protobuf_size(type, message);
-    uint8_t prefix[PREFIX_SIZE] = {0, (uint8_t)(size >> 24), (uint8_t)(size >> 16), (uint8_t)(size >> 8),
-                                   (uint8_t)size};
     if (!output->size) {
         stream->progress_ms = now_ms(stream);
         reserve_exactly(output, PREFIX_SIZE + size + 16);
     }
-    buffer_add(output, prefix, PREFIX_SIZE);
+    add_prefix(output, size);
     etcd_encode_protobuf(type, message, output);
+    count_buffers(stream);
+    announce_output(stream);
+    return size;
+}
+
+static size_t send_part(void *context, const struct etcd_type *fields, const void *message,
+                        struct etcd_part part, uint64_t owed)
+{
+    struct grpc_stream *stream = context;
+    struct buffer *output = &stream->output;
+    size_t size = etcd_protobuf_size(fields, message);
+    if (!output->size) stream->progress_ms = now_ms(stream);
+    reserve_exactly(output, output->size + PREFIX_SIZE + size);
+    if (part.first) add_prefix(output, owed);
+    etcd_encode_protobuf(fields, message, output);
+    stream->in_message = !part.last;
     count_buffers(stream);
     announce_output(stream);
     return size;
@@ -177,6 +198,18 @@ static void close_rpc(struct grpc_stream *stream)
     stream->rpc = NULL;
     stream->request_ms = 0;
     grpc_upload_end(stream);
+}
+
+/* Drops the unsent part of a message that will never be complete. grpc-go ignores the status after such a message
+ * and reports Internal, but it repeats a read whose connection has ended. A shutdown therefore sends no status. */
+static void abort_message(struct grpc_stream *stream, struct rpc_status status)
+{
+    buffer_free(&stream->output);
+    stream->output_taken = 0;
+    count_buffers(stream);
+    stream->abandoned = slice_equal(status.message, ETCD_STOPPED.message);
+    stream->grpc->abandoned_streams += stream->abandoned;
+    if (stream->abandoned) grpc_go_away(stream->grpc);
 }
 
 /* The message may contain a client's bytes, so everything but printable ASCII is escaped. HTTP/2 also forbids
@@ -193,7 +226,8 @@ static void finish(void *context, struct rpc_status status)
             buffer_add_byte(&stream->message, byte);
     }
     stream->code = status.code;
-    stream->finished = true;
+    if (stream->in_message) abort_message(stream, status);
+    stream->finished = !stream->abandoned;
     close_rpc(stream);
     announce_output(stream);
 }
@@ -368,6 +402,7 @@ void grpc_stream_free(struct grpc_stream *stream)
     count_memory(stream, STREAM_BYTES, 0);
     stream->grpc->account.streams--;
     stream->grpc->vital_streams -= stream->vital;
+    stream->grpc->abandoned_streams -= stream->abandoned;
     free(stream);
 }
 
@@ -408,6 +443,8 @@ static void close_connection(void *context)
 void grpc_stream_begin(struct grpc_stream *stream)
 {
     static const struct rpc_transport transport = {.send = send_message,
+                                                   .send_part = send_part,
+                                                   .response_max = UINT32_MAX,
                                                    .finish = finish,
                                                    .unsent = unsent,
                                                    .resume = advance,

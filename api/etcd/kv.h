@@ -33,7 +33,8 @@ struct etcd_key_value etcd_key_value(const struct kv_item *item);
  * instead. */
 typedef void etcd_kv_done(struct rpc *rpc, void *response, void *context);
 
-/* Each function validates and copies the request, and allocates from rpc_arena. */
+/* Each function validates and copies the request, and allocates from rpc_arena. An RPC reads one range at a time,
+ * and that range must fit into memory. */
 void etcd_kv_range(struct rpc *rpc, const struct etcd_range_request *request, etcd_kv_done *done,
                    void *context);
 void etcd_kv_delete_range(struct rpc *rpc, const struct etcd_delete_range_request *request,

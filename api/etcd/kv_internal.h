@@ -25,7 +25,9 @@ struct etcd_range_response *etcd_range_response(struct arena *arena, const struc
 /* Returns the response message of the result's operation. */
 void *etcd_response_of(struct arena *arena, const struct operation *operation, const void *result,
                        struct etcd_header header);
-/* Finishes the RPC with the error of a failed call, or of the operation that rolled back its transaction. */
+/* Returns a failed call with its own error, or with that of the operation that rolled back its transaction. */
+struct call etcd_kv_cause(const struct call *call);
+/* Finishes the RPC with that error. */
 void etcd_kv_fail(struct rpc *rpc, const struct call *call);
 
 /* --- kv_counts.c --- */

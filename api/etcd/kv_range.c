@@ -1,62 +1,12 @@
-/* The Range method. The node reads a large range in parts and serves other requests in between. Every part is
- * read at the revision of the first, so the joined result is a consistent snapshot. */
-#include "api/etcd/kv_internal.h"
+/* The Range method, and its first pass over the keys (kv_reading.h). */
+#include "api/etcd/kv_reading.h"
 
-struct reading {
-    struct kv_range_args range; /* the request; `at` is set after the first part */
-    struct kv_range_args next;  /* the part to read next */
-    struct kv_range_result joined;
-    size_t capacity;          /* of joined.keys */
-    uint64_t revision;        /* for the header; 0 until the first part has arrived */
-    struct known_count known; /* the count of an earlier page; `from` is empty if there is none */
-    uint64_t between;         /* the keys from known.from up to the start of the range */
-    etcd_kv_done *done;
-    void *context;
-};
+#include "api/etcd/schema.h"
 
-static void submit(struct rpc *rpc, struct reading *reading, bool stale, rpc_done *done)
-{
-    struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_RANGE));
-    struct kv_range_args *args = call->request.args;
-    *args = reading->next;
-    args->key = arena_copy(&call->arena, args->key);
-    args->prefix = arena_copy(&call->arena, args->prefix);
-    args->from = arena_copy(&call->arena, args->from);
-    args->to = arena_copy(&call->arena, args->to);
-    call->request.stale = stale;
-    call->request.continues = args->continued;
-    rpc_submit(rpc, call, done, reading);
-}
+/* The first pass reads no further values once it has kept this much. */
+enum { KEPT_BYTES = 3 * 1024 * 1024 };
 
-/* Returns the result, or finishes the RPC and returns NULL. A client that named no revision does not expect
- * that one is compacted. */
-static const struct kv_range_result *result_of(struct rpc *rpc, const struct reading *reading,
-                                               const struct call *call)
-{
-    if (call->response.outcome == OUTCOME_OK) return call->response.result;
-    if (call->response.outcome == OUTCOME_REVISION_GONE && reading->range.at == reading->revision)
-        rpc_fail(rpc, RPC_UNAVAILABLE,
-                 "coordd: the revision left the event history while the range was being read; retry, or read "
-                 "a smaller range");
-    else
-        etcd_kv_fail(rpc, call);
-    return NULL;
-}
-
-/* Removes the keys up to the cursor from the next part. This node has applied the revision of the first part,
- * so later ones are stale reads. */
-static void continue_after(struct rpc *rpc, struct reading *reading, struct slice cursor, rpc_done *done)
-{
-    uint8_t *bound = arena_alloc(rpc_arena(rpc), cursor.size + 1);
-    memcpy(bound, cursor.data, cursor.size);
-    if (kv_range_descends(&reading->next))
-        reading->next.to = slice_of(bound, cursor.size);
-    else
-        reading->next.from = slice_of(bound, cursor.size + 1);
-    reading->next.at = reading->range.at;
-    reading->next.continued = true;
-    submit(rpc, reading, true, done);
-}
+/* --- responding --- */
 
 static bool is_page(const struct kv_range_args *range)
 {
@@ -65,30 +15,78 @@ static bool is_page(const struct kv_range_args *range)
            !range->min_create_revision && !range->max_create_revision;
 }
 
-static void respond(struct rpc *rpc, struct reading *reading)
+static void remember_count(const struct reading *reading)
 {
-    struct kv_range_result *joined = &reading->joined;
-    if (reading->known.from.size) joined->count = joined->matched = reading->known.count - reading->between;
-    joined->more = !reading->range.count_only && joined->matched > joined->keys.count;
-    if (joined->more && is_page(&reading->range)) etcd_count_remember(&reading->range, joined->count);
-    struct etcd_header header = rpc_header(rpc, reading->revision);
-    reading->done(rpc, etcd_range_response(rpc_arena(rpc), joined, header), reading->context);
+    if (reading->matched > reading->selected && is_page(&reading->range))
+        etcd_count_remember(&reading->range, reading->count);
+}
+
+static void respond_with(struct rpc *rpc, const struct reading *reading, struct list items)
+{
+    struct etcd_range_response *response = reading_response(reading, items, rpc_arena(rpc));
+    if (reading->done)
+        reading->done(rpc, response, reading->context);
+    else
+        rpc_send(rpc, response);
+}
+
+/* Adds the items to the size of the response. Their values need not have been read. */
+static void measure(struct reading *reading, struct list list)
+{
+    const struct kv_item *items = list.items;
+    struct etcd_type only_keys = etcd_part_type(&etcd_range_response_type, (struct etcd_part){0});
+    for (size_t i = 0; i < list.count; i++) {
+        struct etcd_key_value kv = etcd_key_value(&items[i]);
+        kv.value.size = reading->range.keys_only ? 0 : items[i].size;
+        reading->size +=
+            etcd_protobuf_size(&only_keys, &(struct etcd_range_response){.kvs = {.items = &kv, .count = 1}});
+    }
+    reading->selected += list.count;
+}
+
+static void end_pass(struct rpc *rpc, struct reading *reading)
+{
+    struct list kept = {reading->kept, reading->kept_count};
+    if (reading_is_sorted(reading)) measure(reading, kept);
+    remember_count(reading);
+    if (!reading->done &&
+        (reading->incomplete || (reading_is_sorted(reading) && reading->kept_bytes > KEPT_BYTES))) {
+        etcd_range_send(rpc);
+        return;
+    }
+    respond_with(rpc, reading, kept);
+    rpc_set_cleanup(rpc, NULL, NULL);
+    reading_free(reading);
+    reading_count_memory(rpc, reading, 0);
+}
+
+/* --- counting --- */
+
+/* This node has applied the revision of the first part, so later ones are stale reads. */
+static void continue_after(struct rpc *rpc, struct reading *reading, struct slice cursor, rpc_done *done)
+{
+    reading_advance(reading, cursor);
+    reading->next.at = reading->range.at;
+    reading->next.continued = true;
+    reading_submit(rpc, reading, true, done);
 }
 
 static void counted_between(struct rpc *rpc, const struct call *call, void *context)
 {
     struct reading *reading = context;
-    const struct kv_range_result *part = result_of(rpc, reading, call);
+    const struct kv_range_result *part = reading_result(rpc, reading, call);
     if (!part) return;
-    reading->between += part->count;
+    reading->matched = reading->count -= part->count;
     if (part->cursor.size)
         continue_after(rpc, reading, part->cursor, counted_between);
     else
-        respond(rpc, reading);
+        end_pass(rpc, reading);
 }
 
+/* Derives the count from that of an earlier page, by subtracting the keys between the starts of the two. */
 static void count_between(struct rpc *rpc, struct reading *reading)
 {
+    reading->count = reading->known.count;
     reading->next = (struct kv_range_args){.prefix = reading->range.prefix,
                                            .from = reading->known.from,
                                            .to = reading->range.from,
@@ -96,93 +94,97 @@ static void count_between(struct rpc *rpc, struct reading *reading)
                                            .order = KV_ORDER_KEY,
                                            .count_only = true,
                                            .continued = true};
-    submit(rpc, reading, true, counted_between);
+    reading_submit(rpc, reading, true, counted_between);
 }
 
-static bool make_room(struct rpc *rpc, struct reading *reading, size_t count)
+static void add_counts(struct reading *reading, const struct kv_range_result *part)
 {
-    struct list *keys = &reading->joined.keys;
-    if (count <= reading->capacity) return true;
-    reading->capacity = count > 2 * reading->capacity ? count : 2 * reading->capacity;
-    if (!rpc_reserve(rpc, reading->capacity * sizeof(struct kv_item))) return false;
-    void *items = arena_alloc(rpc_arena(rpc), reading->capacity * sizeof(struct kv_item));
-    if (keys->count) memcpy(items, keys->items, keys->count * sizeof(struct kv_item));
-    keys->items = items;
-    return true;
+    if (reading->counted) return;
+    reading->count += part->count;
+    reading->matched += part->matched;
 }
 
-/* Merges a part into the joined keys from the back, and drops the keys beyond the limit. Returns false if the
- * node has no capacity. */
-static bool merge(struct rpc *rpc, struct reading *reading, struct list part)
+/* --- reading --- */
+
+/* Returns true if a second pass can read whatever the first does not keep. */
+static bool can_read_again(const struct reading *reading)
 {
-    size_t old = reading->joined.keys.count, left = part.count, count = old + left;
-    if (reading->range.limit && count > reading->range.limit) count = reading->range.limit;
-    if (!make_room(rpc, reading, count)) return false;
-    struct kv_item *joined = reading->joined.keys.items;
-    const struct kv_item *items = part.items;
-    size_t bytes = 0;
-    while (left) {
-        size_t place = old + left - 1;
-        bool is_new = !old || kv_range_precedes(&reading->range, &joined[old - 1], &items[left - 1]);
-        struct kv_item item = is_new ? items[--left] : joined[--old];
-        if (place >= count) continue;
-        if (is_new) {
-            item.key = arena_copy(rpc_arena(rpc), item.key);
-            item.value = arena_copy(rpc_arena(rpc), item.value);
-            item.value_omitted = reading->range.keys_only;
-            bytes += item.key.size + item.value.size + sizeof(struct etcd_key_value);
-        }
-        joined[place] = item;
-    }
-    reading->joined.keys.count = count;
-    return rpc_reserve(rpc, bytes);
+    if (reading->done || reading->range.order == KV_ORDER_VALUE) return false;
+    return !reading_is_sorted(reading) || !reading->range.keys_only;
+}
+
+/* Returns false if the RPC has failed. */
+static bool add_items(struct rpc *rpc, struct reading *reading, struct list items)
+{
+    if (!items.count) return true;
+    if (can_read_again(reading) && !reading->incomplete)
+        reading->incomplete =
+            reading->kept_bytes >= KEPT_BYTES || !rpc_has_spare_memory(rpc, reading_bytes_of(items));
+    if (!reading->incomplete || reading_is_sorted(reading))
+        reading_keep(reading, items, !reading->incomplete);
+    if (can_read_again(reading) && (reading->incomplete || reading->kept_bytes >= KEPT_BYTES))
+        reading->next.keys_only = true;
+    if (!reading_is_sorted(reading)) measure(reading, items);
+    if (reading_reserve(rpc, reading, reading->kept_bytes) && rpc_expect_size(rpc, reading->size))
+        return true;
+    reading_drop_kept(reading);
+    return false;
 }
 
 static void part_read(struct rpc *rpc, const struct call *call, void *context)
 {
     struct reading *reading = context;
-    const struct kv_range_result *part = result_of(rpc, reading, call);
+    const struct kv_range_result *part = reading_result(rpc, reading, call);
     if (!part) return;
-    bool first = !reading->revision, paging = reading->known.from.size > 0;
-    if (first) reading->revision = call->response.revision;
+    bool first = !reading->next.continued;
+    if (first) reading->header = rpc_header(rpc, call->response.revision);
     reading->range.at = part->revision;
-    if (first && !part->cursor.size && !paging && reading->next.keys_only == reading->range.keys_only) {
-        reading->joined = *part;
-        respond(rpc, reading);
+    add_counts(reading, part);
+    if (first && !part->cursor.size && reading->next.keys_only == reading->range.keys_only) {
+        reading->selected = part->keys.count;
+        remember_count(reading);
+        respond_with(rpc, reading, part->keys);
         return;
     }
-    if (!merge(rpc, reading, part->keys)) return;
-    reading->joined.count += part->count;
-    reading->joined.matched += part->matched;
-    if (reading->range.order == KV_ORDER_KEY && reading->range.limit) {
-        reading->next.limit = reading->range.limit - reading->joined.keys.count;
+    rpc_set_cleanup(rpc, reading_free, reading);
+    if (!add_items(rpc, reading, part->keys)) return;
+    if (!reading_is_sorted(reading) && reading->range.limit) {
+        reading->next.limit = reading->range.limit - reading->selected;
         reading->next.count_only |= !reading->next.limit;
     }
-    if (part->cursor.size && !(paging && reading->next.count_only))
-        continue_after(rpc, reading, part->cursor, part_read);
-    else if (part->cursor.size)
+    if (!part->cursor.size || (reading->next.count_only && reading->counted))
+        end_pass(rpc, reading);
+    else if (reading->next.count_only && reading->known.from.size)
         count_between(rpc, reading);
-    else {
-        reading->known.from.size = 0; /* The whole range has been counted. */
-        respond(rpc, reading);
-    }
+    else
+        continue_after(rpc, reading, part->cursor, part_read);
 }
 
-void etcd_kv_range(struct rpc *rpc, const struct etcd_range_request *request, etcd_kv_done *done,
-                   void *context)
+static void start(struct rpc *rpc, struct reading *reading, const struct etcd_range_request *request)
 {
     struct rpc_status status = etcd_check_range(request);
     if (status.code) {
         rpc_finish(rpc, status);
         return;
     }
-    struct reading *reading = arena_alloc(rpc_arena(rpc), sizeof *reading);
     reading->range = reading->next = etcd_range_args(rpc_arena(rpc), request);
-    reading->done = done;
-    reading->context = context;
     if (reading->range.order == KV_ORDER_VALUE)
         reading->next.keys_only = false; /* Merging compares values. */
     if (reading->range.at && is_page(&reading->range))
         reading->next.skip_count = etcd_count_recall(&reading->range, rpc_arena(rpc), &reading->known);
-    submit(rpc, reading, request->serializable, part_read);
+    reading_submit(rpc, reading, request->serializable, part_read);
+}
+
+void etcd_range_receive(struct rpc *rpc, const void *request)
+{
+    start(rpc, rpc_state(rpc), request);
+}
+
+void etcd_kv_range(struct rpc *rpc, const struct etcd_range_request *request, etcd_kv_done *done,
+                   void *context)
+{
+    struct reading *reading = arena_alloc(rpc_arena(rpc), sizeof *reading);
+    reading->done = done;
+    reading->context = context;
+    start(rpc, reading, request);
 }

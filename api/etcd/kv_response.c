@@ -111,7 +111,7 @@ void *etcd_response_of(struct arena *arena, const struct operation *operation, c
     return delete_prefix_response(arena, result, header);
 }
 
-void etcd_kv_fail(struct rpc *rpc, const struct call *call)
+struct call etcd_kv_cause(const struct call *call)
 {
     struct call cause = *call;
     while (cause.response.outcome == OUTCOME_TXN_REFUSED) {
@@ -121,5 +121,11 @@ void etcd_kv_fail(struct rpc *rpc, const struct call *call)
         cause.response.result = inner->data;
         cause.response.detail = inner->detail;
     }
+    return cause;
+}
+
+void etcd_kv_fail(struct rpc *rpc, const struct call *call)
+{
+    struct call cause = etcd_kv_cause(call);
     rpc_fail_call(rpc, &cause);
 }

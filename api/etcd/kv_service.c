@@ -1,5 +1,5 @@
 /* The KV service. Each write or transaction is one call, and kv_range.c implements Range. */
-#include "api/etcd/kv_internal.h"
+#include "api/etcd/kv_reading.h"
 
 #include "coord/operation.h"
 
@@ -70,11 +70,6 @@ static void send_response(struct rpc *rpc, void *response, void *context)
     rpc_send(rpc, response);
 }
 
-static void range(struct rpc *rpc, const void *request)
-{
-    etcd_kv_range(rpc, request, send_response, NULL);
-}
-
 static void put(struct rpc *rpc, const void *request)
 {
     submit_command(rpc, &(struct etcd_request_op){.put = request}, send_response, NULL);
@@ -118,7 +113,13 @@ static void compact(struct rpc *rpc, const void *message)
     }
 
 const struct rpc_method etcd_kv_methods[] = {
-    METHOD("Range", etcd_range_request_type, etcd_range_response_type, range),
+    {.path = "/etcdserverpb.KV/Range",
+     .request = &etcd_range_request_type,
+     .response = &etcd_range_response_type,
+     .state_size = sizeof(struct reading),
+     .receive = etcd_range_receive,
+     .drained = etcd_range_resume,
+     .timer = etcd_range_resume},
     METHOD("Put", etcd_put_request_type, etcd_put_response_type, put),
     METHOD("DeleteRange", etcd_delete_range_request_type, etcd_delete_range_response_type, delete_range),
     METHOD("Txn", etcd_txn_request_type, etcd_txn_response_type, txn),

@@ -349,6 +349,15 @@ void etcd_encode_protobuf(const struct etcd_type *type, const void *message, str
 void etcd_encode_json(const struct etcd_type *type, const void *message, struct buffer *out);
 size_t etcd_protobuf_size(const struct etcd_type *type, const void *message);
 
+/* A message with exactly one list can be encoded in parts, each with at least one element. The first part also has
+ * the fields before the list, and the last part those after it. */
+struct etcd_part {
+    bool first, last;
+};
+/* `fields` comes from etcd_part_type. In protobuf, a part is encoded like a message of that type. */
+void etcd_encode_json_part(const struct etcd_type *fields, const void *message, struct etcd_part part,
+                           struct buffer *out);
+
 /* The field number of a watch response's `events`, which are built with etcd_append_element. */
 enum { ETCD_WATCH_EVENTS = 11 };
 

@@ -236,29 +236,33 @@ static void encode_value(struct json *json, const struct etcd_field *field, cons
     buffer_add_byte(json->out, '"');
 }
 
-static void encode_list(struct json *json, const struct etcd_field *field, struct etcd_list list)
+static void encode_list(struct json *json, const struct etcd_field *field, struct etcd_list list,
+                        struct etcd_part part)
 {
     if (!list.count && !list.encoded.size) return;
     struct arena arena = {0};
-    json_key(json, field->name);
-    json_open(json, '[');
+    if (part.first) {
+        json_key(json, field->name);
+        json_open(json, '[');
+    }
     for (size_t i = 0; i < list.count; i++)
         encode_value(json, field, list.items + i * etcd_value_size(field));
     while (list.encoded.size) {
         encode_value(json, field, etcd_take_element(field, &list.encoded, &arena));
         arena_reset(&arena);
     }
-    json_close(json, ']');
+    if (part.last) json_close(json, ']');
     arena_free(&arena);
 }
 
-static void encode_object(struct json *json, const struct etcd_type *type, const void *message)
+static void encode_part(struct json *json, const struct etcd_type *type, const void *message,
+                        struct etcd_part part)
 {
-    json_open(json, '{');
+    if (part.first) json_open(json, '{');
     for (size_t i = 0; i < type->count; i++) {
         const struct etcd_field *field = &type->fields[i];
         if (field->repeated) {
-            encode_list(json, field, etcd_load_list(field, message));
+            encode_list(json, field, etcd_load_list(field, message), part);
             continue;
         }
         const void *value = etcd_present_value(field, message);
@@ -266,10 +270,21 @@ static void encode_object(struct json *json, const struct etcd_type *type, const
         json_key(json, field->name);
         encode_value(json, field, value);
     }
-    json_close(json, '}');
+    if (part.last) json_close(json, '}');
+}
+
+static void encode_object(struct json *json, const struct etcd_type *type, const void *message)
+{
+    encode_part(json, type, message, (struct etcd_part){.first = true, .last = true});
 }
 
 void etcd_encode_json(const struct etcd_type *type, const void *message, struct buffer *out)
 {
     encode_object(&(struct json){.out = out}, type, message);
+}
+
+void etcd_encode_json_part(const struct etcd_type *fields, const void *message, struct etcd_part part,
+                           struct buffer *out)
+{
+    encode_part(&(struct json){.out = out, .comma = !part.first}, fields, message, part);
 }

@@ -131,6 +131,17 @@ bool rpc_reserve(struct rpc *rpc, size_t bytes)
     return true;
 }
 
+void rpc_count_memory(struct rpc *rpc, size_t before, size_t after)
+{
+    count_bytes(rpc, rpc->reserved - before + after);
+}
+
+void rpc_set_cleanup(struct rpc *rpc, void (*cleanup)(void *context), void *context)
+{
+    rpc->cleanup = cleanup;
+    rpc->cleanup_context = context;
+}
+
 /* --- responses --- */
 
 bool rpc_is_congested(const struct rpc *rpc)
@@ -420,6 +431,7 @@ static void free_rpc(struct rpc *rpc)
 {
     rpc->ready = true; /* This keeps the callback from scheduling it again. */
     if (rpc->method->close) rpc->method->close(rpc);
+    if (rpc->cleanup) rpc->cleanup(rpc->cleanup_context);
     rpc_free_calls(rpc);
     count_bytes(rpc, 0);
     CHAIN_REMOVE(&rpc->host->rpcs, rpc, link);

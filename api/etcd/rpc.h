@@ -76,6 +76,12 @@ void rpc_pause(struct rpc *rpc, bool paused);
 /* Counts memory that the service keeps, such as joined pages, against the node's capacity until the RPC is
  * freed. If there is no capacity, this finishes the RPC with an error and returns false. */
 bool rpc_reserve(struct rpc *rpc, size_t bytes);
+/* Changes the size of such memory, whether or not there is capacity. */
+void rpc_count_memory(struct rpc *rpc, size_t before, size_t after);
+/* Returns true if the node can easily spare this much more, for something that only saves time. */
+bool rpc_has_spare_memory(const struct rpc *rpc, size_t bytes);
+/* Sets the one function, or NULL, that runs when the RPC is freed. It is for code that several methods share. */
+void rpc_set_cleanup(struct rpc *rpc, void (*cleanup)(void *context), void *context);
 
 /* --- the service's side: calls to the node --- */
 
@@ -136,6 +142,17 @@ bool rpc_has_room(const struct rpc *rpc, size_t bytes);
 /* Returns true if they do not. The method's `drained` or `timer` then runs when the service should try again. */
 bool rpc_wait_for_room(struct rpc *rpc, size_t bytes);
 
+/* A single response of any size can be sent in parts (struct etcd_part). Before the first part, call
+ * rpc_expect_size with the exact size of the whole in protobuf; earlier calls may give a lower bound. If the
+ * transport cannot carry that size, it finishes the RPC and returns false. The last part finishes the RPC. After an
+ * error in between, the message stays incomplete, so no client can mistake it for a shorter one. */
+bool rpc_expect_size(struct rpc *rpc, uint64_t size);
+void rpc_send_part(struct rpc *rpc, const void *response, struct etcd_part part);
+/* Returns true if a part of this size must wait for capacity. The method's `timer` then runs for the next try. */
+bool rpc_wait_for_part(struct rpc *rpc, size_t bytes);
+/* Runs the method's `drained` as soon as little is unsent, which may already be the case. */
+void rpc_await_drained(struct rpc *rpc);
+
 /* Ends the RPC after the responses that were already sent. rpc_status.h has etcd's own errors, as in
  * rpc_finish(rpc, ETCD_KEY_NOT_FOUND). The message is copied. */
 void rpc_finish(struct rpc *rpc, struct rpc_status status);
@@ -153,6 +170,10 @@ bool rpc_was_denied(const struct rpc *rpc);
 struct rpc_transport {
     /* Queues one response and returns its size. */
     size_t (*send)(void *context, const struct etcd_type *type, const void *message);
+    /* The same for a part of a response. `owed` is the size of this and all later parts in protobuf. */
+    size_t (*send_part)(void *context, const struct etcd_type *fields, const void *message,
+                        struct etcd_part part, uint64_t owed);
+    uint64_t response_max; /* in protobuf */
     /* Ends the response. It may run within any function below except rpc_close. */
     void (*finish)(void *context, struct rpc_status status);
     /* Returns the bytes that are queued but not yet written. */

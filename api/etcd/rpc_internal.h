@@ -38,6 +38,9 @@ struct rpc {
     struct arena arena;
     struct request_info info;
     void *state;
+    void (*cleanup)(void *context);
+    void *cleanup_context;
+    uint64_t owed; /* what rpc_send_part has yet to send */
 
     CHAIN_LINK(rpc) link;
     CHAIN_LINK(rpc) ready_link;

@@ -39,6 +39,14 @@ const void *etcd_present_value(const struct etcd_field *field, const void *messa
     return nested;
 }
 
+struct etcd_type etcd_part_type(const struct etcd_type *type, struct etcd_part part)
+{
+    size_t list = 0;
+    while (!type->fields[list].repeated) list++;
+    size_t first = part.first ? 0 : list, end = part.last ? type->count : list + 1;
+    return (struct etcd_type){type->name, type->size, type->fields + first, end - first};
+}
+
 struct etcd_list etcd_load_list(const struct etcd_field *field, const void *message)
 {
     struct etcd_list list;

@@ -34,6 +34,9 @@ struct etcd_type {
     size_t count;
 };
 
+/* Returns a type with only the fields of this part. */
+struct etcd_type etcd_part_type(const struct etcd_type *type, struct etcd_part part);
+
 /* The layout of every ETCD_LIST. */
 struct etcd_list {
     uint8_t *items;

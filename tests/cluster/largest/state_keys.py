@@ -96,11 +96,13 @@ def large_values(trial):
         def first(n, **more):
             return transport("Range", key=b"a/", range_end=key("a/", n).encode(), **more)
 
-        request, _ = trial.at_the_limit(first, count, f"{name}, all values")
-        trial.burst([request] * BURST, f"{name}, all values, burst")
-        request, _ = trial.at_the_limit(lambda n: first(n, sort_target="VALUE", sort_order="DESCEND", limit=1), count,
-                                        f"{name}, sorted by value")
-        trial.burst([request] * BURST, f"{name}, sorted by value, burst")
+        for target in "KEY", "MOD":
+            manner = f"{name}, by {target.lower()}"
+            assert trial.alone(first(count, sort_target=target), f"{manner}, all values", keep=False).size > count * VALUE_MAX
+            trial.burst([first(4, sort_target=target)] * BURST, f"{manner}, in parts, burst")
+        by_value = {"sort_target": "VALUE", "sort_order": "DESCEND", "limit": 1}
+        trial.alone(first(count, **by_value), f"{name}, sorted by value")
+        trial.burst([first(24, **by_value)] * BURST, f"{name}, sorted by value, burst")
     initial = trial.request("watch", prefix="/kv/a/", initial=True)
     trial.alone(initial, "initial state")
     trial.burst([initial] * 6, "initial state, burst")
@@ -149,16 +151,16 @@ def expiring_large_values(trial):
 
 
 def put_many_keys(trial):
-    """Creates almost as many keys as a transaction may inspect. Returns their number and their range."""
+    """Creates almost as many keys as a transaction may inspect. Returns their range."""
     count = limit("BUDGET_ROWS") * 14 // 15
     trial.fill("kv.put", ({"key": key("a/", i, 0) + "/", "value": "x"} for i in range(count)))
-    return count, prefix_range(b"a/")
+    return prefix_range(b"a/")
 
 
 @case("etcd.Range etcd.Txn")
 def counting_keys(trial):
-    """The requests and their results are small, but each inspects all keys."""
-    _, keys = put_many_keys(trial)
+    """The requests and their results are small, but their filter makes each inspect all keys."""
+    keys = put_many_keys(trial) | {"min_mod_revision": 1}
     counting = {"request_range": keys | {"count_only": True}}
     trial.repeated(gateway("Txn", success=[counting]), "gateway, counting")
     trial.repeated(Grpc("Txn", success=[counting, {"request_put": {"key": b"b"}}]), "gRPC, counting and writing")
@@ -168,11 +170,9 @@ def counting_keys(trial):
 
 @case("etcd.Range etcd.Compact kv.list kv.range kv.compare summary.get")
 def many_keys(trial):
-    count, keys = put_many_keys(trial)
+    keys = put_many_keys(trial)
     for name, transport in TRANSPORTS.items():
-        request, _ = trial.at_the_limit(lambda n: transport("Range", key=b"a/", range_end=key("a/", n, 0).encode()), count,
-                                        f"{name}, all keys")
-        trial.burst([request] * BURST, f"{name}, all keys, burst")
+        trial.repeated(transport("Range", **keys), f"{name}, all keys")
     trial.read("kv.list", "counting", prefix="a/", count_only=True)
     trial.read("kv.list", "by separator", prefix="a/", separator="/", limit=trial.bound("kv.list", "limit"))
     trial.read("kv.range", "sorted", prefix="a/", order="revision", descending=True, limit=1)

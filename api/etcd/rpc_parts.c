@@ -1,0 +1,63 @@
+/* Single responses that are sent in parts, and their share of the node's capacity. */
+#include "api/etcd/rpc_internal.h"
+
+#include "api/etcd/schema.h"
+#include "base/memory_share.h"
+
+enum {
+    RETRY_MS = 10,
+    RETRY_RPCS_PER_MS = 16, /* This bounds the work for thousands of waiting responses. */
+};
+
+bool rpc_has_spare_memory(const struct rpc *rpc, size_t bytes)
+{
+    return rpc->reserved + bytes <= CAPACITY_SMALL_BYTES ||
+           capacity_bytes_used(rpc_capacity(rpc)) + bytes <= memory_share(MEMORY_IN_FLIGHT) / 4;
+}
+
+/* Parts may fill more than half of the capacity, where stalled streams are reset, but less than the three quarters
+ * at which events wait. They also leave some of their connection's share to its other RPCs. */
+bool rpc_wait_for_part(struct rpc *rpc, size_t bytes)
+{
+    const struct capacity *capacity = rpc_capacity(rpc);
+    if (capacity_bytes_used(capacity) + bytes <= memory_share(MEMORY_IN_FLIGHT) / 8 * 5 &&
+        (!rpc->account || rpc->account->bytes + bytes <= capacity_bytes_free(capacity) / 2))
+        return false;
+    rpc_set_timer(rpc, RETRY_MS + rpc->host->rpc_count / RETRY_RPCS_PER_MS);
+    return true;
+}
+
+bool rpc_expect_size(struct rpc *rpc, uint64_t size)
+{
+    rpc->owed = size;
+    if (!rpc->finished && size > rpc->transport->response_max)
+        rpc_finish(rpc,
+                   RPC_STATUS(FAILED_PRECONDITION,
+                              "coordd: too_many_keys: the response exceeds the 4 GiB that a gRPC message can "
+                              "have; set a lower limit, and read the keys in pages"));
+    return !rpc->finished;
+}
+
+/* A client must never get a complete message with the wrong content. */
+void rpc_send_part(struct rpc *rpc, const void *response, struct etcd_part part)
+{
+    if (rpc->finished) return;
+    struct etcd_type fields = etcd_part_type(rpc->method->response, part);
+    uint64_t size = etcd_protobuf_size(&fields, response), owed = rpc->owed;
+    if (part.last ? size != owed : size >= owed) {
+        rpc_finish(rpc,
+                   RPC_STATUS(INTERNAL, "coordd: the response does not have the size that was computed"));
+        return;
+    }
+    rpc->owed -= size;
+    exchange_count_sent(&rpc->admission,
+                        rpc->transport->send_part(rpc->context, &fields, response, part, owed));
+    if (part.last) rpc_finish(rpc, RPC_SUCCESS);
+}
+
+void rpc_await_drained(struct rpc *rpc)
+{
+    if (rpc->finished) return;
+    rpc->congested = true;
+    rpc_written(rpc);
+}
