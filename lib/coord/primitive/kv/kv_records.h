@@ -112,6 +112,7 @@ struct kv_range_result {
     struct list keys; /* struct kv_item */
     uint64_t count, revision;
     bool more;
+    bool counted;        /* `count` and `matched` also include the keys after `cursor`. */
     uint64_t matched;    /* the number of keys that passed the filters */
     struct slice cursor; /* the last key inspected; the scan descends only if kv_range_descends */
 };
