@@ -37,6 +37,7 @@ done
 for file; do
     case $file in
     */liblmdb-dev/*) heading LMDB ;;
+    */libzstd-dev/*) heading zstd ;;
     */libjansson-dev/*) heading jansson ;;
     */libnghttp2-dev/*) heading nghttp2 ;;
     *) heading "$(basename "$(dirname "$file")")" ;;
