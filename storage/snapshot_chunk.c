@@ -1,6 +1,7 @@
 #include "storage/snapshot_chunk.h"
 
 #include "base/crc32c.h"
+#include "coord/store/key.h"
 
 enum { CRC_SIZE = 4 };
 
@@ -74,7 +75,7 @@ bool chunk_take_head(struct slice chunk, struct snapshot_place *place)
 
 bool chunk_take_row(struct slice *chunk, struct slice *key, struct slice *value)
 {
-    return take_sized(chunk, key) && take_sized(chunk, value) && key->size >= 1 && key->size <= 511;
+    return take_sized(chunk, key) && take_sized(chunk, value) && key->size >= 1 && key->size <= ROW_KEY_MAX;
 }
 
 bool chunk_take_end(struct slice chunk, uint64_t *rows, uint64_t *digest)

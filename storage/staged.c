@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "storage/progress.h"
-#include "storage/remedy.h"
 #include "storage/state_internal.h"
 
 enum {
@@ -30,31 +29,24 @@ static size_t matching(struct slice one, struct slice other, size_t from)
     return at - from;
 }
 
-static void set_key(struct staged_key *key, struct slice bytes)
-{
-    memcpy(key->bytes, bytes.data, key->size = bytes.size);
-}
-
 /* --- writing --- */
 
 struct writer {
     struct stored *stored;
-    MDB_cursor *cursor;
+    struct row_cursor cursor;
     struct staged_size size;
     uint64_t bytes_max;
     struct buffer unwritten;
-    struct staged_key previous;
+    struct long_key previous;
     struct slice last_change; /* the key of the last frozen row that was visited */
     /* Whether a range of deletes has begun and lacks its end. The cursor is then at the stored row after
-     * last_change, and next_key is empty if there is none. */
+     * last_change, if there is one. */
     bool deleting;
-    struct slice next_key;
-    MDB_val next_value;
 };
 
 static void add_key(struct writer *writer, struct slice key)
 {
-    struct slice previous = staged_slice(&writer->previous);
+    struct slice previous = long_key_slice(&writer->previous);
     buffer_add_varint(&writer->unwritten, key.size);
     for (size_t at = 0; at < key.size;) {
         size_t same = matching(key, previous, at), from = at + same;
@@ -63,7 +55,7 @@ static void add_key(struct writer *writer, struct slice key)
         buffer_add_varint(&writer->unwritten, at - from);
         buffer_add(&writer->unwritten, key.data + from, at - from);
     }
-    set_key(&writer->previous, key);
+    long_key_set(&writer->previous, key);
     if (previous.size > key.size) writer->previous.size = previous.size; /* Its other bytes stay in use. */
 }
 
@@ -94,35 +86,27 @@ static struct slice separator(struct slice less, struct slice greater)
     return slice_of(greater.data, matching(less, greater, 0) + 1);
 }
 
-static void move(struct writer *writer, struct slice key, MDB_cursor_op to)
-{
-    MDB_val k = state_val(key);
-    int error = mdb_cursor_get(writer->cursor, &k, &writer->next_value, to);
-    if (error != MDB_NOTFOUND || to == MDB_SET_KEY) state_must(error, "stage");
-    writer->next_key = error ? (struct slice){0} : slice_of(k.mv_data, k.mv_size);
-}
-
 /* A range includes neither a stored row that stays nor a staged put. */
 static void begin_range(struct writer *writer, struct slice first)
 {
-    move(writer, first, MDB_SET_KEY);
-    move(writer, first, MDB_PREV);
-    bool stored_is_nearer = slice_compare(writer->next_key, writer->last_change) > 0;
+    CHECK(row_cursor_seek(&writer->cursor, first));
+    row_cursor_previous(&writer->cursor);
+    bool stored_is_nearer = slice_compare(writer->cursor.record.key, writer->last_change) > 0;
     buffer_add_varint(&writer->unwritten, 0);
-    add_key(writer, separator(stored_is_nearer ? writer->next_key : writer->last_change, first));
-    move(writer, first, MDB_SET_KEY);
+    add_key(writer, separator(stored_is_nearer ? writer->cursor.record.key : writer->last_change, first));
+    CHECK(row_cursor_seek(&writer->cursor, first));
     writer->deleting = true;
 }
 
 /* `next_change` is empty after the last change. */
 static void end_range(struct writer *writer, struct slice next_change)
 {
-    struct slice next = writer->next_key;
-    struct staged_key successor;
+    struct slice next = writer->cursor.record.key;
+    struct long_key successor;
     if (!next.size || (next_change.size && slice_compare(next_change, next) < 0)) next = next_change;
-    set_key(&successor, writer->last_change);
+    long_key_set(&successor, writer->last_change);
     successor.bytes[successor.size++] = 0;
-    add_key(writer, next.size ? separator(writer->last_change, next) : staged_slice(&successor));
+    add_key(writer, next.size ? separator(writer->last_change, next) : long_key_slice(&successor));
     writer->deleting = false;
 }
 
@@ -130,7 +114,7 @@ static void add_change(void *context, struct slice key, const struct slice *valu
 {
     struct writer *writer = context;
     if (writer->size.bytes > writer->bytes_max) return;
-    if (writer->deleting && (value || !slice_equal(key, writer->next_key))) end_range(writer, key);
+    if (writer->deleting && (value || !slice_equal(key, writer->cursor.record.key))) end_range(writer, key);
     if (value) {
         size_t before = writer->unwritten.size;
         buffer_add_varint(&writer->unwritten, value->size + 1);
@@ -139,8 +123,10 @@ static void add_change(void *context, struct slice key, const struct slice *valu
         writer->size.put_bytes += writer->unwritten.size - before;
     } else {
         if (!writer->deleting) begin_range(writer, key);
-        writer->size.deleted_bytes += key.size + writer->next_value.mv_size;
-        move(writer, key, MDB_NEXT);
+        writer->size.deleted_bytes += writer->cursor.slot.size + writer->cursor.data.mv_size;
+        if (row_is_packed(&writer->cursor))
+            writer->size.deleted_bytes += packed_of(writer->cursor.record.body).piece_bytes;
+        row_cursor_next(&writer->cursor);
     }
     writer->last_change = key;
     write_chunks(writer, CHUNK_BYTES);
@@ -150,11 +136,11 @@ static void add_change(void *context, struct slice key, const struct slice *valu
 struct staged_size staged_write(struct stored *stored, const struct rows *frozen, uint64_t bytes_max)
 {
     struct writer writer = {.stored = stored, .bytes_max = bytes_max};
-    state_must(mdb_cursor_open(stored->writer.txn, stored->dbi, &writer.cursor), "cursor");
+    row_cursor_open(&writer.cursor, stored, stored->writer.txn);
     rows_each_frozen(frozen, add_change, &writer);
     if (writer.deleting) end_range(&writer, (struct slice){0});
     write_chunks(&writer, 1);
-    mdb_cursor_close(writer.cursor);
+    row_cursor_close(&writer.cursor);
     buffer_free(&writer.unwritten);
     return writer.size;
 }
@@ -175,8 +161,7 @@ void staged_remove(struct stored *stored)
 
 static void expect(bool valid)
 {
-    if (!valid)
-        fatal("the state is damaged: its staged changes cannot be decoded; check the disk, then " REMEDY);
+    state_expect(valid, "its staged changes cannot be decoded");
 }
 
 /* Returns false at the end of the stream. */
@@ -184,12 +169,8 @@ static bool has_more(struct staged_reader *reader)
 {
     if (reader->chunk.size) return true;
     uint8_t name[CHUNK_KEY_SIZE];
-    struct slice key = chunk_key(reader->position.offset, name);
-    MDB_val k = state_val(key), v;
-    int error = mdb_get(reader->txn, reader->about, &k, &v);
-    if (error == MDB_NOTFOUND) return false;
-    state_must(error, "get");
-    struct slice chunk = stored_checked(key, &v);
+    struct slice key = chunk_key(reader->position.offset, name), chunk;
+    if (!row_record_get(reader->txn, reader->about, key, &chunk)) return false;
     expect(reader->position.offset % CHUNK_BYTES <= chunk.size);
     reader->chunk = slice_skip(chunk, reader->position.offset % CHUNK_BYTES);
     progress_step();
@@ -220,9 +201,9 @@ static size_t read_number(struct staged_reader *reader, size_t max)
     return number;
 }
 
-static void read_key(struct staged_reader *reader, struct staged_key *result)
+static void read_key(struct staged_reader *reader, struct long_key *result)
 {
-    struct staged_key *key = &reader->position.previous;
+    struct long_key *key = &reader->position.previous;
     key->size = read_number(reader, sizeof key->bytes);
     expect(key->size != 0);
     for (size_t at = 0, other; at < key->size; at += other) {
@@ -230,7 +211,7 @@ static void read_key(struct staged_reader *reader, struct staged_key *result)
         other = read_number(reader, key->size - at);
         read_bytes(reader, key->bytes + at, other);
     }
-    set_key(result, staged_slice(key));
+    long_key_set(result, long_key_slice(key));
 }
 
 bool staged_next(struct staged_reader *reader)

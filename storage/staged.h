@@ -23,11 +23,6 @@
 struct rows;
 struct stored;
 
-struct staged_key {
-    size_t size;
-    uint8_t bytes[KEY_SIZE_MAX + 1];
-};
-
 struct staged_size {
     uint64_t bytes;         /* of the stream */
     uint64_t put_bytes;     /* the part of `bytes` that holds puts */
@@ -43,7 +38,7 @@ void staged_remove(struct stored *stored);
 /* A position in the stream, which stays valid across transactions. Zero-initialized, it is the beginning. */
 struct staged_position {
     uint64_t offset;
-    struct staged_key previous;
+    struct long_key previous;
 };
 
 struct staged_reader {
@@ -53,17 +48,12 @@ struct staged_reader {
     struct slice chunk; /* the unread part of the current chunk */
     /* The change that was read last. */
     bool is_put;
-    struct staged_key key, end;
+    struct long_key key, end;
     struct buffer value;
 };
 
 /* Reads the next change, and returns false if there is none. A damaged stream terminates the process. */
 bool staged_next(struct staged_reader *reader);
 void staged_reader_free(struct staged_reader *reader);
-
-static inline struct slice staged_slice(const struct staged_key *key)
-{
-    return slice_of(key->bytes, key->size);
-}
 
 #endif

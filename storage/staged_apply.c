@@ -1,10 +1,9 @@
 /* See staged_apply.h. */
 #include "storage/staged_apply.h"
 
-#include "storage/progress.h"
 #include "storage/state_internal.h"
 
-enum { PAGE_BYTES = 4096 };
+enum { PAGE_BYTES = 4096, LONG_KEY_PAGES = 2 };
 
 /* Estimates the pages that changes in key order rewrite. */
 struct cost {
@@ -13,9 +12,10 @@ struct cost {
 };
 
 /* A change can also rewrite a neighbor or a parent of the row's page. */
-static void count_page_of(struct cost *cost, struct slice key)
+static void count_delete(struct cost *cost, struct row_cursor *row)
 {
-    uintptr_t address = (uintptr_t)key.data;
+    uintptr_t address = (uintptr_t)row->slot.data;
+    if (row_is_packed(row)) cost->pages += PACKED_PAGES;
     if ((address > cost->address ? address - cost->address : cost->address - address) < PAGE_BYTES) return;
     cost->address = address;
     cost->pages += 2;
@@ -23,43 +23,38 @@ static void count_page_of(struct cost *cost, struct slice key)
 
 static void count_put(struct cost *cost, const struct staged_reader *put)
 {
-    cost->pages += 2 + put->value.size / PAGE_BYTES;
+    cost->pages += 2 + put->value.size / PAGE_BYTES + (put->key.size > SLOT_MAX ? LONG_KEY_PAGES : 0);
 }
 
 /* Moves to the first or the next row that the range deletes, and returns false if there is none. */
-static bool find_deleted(MDB_cursor *cursor, const struct staged_reader *range, MDB_cursor_op to,
-                         struct slice *key)
+static bool find_deleted(struct row_cursor *cursor, const struct staged_reader *range, bool first)
 {
-    MDB_val k = state_val(staged_slice(&range->key)), v;
-    int error = mdb_cursor_get(cursor, &k, &v, to);
-    if (error == MDB_NOTFOUND) return false;
-    state_must(error, "get");
-    progress_step();
-    *key = slice_of(k.mv_data, k.mv_size);
-    return slice_compare(*key, staged_slice(&range->end)) < 0;
+    bool found = first ? row_cursor_seek(cursor, long_key_slice(&range->key)) : row_cursor_next(cursor);
+    return found && slice_compare(cursor->record.key, long_key_slice(&range->end)) < 0;
 }
 
 enum found { ROW_ABSENT, ROW_DIFFERS, ROW_EQUAL };
 
-static enum found find_put(MDB_cursor *cursor, const struct staged_reader *put)
+static enum found find_put(struct row_cursor *cursor, const struct staged_reader *put)
 {
-    MDB_val k = state_val(staged_slice(&put->key)), v;
-    int error = mdb_cursor_get(cursor, &k, &v, MDB_SET);
-    if (error == MDB_NOTFOUND) return ROW_ABSENT;
-    state_must(error, "get");
-    struct slice value = stored_checked(staged_slice(&put->key), &v);
-    return slice_equal(value, buffer_slice(&put->value)) ? ROW_EQUAL : ROW_DIFFERS;
+    struct slice key = long_key_slice(&put->key);
+    if (!row_cursor_seek(cursor, key) || !slice_equal(cursor->record.key, key)) return ROW_ABSENT;
+    struct unpacker unpacker = {0};
+    bool equal = slice_equal(row_value(&unpacker, cursor), buffer_slice(&put->value));
+    unpacker_free(&unpacker);
+    return equal ? ROW_EQUAL : ROW_DIFFERS;
 }
 
 /* Returns false if the piece is full before the range is empty. */
-static bool delete_range(MDB_cursor *cursor, const struct staged_reader *range, struct cost *cost,
+static bool delete_range(struct stored *stored, const struct staged_reader *range, struct cost *cost,
                          size_t pages)
 {
-    struct slice key;
-    while (find_deleted(cursor, range, MDB_SET_RANGE, &key)) {
+    struct row_cursor *cursor = &stored->writer.cursor;
+    struct long_key key;
+    while (find_deleted(cursor, range, true)) {
         if (cost->pages >= pages) return false;
-        count_page_of(cost, key);
-        state_must(mdb_cursor_del(cursor, 0), "delete");
+        count_delete(cost, cursor);
+        stored_delete(stored, long_key_set(&key, cursor->record.key));
     }
     return true;
 }
@@ -71,16 +66,15 @@ void staged_apply(struct stored *stored, struct staged_progress *progress, size_
     struct cost cost = {0};
     bool puts = progress->phase == STAGED_PUTS, more = true;
     stored_begin_writing(stored);
-    MDB_cursor *cursor = stored->writer.cursor;
     while (cost.pages < pages && (more = staged_next(&reader))) {
-        if (!puts && !reader.is_put && !delete_range(cursor, &reader, &cost, pages)) break;
-        if (puts && reader.is_put && find_put(cursor, &reader) != ROW_EQUAL) {
-            stored_put(stored, staged_slice(&reader.key), buffer_slice(&reader.value));
+        if (!puts && !reader.is_put && !delete_range(stored, &reader, &cost, pages)) break;
+        if (puts && reader.is_put && find_put(&stored->writer.cursor, &reader) != ROW_EQUAL) {
+            stored_put(stored, long_key_slice(&reader.key), buffer_slice(&reader.value));
             count_put(&cost, &reader);
         }
         progress->position = reader.position;
     }
-    mdb_cursor_close(cursor);
+    stored_end_writing(stored);
     staged_reader_free(&reader);
     if (more) return;
     *progress = (struct staged_progress){.phase = puts ? STAGED_DONE : STAGED_PUTS};
@@ -91,25 +85,24 @@ uint64_t staged_load(struct stored *stored, struct rows *rows, size_t *pages)
 {
     struct staged_reader reader = {.txn = stored_reading(stored), .about = stored->about};
     struct cost cost = {0};
-    struct slice key;
-    MDB_cursor *cursor;
-    state_must(mdb_cursor_open(reader.txn, stored->dbi, &cursor), "cursor");
+    struct row_cursor cursor;
+    row_cursor_open(&cursor, stored, reader.txn);
     rows_drop_frozen(rows);
     while (staged_next(&reader)) {
         if (reader.is_put) {
             struct slice value = buffer_slice(&reader.value);
-            enum found found = find_put(cursor, &reader);
+            enum found found = find_put(&cursor, &reader);
             if (found == ROW_EQUAL) continue;
-            rows_add_frozen(rows, staged_slice(&reader.key), &value, found == ROW_DIFFERS);
+            rows_add_frozen(rows, long_key_slice(&reader.key), &value, found == ROW_DIFFERS);
             count_put(&cost, &reader);
             continue;
         }
-        for (MDB_cursor_op to = MDB_SET_RANGE; find_deleted(cursor, &reader, to, &key); to = MDB_NEXT) {
-            rows_add_frozen(rows, key, NULL, true);
-            count_page_of(&cost, key);
+        for (bool first = true; find_deleted(&cursor, &reader, first); first = false) {
+            rows_add_frozen(rows, cursor.record.key, NULL, true);
+            count_delete(&cost, &cursor);
         }
     }
-    mdb_cursor_close(cursor);
+    row_cursor_close(&cursor);
     staged_reader_free(&reader);
     *pages = cost.pages;
     return reader.position.offset;

@@ -1,10 +1,11 @@
 /* The state in LMDB: the environment and the mark. The commits are in state_commit.c.
  *
- * Data base "rows":  see state_rows.c.
+ * Data base "rows":  see row_cursor.h, also for "nodes". "pieces": see packed.h.
  * Data base "about": "mark" -> format, cluster, node, applied, term, time_ms, digest (8 bytes each,
  * little-endian), CRC-32C of those. The format is 1 at the lowest level (coord/level.h) and 2 above it: so
  * the first released version, which knows no levels, does not open what it would misread. For the same
- * reason, the format is 3 while "about" also holds staged changes (staged.h).
+ * reason, the format is 3 while "about" also holds staged changes (staged.h). Formats 4 and 5 replace 2 and 3
+ * once "nodes" and "pieces" exist. "about" then has "extension" -> the bytes that compression saves.
  *
  * Invariants
  * 1. The mark in "about" describes the rows of the same transaction, with its staged changes on top.
@@ -38,6 +39,8 @@ enum {
     FORMAT_OF_LEVEL_1 = 1,
     FORMAT = 2,
     FORMAT_STAGED = 3,
+    FORMAT_EXTENDED = 4,
+    FORMAT_EXTENDED_STAGED = 5,
     MARK_NUMBERS = 7,
     MARK_SIZE = MARK_NUMBERS * 8 + 4,
     PATH_SIZE = 1024,
@@ -94,6 +97,9 @@ int state_put_mark(struct state *state, bool staged)
     uint64_t format = staged                                     ? FORMAT_STAGED
                       : state->frozen.level < STATE_FORMAT_LEVEL ? FORMAT_OF_LEVEL_1
                                                                  : FORMAT;
+    uint64_t saved_bytes;
+    if (stored_is_extended(&state->stored, state->stored.writer.txn, &saved_bytes))
+        format = staged ? FORMAT_EXTENDED_STAGED : FORMAT_EXTENDED;
     const uint64_t numbers[MARK_NUMBERS] = {format,    state->cluster, state->node, mark.applied,
                                             mark.term, mark.time_ms,   mark.digest};
     struct buffer bytes = {0};
@@ -132,18 +138,25 @@ static bool read_mark(struct state *state, char *error, size_t size)
         return refuse(error, size,
                       "%s/data.mdb is damaged (no valid applied index); check the disk, then " REMEDY,
                       state->dir);
-    if (numbers[0] < FORMAT_OF_LEVEL_1 || numbers[0] > FORMAT_STAGED)
+    if (numbers[0] < FORMAT_OF_LEVEL_1 || numbers[0] > FORMAT_EXTENDED_STAGED)
         return refuse(
             error, size,
             "%s has format %llu, but this coordd reads formats up to %d; run the version that wrote it",
-            state->dir, (unsigned long long)numbers[0], FORMAT_STAGED);
+            state->dir, (unsigned long long)numbers[0], FORMAT_EXTENDED_STAGED);
     if (numbers[1] != state->cluster || numbers[2] != state->node)
         return refuse(error, size, "%s belongs to another node than the log in this data directory; " REMEDY,
+                      state->dir);
+    uint64_t saved_bytes;
+    if (numbers[0] >= FORMAT_EXTENDED &&
+        (stored_open_extension(&state->stored, 0) ||
+         !stored_is_extended(&state->stored, state->stored.writer.txn, &saved_bytes)))
+        return refuse(error, size,
+                      "%s/data.mdb is damaged (a table is missing); check the disk, then " REMEDY,
                       state->dir);
     state->mark = (struct state_mark){numbers[3], numbers[4], numbers[5], numbers[6]};
     state->committed = state->synced = state->mark;
     state->rows = rows_new(&state->stored, state->mark.digest, SIZE_MAX);
-    state->is_staged = numbers[0] == FORMAT_STAGED;
+    state->is_staged = numbers[0] == FORMAT_STAGED || numbers[0] == FORMAT_EXTENDED_STAGED;
     return true;
 }
 
@@ -194,7 +207,7 @@ static int open_environment(const char *dir, size_t map_bytes, unsigned flags, M
     int error = provide_lock_file(dir);
     if (!error) error = mdb_env_create(env);
     if (!error) error = mdb_env_set_mapsize(*env, map_bytes);
-    if (!error) error = mdb_env_set_maxdbs(*env, 2);
+    if (!error) error = mdb_env_set_maxdbs(*env, 4);
     if (!error) error = mdb_env_set_maxreaders(*env, READERS_MAX);
     if (!error) error = mdb_env_set_assert(*env, assertion);
     if (!error) error = mdb_env_open(*env, dir, MDB_NOTLS | flags, 0600);
@@ -217,19 +230,13 @@ static uint64_t file_size(const struct state *state)
     return size < 0 ? 0 : (uint64_t)size;
 }
 
-/* LMDB does not say how many pages are free, but how many each table has: 0 and 1 are its own. */
 void state_measure(struct state *state)
 {
-    const MDB_dbi tables[] = {0, 1, state->stored.dbi, state->stored.about};
-    MDB_stat facts = {0};
-    size_t used = 2;
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        state_must(mdb_stat(stored_reading(&state->stored), tables[i], &facts), "measure");
-        used += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
-    }
-    uint64_t used_bytes = (uint64_t)used * facts.ms_psize, file_bytes = file_size(state);
+    MDB_txn *txn = stored_reading(&state->stored);
+    uint64_t used_bytes = stored_used_bytes(&state->stored, txn), file_bytes = file_size(state);
     if (file_bytes < used_bytes) file_bytes = used_bytes;
     state->space = (struct state_space){.file_bytes = file_bytes, .free_bytes = file_bytes - used_bytes};
+    stored_is_extended(&state->stored, txn, &state->space.saved_bytes);
     state_map_fit(&state->stored, &state->space);
 }
 

@@ -63,6 +63,8 @@ bool state_is_staged(const struct state *state);
  * they grow the file. */
 struct state_space {
     uint64_t file_bytes, free_bytes;
+    uint64_t
+        saved_bytes;    /* by compression; a snapshot or a backup needs them in addition to the used pages */
     uint64_t map_bytes; /* the file cannot exceed this size; commits raise it when they can (state_map.h) */
     bool map_full;      /* the rest of the map is reserved for deletes, releases and renewals */
     bool map_critical;  /* half of that reserve is used; implies map_full */

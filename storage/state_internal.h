@@ -4,9 +4,11 @@
 
 #include "coord/store/key.h"
 #include "coord/store/stored.h"
+#include "storage/packed.h"
 #include "storage/staged_apply.h"
 #include "storage/state.h"
 
+#include <endian.h>
 #include <lmdb.h>
 #include <stdatomic.h>
 
@@ -14,11 +16,8 @@ enum { TOUCHED_PAGES = 1 << 16, SOUGHT_MAX = 64 };
 
 /* Each kind of row has its own cursor, because successive lookups within a kind are often on the same page. */
 struct stored_cursor {
-    MDB_cursor *handle; /* NULL until the first use in this read transaction */
-    struct slice key;   /* the row at the cursor; empty if there is none */
-    MDB_val data;       /* its value and checksum */
-    bool checked;       /* the checksum has been verified */
-    /* If sought_size is not 0, `key` is the first row at or after `sought`. */
+    struct row_cursor at; /* its `root` is NULL until the first use in this read transaction */
+    /* If sought_size is not 0, the cursor is at the first row at or after `sought`. */
     uint8_t sought_size, sought[SOUGHT_MAX];
 };
 
@@ -26,6 +25,7 @@ struct stored_cursor {
 struct stored_reader {
     MDB_txn *txn; /* NULL until the first read after a commit */
     struct stored_cursor cursors[256];
+    struct unpacker unpacker;
     /* The pages that the changes since the last freeze will rewrite: a bitmap by hashed address, and the
      * number of its bits that are set. */
     uint64_t touched[TOUCHED_PAGES / 64];
@@ -35,14 +35,18 @@ struct stored_reader {
 /* The write transaction, which belongs to the thread that is committing. */
 struct stored_writer {
     MDB_txn *txn;
-    MDB_cursor *cursor;
-    struct key last; /* the greatest key when the transaction began */
+    struct row_cursor cursor;
+    struct key last;  /* the greatest slot of the root when the transaction began */
+    bool may_pack;    /* the cluster feature level allows packed values */
+    bool is_extended; /* see stored_is_extended */
+    struct packer packer;
 };
 
 struct stored {
     MDB_env *env;
     MDB_dbi dbi, about;
-    atomic_uint views; /* number of open views; they point into the map */
+    MDB_dbi nodes, pieces; /* valid only in a transaction for which stored_is_extended holds */
+    atomic_uint views;     /* number of open views; they point into the map */
     struct stored_reader reader;
     struct stored_writer writer;
 };
@@ -97,13 +101,18 @@ void state_measure(struct state *state);
 MDB_txn *stored_reading(struct stored *stored);
 /* Ends the read transaction, if there is one. */
 void stored_end_reading(struct stored *stored);
-/* Opens stored->writer.cursor for stored_put and stored_delete. The caller closes it. */
+/* Moves the reader's cursor for the kind to the first row at or after `from`, and returns it. */
+struct row_cursor *stored_position(struct stored *stored, struct slice from);
+/* These enclose the calls of stored_put and stored_delete in the open write transaction. */
 void stored_begin_writing(struct stored *stored);
-/* Writes the frozen rows in the open write transaction. */
-void stored_write_frozen(struct stored *stored, const struct rows *rows);
-/* Verifies the checksum of a stored row and returns the value without it. A wrong checksum terminates the
- * process. */
-struct slice stored_checked(struct slice key, const MDB_val *found);
+void stored_end_writing(struct stored *stored);
+/* Returns true if the state has the tables for long keys and packed values, which the first such row creates. Stores
+ * the bytes that compression saves in *saved_bytes. */
+bool stored_is_extended(const struct stored *stored, MDB_txn *txn, uint64_t *saved_bytes);
+/* Opens those tables in the open write transaction. Returns an LMDB error. */
+int stored_open_extension(struct stored *stored, unsigned flags);
+/* Returns the size of the pages that are in use. */
+uint64_t stored_used_bytes(const struct stored *stored, MDB_txn *txn);
 /* Terminates the process if `error` is an LMDB error. */
 void state_must(int error, const char *what);
 

@@ -2,17 +2,16 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "storage/progress.h"
 #include "storage/state_internal.h"
 
 struct state_view {
     struct stored *stored;
     MDB_txn *txn;
-    MDB_cursor *cursor;
+    struct row_cursor cursor;
+    struct unpacker unpacker;
     struct staged_reader staged;
     /* The stored rows are merged with the staged changes. Each of the two is read when it is needed. */
     enum peeked { UNREAD, READY, ENDED } row, change;
-    MDB_val key, value;
 };
 
 struct state_view *state_view_open(struct state *state)
@@ -23,7 +22,7 @@ struct state_view *state_view_open(struct state *state)
     view->stored = stored;
     atomic_fetch_add(&stored->views, 1);
     state_must(mdb_txn_begin(stored->env, NULL, MDB_RDONLY, &view->txn), "view");
-    state_must(mdb_cursor_open(view->txn, stored->dbi, &view->cursor), "view");
+    row_cursor_open(&view->cursor, stored, view->txn);
     view->staged = (struct staged_reader){.txn = view->txn, .about = stored->about};
     return view;
 }
@@ -31,35 +30,31 @@ struct state_view *state_view_open(struct state *state)
 static void peek(struct state_view *view)
 {
     if (view->change == UNREAD) view->change = staged_next(&view->staged) ? READY : ENDED;
-    if (view->row != UNREAD) return;
-    int error = mdb_cursor_get(view->cursor, &view->key, &view->value, MDB_NEXT);
-    if (error != MDB_NOTFOUND) state_must(error, "view");
-    view->row = error ? ENDED : READY;
-    progress_step();
+    if (view->row == UNREAD) view->row = row_cursor_next(&view->cursor) ? READY : ENDED;
 }
 
 bool state_view_next(struct state_view *view, struct slice *key, struct slice *value)
 {
     const struct staged_reader *staged = &view->staged;
     for (peek(view); view->row == READY || view->change == READY; peek(view)) {
-        struct slice stored = slice_of(view->key.mv_data, view->key.mv_size);
+        struct slice stored = view->cursor.record.key;
         int order = view->change == ENDED ? -1
                     : view->row == ENDED  ? 1
-                                          : slice_compare(stored, staged_slice(&staged->key));
+                                          : slice_compare(stored, long_key_slice(&staged->key));
         if (order < 0) {
             view->row = UNREAD;
             *key = stored;
-            *value = stored_checked(stored, &view->value);
+            *value = row_value(&view->unpacker, &view->cursor);
             return true;
         }
         if (staged->is_put) {
             if (order == 0) view->row = UNREAD;
             view->change = UNREAD;
-            *key = staged_slice(&staged->key);
+            *key = long_key_slice(&staged->key);
             *value = buffer_slice(&staged->value);
             return true;
         }
-        if (view->row == READY && slice_compare(stored, staged_slice(&staged->end)) < 0)
+        if (view->row == READY && slice_compare(stored, long_key_slice(&staged->end)) < 0)
             view->row = UNREAD;
         else
             view->change = UNREAD;
@@ -70,7 +65,8 @@ bool state_view_next(struct state_view *view, struct slice *key, struct slice *v
 void state_view_close(struct state_view *view)
 {
     staged_reader_free(&view->staged);
-    mdb_cursor_close(view->cursor);
+    unpacker_free(&view->unpacker);
+    row_cursor_close(&view->cursor);
     mdb_txn_abort(view->txn);
     atomic_fetch_sub(&view->stored->views, 1);
     free(view);

@@ -2,6 +2,7 @@
 #include "storage/state_write.h"
 
 #include "base/memory_share.h"
+#include "coord/level.h"
 #include "storage/disk.h"
 #include "storage/progress.h"
 #include "storage/state_internal.h"
@@ -33,6 +34,20 @@ static struct attempt attempt_of(struct state *state, enum pacing pacing)
                             disk_free < 0 ? INT64_MAX : (uint64_t)disk_free + state->space.free_bytes};
 }
 
+/* LMDB does not report its free pages, only those of each table. Tables 0 and 1 and two meta pages are its own. */
+uint64_t stored_used_bytes(const struct stored *stored, MDB_txn *txn)
+{
+    const MDB_dbi tables[] = {0, 1, stored->dbi, stored->about, stored->nodes, stored->pieces};
+    MDB_stat facts = {0};
+    uint64_t pages = 2, saved_bytes;
+    size_t count = sizeof tables / sizeof *tables - (stored_is_extended(stored, txn, &saved_bytes) ? 0 : 2);
+    for (size_t i = 0; i < count; i++) {
+        state_must(mdb_stat(txn, tables[i], &facts), "measure");
+        pages += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
+    }
+    return pages * facts.ms_psize;
+}
+
 /* --- one transaction --- */
 
 static bool can_allocate(const struct state *state, uint64_t bytes)
@@ -62,6 +77,7 @@ static struct stored *begin(const struct attempt *attempt)
 {
     struct stored *stored = &attempt->state->stored;
     state_must(mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn), "begin");
+    stored->writer.may_pack = attempt->state->frozen.level >= PACKED_VALUES_LEVEL;
     return stored;
 }
 
@@ -109,8 +125,14 @@ static int write_whole(const struct attempt *attempt)
 {
     struct state *state = attempt->state;
     struct stored *stored = begin(attempt);
+    uint64_t before = stored_used_bytes(stored, stored->writer.txn);
     if (state->writing.staged) staged_remove(stored);
-    stored_write_frozen(stored, state->rows);
+    stored_begin_writing(stored);
+    rows_store_frozen(state->rows);
+    stored_end_writing(stored);
+    /* Long keys can take several times the space that was estimated from the write buffer. */
+    if (stored_used_bytes(stored, stored->writer.txn) + RESERVE_BYTES > before + attempt->room)
+        return abandon(stored);
     state_must(state_put_mark(state, false), "mark");
     int error = commit(attempt, state->frozen.pages);
     if (!error) state->writing = (struct writing){.unreusable_pages = state->frozen.pages};
@@ -160,28 +182,15 @@ int state_write_frozen(struct state *state, enum pacing pacing)
 
 /* --- the staged changes --- */
 
-static uint64_t used_bytes(const struct stored *stored)
-{
-    const MDB_dbi tables[] = {stored->dbi, stored->about};
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        MDB_stat facts;
-        state_must(mdb_stat(stored->writer.txn, tables[i], &facts), "measure");
-        bytes += (uint64_t)(facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages) *
-                 facts.ms_psize;
-    }
-    return bytes;
-}
-
 /* Puts must leave the reserve, and the space to stage the remaining ones again. */
 static int write_piece(const struct attempt *attempt, size_t pages)
 {
     struct writing *writing = &attempt->state->writing;
     struct staged_progress progress = writing->progress;
     struct stored *stored = begin(attempt);
-    uint64_t before = used_bytes(stored);
+    uint64_t before = stored_used_bytes(stored, stored->writer.txn);
     staged_apply(stored, &progress, pages);
-    uint64_t after = used_bytes(stored);
+    uint64_t after = stored_used_bytes(stored, stored->writer.txn);
     if (writing->progress.phase == STAGED_PUTS && after > before &&
         after - before + writing->staged_bytes + RESERVE_BYTES > attempt->room)
         return abandon(stored);

@@ -1,5 +1,6 @@
 """Who belongs to the cluster: join, promote, remove, new addresses, emptied disks, and members that were long away."""
 
+import os
 import shutil
 import threading
 import time
@@ -70,7 +71,7 @@ def write_much(cluster, nodes, megabytes, prefix):
     while written < megabytes or (megabytes > 1 and first_index(cluster, cluster.wait_leader()) <= first):
         assert written < 500, "the log is never trimmed"
         for part in range(4):
-            status, _, answer = cluster[nodes[0]].request("PUT", f"/v1/kv/{prefix}/{written % megabytes}/{part}", "v" * 262144)
+            status, _, answer = cluster[nodes[0]].request("PUT", f"/v1/kv/{prefix}/{written % megabytes}/{part}", os.urandom(262144))
             assert status in (200, 201), answer
         written += 1
         time.sleep(0.25 if written >= megabytes else 0)

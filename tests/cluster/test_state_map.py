@@ -19,7 +19,7 @@ from tests.support.node import binary, preloading, until
 SHIM = os.environ.get("TEST_SHIM")
 pytestmark = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
 MIB = 1 << 20
-VALUE = "x" * 250_000
+VALUE = os.urandom(250_000)  # The state cannot compress it.
 
 
 def small_map(directory, mib):
@@ -61,7 +61,7 @@ def test_the_map_grows_on_every_member_and_in_offline_commands(tmp_path):
         shutil.rmtree(cluster["n3"].data)
         cluster.launch("n1", "n3").wait_ready()
         assert "installed a snapshot" in cluster["n3"].log_text()
-        assert cluster["n3"].request("GET", "/v1/kv/k79")[2] == VALUE
+        assert cluster["n3"].request("GET", "/v1/kv/k79")[2] == VALUE.decode("utf-8", "replace")
 
 
 def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
@@ -122,7 +122,7 @@ def test_a_redrive_cannot_exhaust_a_full_map(tmp_path):
     with Cluster(tmp_path, 1, environment=small_map(tmp_path, 40)) as cluster, cluster["n1"].client() as client:
         assert client.request("PUT", "/v1/queues/q?dead_letter=dead")[0] < 300
         for _ in range(60):
-            status, _, created = client.request("POST", "/v1/queues/q/tasks", {"payload": VALUE})
+            status, _, created = client.request("POST", "/v1/queues/q/tasks", {"payload": "x" * len(VALUE)})
             assert status == 201, created
             task = created["id"]
             token = client.request("POST", "/v1/queues/q/claim")[2]["token"]

@@ -256,6 +256,7 @@ static bool report(const struct tally *tally)
     all &= met("unacknowledged writes kept", tally->flying_kept);
     all &= met("commits of the state lost", tally->commits_lost);
     all &= met("states with staged changes", tally->staged);
+    all &= met("states with packed values", tally->packed);
     all &= met("trimmed logs", tally->trimmed);
     all &= met("switches to a snapshot undone", tally->snapshots_lost);
     return all & met("switches to a snapshot kept", tally->snapshots_kept);

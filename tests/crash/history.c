@@ -1,6 +1,7 @@
 #include "tests/crash/history.h"
 
 #include "base/check.h"
+#include "coord/level.h"
 #include "tests/crash/shadow.h"
 
 #include <stdio.h>
@@ -12,7 +13,9 @@ struct raft_entry history_entry(const struct history *history, struct arena *are
     uint64_t random = history->seed ^ index << 20 ^ term;
     size_t size = (size_t)random_below(&random, random_below(&random, 8) ? 200 : 2500);
     uint8_t *bytes = arena_alloc(arena, size);
-    for (size_t i = 0; i < size; i++) bytes[i] = (uint8_t)random_next(&random);
+    /* Half of the large payloads can be compressed. */
+    for (size_t i = 0; i < size; i++)
+        bytes[i] = (uint8_t)random_next(&random) & (i > 200 && size % 2 ? 15 : 255);
     return (struct raft_entry){index, term, size ? RAFT_COMMAND : RAFT_NOOP, 0, slice_of(bytes, size)};
 }
 
@@ -53,13 +56,19 @@ static size_t changes_of(const struct raft_entry *entry, struct change changes[3
         bool removed = entry->payload.data[at + 2] < 60;
         changes[count++] = (struct change){entry->payload.data[at] % KEYS,
                                            removed ? (struct slice){0} : slice_of(entry->payload.data, size)};
+        /* Row 0 is the cluster feature level. Values are packed once it has been put. */
+        static const uint8_t level[8] = {[7] = PACKED_VALUES_LEVEL};
+        if (!changes[count - 1].key) changes[count - 1].value = slice_of(level, sizeof level);
     }
     return count;
 }
 
 static struct slice key_text(size_t key, char text[KEY_SIZE])
 {
-    return slice_of(text, (size_t)snprintf(text, KEY_SIZE, "k%zu", key));
+    /* Leading zeros make some keys too long for LMDB, with a common prefix. */
+    int digits = key % 5 != 1 ? 0 : key < 20 ? 510 : key < 40 ? 600 : 1100;
+    char kind = !key ? KEY_LEVEL : key % 3 ? KEY_VERSION : KEY_KEY;
+    return slice_of(text, (size_t)snprintf(text, KEY_SIZE, "%c%.*zu", kind, digits, key));
 }
 
 void rows_follow(struct rows *rows, const struct raft_entry *entry)

@@ -7,7 +7,7 @@
 #include "coord/store/rows.h"
 #include "raft/raft.h"
 
-enum { INDEX_MAX = 6000, KEYS = 60, KEY_SIZE = 16 };
+enum { INDEX_MAX = 6000, KEYS = 60, KEY_SIZE = 1200 };
 
 /* The log as it should be. entries[0] is the base of an empty log. */
 struct history {

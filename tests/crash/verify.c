@@ -154,6 +154,7 @@ static bool check_state(struct node *node, const struct expectation *expected, s
                      (unsigned long long)expected->applied_max, (unsigned long long)node->history.last);
     if (mark.term != node->history.terms[mark.applied] || mark.time_ms != mark.applied * 10)
         return wrong("the mark does not fit entry %llu", (unsigned long long)mark.applied);
+    tally->packed += state_space(node->contents.state).saved_bytes != 0;
     tally->staged += state_is_staged(node->contents.state);
     tally->commits_lost += mark.applied < expected->applied_max;
     return check_rows(node, mark.applied);

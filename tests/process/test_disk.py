@@ -90,7 +90,7 @@ def grow(client, tokens, wanted):
 def test_a_full_disk_gives_no_backup_and_keeps_nothing_of_it(tmp_path, small_disk):
     with Node(tmp_path, data=small_disk / "data") as node, node.client() as client:
         for number in range(8):
-            assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] < 300
+            assert client.request("PUT", f"/v1/kv/large{number}", os.urandom(1000000))[0] < 300
         assert node.request("GET", "/v1/snapshot")[0] == 200
         fill(small_disk)
         status, _, answer = client.request("GET", "/v1/snapshot")
@@ -105,7 +105,7 @@ def test_a_backup_leaves_room_to_the_others(tmp_path, small_disk):
     """It would fit, and then nothing else would: as long as a client takes it."""
     with Node(tmp_path, data=small_disk / "data") as node, node.client() as client:
         for number in range(28):
-            assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] < 300
+            assert client.request("PUT", f"/v1/kv/large{number}", os.urandom(1000000))[0] < 300
         until(lambda: client.request("PUT", "/v1/kv/x", "x")[0] < 300 and node.request("GET", "/v1/snapshot")[0] == 507,
               "all is in the state, and there is no room for a copy")
         assert client.request("PUT", "/v1/kv/x", "x")[0] < 300
@@ -116,7 +116,7 @@ def test_a_backup_that_is_taken_slowly_gives_its_room_back(tmp_path, small_disk)
     """Its client sees that it is not whole; nobody else sees anything."""
     with Node(tmp_path, data=small_disk / "data") as node, node.client() as client, socket.socket() as slow:
         for number in range(30):
-            assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] < 300
+            assert client.request("PUT", f"/v1/kv/large{number}", os.urandom(1000000))[0] < 300
         slow.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         slow.settimeout(60)
         slow.connect(("127.0.0.1", node.port))
@@ -342,7 +342,7 @@ def test_a_hanging_commit_of_the_state_only_slows_down_writes_that_pile_up(tmp_p
         before = commits(client)
         hang.touch()
         for number in range(35):  # The commit takes up to 1 MiB, and the rest fills more than half of the initial limit.
-            assert writer.request("PUT", f"/v1/kv/large{number}", "x" * 100000)[0] == 201
+            assert writer.request("PUT", f"/v1/kv/large{number}", os.urandom(100000))[0] == 201
         began = time.monotonic()
         writer.send("PUT", "/v1/kv/held", "x")
         assert client.request("POST", f"/v1/locks/a/renew?token={token}")[0] == 200
@@ -360,7 +360,7 @@ def test_an_error_in_the_paced_writeback_of_the_state_ends_the_process(tmp_path)
     """The kernel reports the error only once, so the flush that follows would succeed."""
     node = shimmed(tmp_path, writeback_errno=errno.EIO).start()
     with contextlib.suppress(*BROKEN):
-        node.request("PUT", "/v1/kv/large", "x" * 1000000)
+        node.request("PUT", "/v1/kv/large", os.urandom(1000000))
     assert node.wait_exit(20) != 0
     assert "the state cannot be used (commit: Input/output error)" in node.log_text()
 
@@ -395,18 +395,18 @@ def test_the_commits_of_a_slow_disk_stay_short(tmp_path):
     rate.write_text("2000000")
     with shimmed(tmp_path, rate=rate, state_only=1) as node, node.client() as client:
         for number in range(50):
-            assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+            assert client.request("PUT", f"/v1/kv/large{number}", os.urandom(1000000))[0] == 201
         until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
 
 
 def begin_long_commit(client, rate):
     """Raises the buffer's limit on a fast disk, and then slows the disk down. The commit takes at least 30 s."""
-    assert client.request("PUT", "/v1/kv/fast", "x" * 1000000)[0] == 201
+    assert client.request("PUT", "/v1/kv/fast", os.urandom(1000000))[0] == 201
     until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
     hang = rate.with_name("hang")
     hang.touch()
     for number in range(45):  # The commit that hangs takes up to 9 of these, and the next one takes the rest.
-        assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+        assert client.request("PUT", f"/v1/kv/large{number}", os.urandom(1000000))[0] == 201
     before = commits(client)
     rate.write_text("1200000")
     hang.unlink()
@@ -449,7 +449,7 @@ def fill_buffer(node):
     """The node blocks when the buffer reaches its limit, which the slow commit before has lowered."""
     with node.client() as client:
         for number in range(70):
-            client.send("PUT", f"/v1/kv/more{number}", "x" * 1000000)
+            client.send("PUT", f"/v1/kv/more{number}", os.urandom(1000000))
             if read_answer(client.connection)[0] == 504:
                 return
     pytest.fail("the buffer exceeds its limit")

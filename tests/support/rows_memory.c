@@ -1,5 +1,6 @@
 #include "tests/support/rows_memory.h"
 
+#include "base/buffer.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/store/key.h"
@@ -30,6 +31,8 @@ struct stored {
     size_t block_count, block_capacity, count;
     uint8_t *doomed;
     struct copy *copies;
+    struct buffer unpacked[PACKED_ROWS_HELD];
+    size_t unpacks;
 };
 
 bool rows_memory_copies;
@@ -127,6 +130,7 @@ void rows_memory_free(struct rows *rows)
     free(stored->blocks);
     free(stored->doomed);
     take_back(stored);
+    for (size_t i = 0; i < PACKED_ROWS_HELD; i++) buffer_free(&stored->unpacked[i]);
     free(stored);
     rows_free(rows);
 }
@@ -164,8 +168,25 @@ bool stored_get(struct stored *stored, struct slice key, struct slice *value)
 {
     const struct row *row = find(stored, key);
     if (!row) return false;
-    *value = hand_out(stored, value_of(row));
+    *value = value_of(row);
+    if (key.data[0] == PACKED_KIND && value->size > ROW_HEAD_SIZE) value->size = ROW_HEAD_SIZE;
+    *value = hand_out(stored, *value);
     return true;
+}
+
+/* The memory is reused as early as stored.h allows, so a caller that holds too many values reads wrong bytes. */
+struct slice stored_unpack(struct stored *stored, struct slice key)
+{
+    struct buffer *value = &stored->unpacked[stored->unpacks++ % PACKED_ROWS_HELD];
+    value->size = 0;
+    buffer_add_slice(value, value_of(find(stored, key)));
+    rows_memory_bytes_read += value->size - ROW_HEAD_SIZE;
+    return buffer_slice(value);
+}
+
+uint64_t stored_hash(struct stored *stored, struct slice key)
+{
+    return row_hash(key, value_of(find(stored, key)));
 }
 
 static void doom(struct stored *stored, const struct row *row)

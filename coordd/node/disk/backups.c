@@ -97,7 +97,7 @@ static void begin_backup(struct node *node)
     char error[256] = "";
     struct state_space space = state_space(node->contents.state);
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
-        !has_space(node, space.file_bytes - space.free_bytes))
+        !has_space(node, space.file_bytes - space.free_bytes + space.saved_bytes))
         reject_unwritable(node, "not enough disk space for a copy of the state");
     else if (state_committed(node->contents.state).applied <
              node->disk.backups.calls.first->response.revision)

@@ -177,7 +177,7 @@ static bool log_is_too_long(const struct node *node)
     enum { LEAST_BYTES = 256 * 1024 * 1024 };
     const struct raftlog *log = node->contents.log;
     struct state_space space = state_space(node->contents.state);
-    uint64_t limit = LEAST_BYTES + 2 * (space.file_bytes - space.free_bytes);
+    uint64_t limit = LEAST_BYTES + 2 * (space.file_bytes - space.free_bytes + space.saved_bytes);
     if (limit > raftlog_disk_free(log)) limit = raftlog_disk_free(log);
     return raftlog_short(log) || raftlog_bytes(log) > node->settings.log_keep_bytes + limit;
 }

@@ -5,14 +5,20 @@
 #ifndef COORDD_COORD_STORE_STORED_H
 #define COORDD_COORD_STORE_STORED_H
 
+#include "coord/store/packed_rows.h"
 #include "coord/store/rows.h"
 
 struct stored;
 
-/* Returned slices stay valid until the changes of the next rows_store_frozen become visible. */
+/* Returned slices stay valid until the changes of the next rows_store_frozen become visible. Of a packed value
+ * (packed_rows.h), these return only the first ROW_HEAD_SIZE bytes. */
 bool stored_get(struct stored *stored, struct slice key, struct slice *value);
 bool stored_seek(struct stored *stored, struct slice from, struct slice *key, struct slice *value);
 bool stored_seek_back(struct stored *stored, struct slice before, struct slice *key, struct slice *value);
+/* These return the whole value and the row_hash of a row that exists and may be packed. The values of the last
+ * PACKED_ROWS_HELD calls are valid. */
+struct slice stored_unpack(struct stored *stored, struct slice key);
+uint64_t stored_hash(struct stored *stored, struct slice key);
 /* Announces that the row which the last stored_get looked for will be put or deleted, so that the store can
  * estimate the cost of its next commit. */
 void stored_will_change(struct stored *stored, struct slice key);

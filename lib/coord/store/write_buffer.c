@@ -126,6 +126,12 @@ static bool is_after_stored(struct rows *rows, struct slice key)
            (!last_key->size || slice_compare(prefix_of(key), slice_of(last_key->prefix, last_key->size)) > 0);
 }
 
+/* Returns true if a value from the backing store may be only the head of a packed one. */
+static inline bool may_be_head(struct slice key, struct slice value)
+{
+    return value.size == ROW_HEAD_SIZE && key.data[0] == PACKED_KIND;
+}
+
 /* --- moving changes down through the layers --- */
 
 static void merge_row(void *frozen, const struct buffered *newer)
@@ -245,11 +251,31 @@ static inline bool look_up(struct rows *rows, struct slice key, struct lookup *f
     return !found->buffered->deleted;
 }
 
+static inline void unpack(struct rows *rows, struct slice key, struct lookup *found)
+{
+    if (!found->buffered && may_be_head(key, found->value)) found->value = stored_unpack(rows->stored, key);
+}
+
+static inline uint64_t hash_of(struct rows *rows, struct slice key, const struct lookup *found)
+{
+    if (found->buffered) return found->buffered->digest;
+    return may_be_head(key, found->value) ? stored_hash(rows->stored, key) : row_hash(key, found->value);
+}
+
 static bool get(struct rows *rows, struct slice key, struct slice *value)
 {
     struct lookup found;
     if (!look_up(rows, key, &found)) return false;
+    unpack(rows, key, &found);
     *value = found.value;
+    return true;
+}
+
+bool rows_get_head(struct rows *rows, struct slice key, struct slice *head)
+{
+    struct lookup found;
+    if (!look_up(rows, key, &found)) return false;
+    *head = slice_of(found.value.data, found.value.size < ROW_HEAD_SIZE ? found.value.size : ROW_HEAD_SIZE);
     return true;
 }
 
@@ -277,7 +303,7 @@ static inline struct buffered *begin_change(struct rows *rows, struct slice key,
                                             bool present)
 {
     if (rows->undo.on) undo_note(&rows->undo, key, present ? &found->value : NULL);
-    if (present) rows->digest -= found->buffered ? found->buffered->digest : row_hash(key, found->value);
+    if (present) rows->digest -= hash_of(rows, key, found);
     rows->changes++;
     if (key.size == 1) rows->singletons[key.data[0]].known = false;
     if (found->searched_store) stored_will_change(rows->stored, key);
@@ -287,8 +313,9 @@ static inline struct buffered *begin_change(struct rows *rows, struct slice key,
 bool rows_put(struct rows *rows, struct slice key, struct slice value)
 {
     struct lookup found;
-    CHECK(key.size >= 1 && key.size <= KEY_SIZE_MAX);
+    CHECK(key.size >= 1 && key.size <= ROW_KEY_MAX);
     bool present = look_up(rows, key, &found);
+    if (present) unpack(rows, key, &found);
     if (present && slice_equal(found.value, value)) return false;
     uint64_t digest = row_hash(key, value);
     memtable_set(rows->tables[ACTIVE], begin_change(rows, key, &found, present), value, digest);
@@ -302,6 +329,7 @@ bool rows_delete(struct rows *rows, struct slice key)
 {
     struct lookup found;
     if (!look_up(rows, key, &found)) return false;
+    if (rows->undo.on) unpack(rows, key, &found);
     memtable_delete(rows->tables[ACTIVE], begin_change(rows, key, &found, true));
     if (rows_buffered(rows) > rows->buffer_max) overflow(rows);
     return true;
@@ -341,7 +369,7 @@ static bool seek_past(struct rows *rows, enum layer layer, struct buffered *firs
                       struct row *row)
 {
     struct seek_step *out = &rows->tables[layer]->kinds[first->key[0]].out;
-    uint8_t from[KEY_SIZE_MAX + 1];
+    uint8_t from[ROW_KEY_MAX + 1];
     if (out->tombstone && !out->tombstone->skip_to[FORWARD])
         out->tombstone->skip_to[FORWARD] = tombstone_of(rows, layer, slice_of(out->key, out->size));
     for (struct buffered *last = first;; last = last->skip_to[direction]) {
@@ -406,7 +434,7 @@ static bool seek_row(struct rows *rows, struct slice from, enum direction direct
     if (!seek(rows, ACTIVE, from, direction, &row)) return false;
     *key = row.key;
     *value = row.value;
-    return true;
+    return !may_be_head(row.key, row.value) || get(rows, row.key, value);
 }
 
 bool rows_seek(struct rows *rows, struct slice from, struct slice *key, struct slice *value)

@@ -96,12 +96,24 @@ static void a_disk_that_runs_full_ends_it(void **state)
     arena_free(&call.arena);
 }
 
+static void it_needs_space_for_the_uncompressed_values(void **state)
+{
+    struct node *node = *state;
+    struct call call = {.work.operation = operation_backup, .number = 1};
+    fake.state.space.saved_bytes = (uint64_t)fake.disk_free_bytes;
+    assert_true(backups_take(node, &call));
+    backups_write(node);
+    assert_true(call.response.outcome == OUTCOME_STORAGE_FULL && !fake.snapshot.begun);
+    arena_free(&call.arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(none_is_written_for_a_client_that_left_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_node_does_not_wait_for_the_thread, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_runs_full_ends_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(it_needs_space_for_the_uncompressed_values, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -123,7 +123,7 @@ static void rows_of_every_size_fit(void **state)
     struct fixture *f = *state;
     struct rows *rows = state_rows(f->from.contents.state);
     const size_t sizes[] = {0, 1, 2048, SNAPSHOT_CHUNK_MAX - 4096, SNAPSHOT_CHUNK_MAX, 2 * 1024 * 1024, 0, 7};
-    uint8_t key[511];
+    uint8_t key[ROW_KEY_MAX];
     for (unsigned i = 0; i < 8; i++) put_row(rows, i, sizes[i]);
     memset(key, 255, sizeof key);
     rows_put(rows, slice_of(key, sizeof key), SLICE("the longest key"));

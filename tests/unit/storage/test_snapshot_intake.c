@@ -161,15 +161,15 @@ static void what_does_not_agree_with_itself_is_not_taken(void **state)
 static void a_key_that_is_too_long_is_not_taken(void **state)
 {
     struct fixture *f = *state;
-    char text[513];
+    char text[ROW_KEY_MAX + 2];
     struct forged forged = {.place = {.index = 7, .term = 3, .config = f->to.contents.found.config}};
     memset(text, 'k', sizeof text);
-    text[512] = 0;
+    text[ROW_KEY_MAX + 1] = 0;
     forged.keys[0] = text;
     assert_true(begin_receiving(f));
     assert_int_equal(hand_forged(f, &forged), INTAKE_BAD);
     stop_receiving(f);
-    text[511] = 0;
+    text[ROW_KEY_MAX] = 0;
     assert_true(begin_receiving(f));
     assert_int_equal(hand_forged(f, &forged), INTAKE_WHOLE);
 }

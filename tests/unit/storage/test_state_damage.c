@@ -313,11 +313,11 @@ static void write_mark(struct fixture *f, const void *bytes, size_t size)
 static void a_mark_that_cannot_be_read_is_refused(void **state)
 {
     struct fixture *f = *state;
-    uint64_t numbers[8] = {4, CLUSTER, NODE, 0, 0, 0, 0, 0};
+    uint64_t numbers[8] = {6, CLUSTER, NODE, 0, 0, 0, 0, 0};
     uint32_t crc = crc32c(0, numbers, 56);
     memcpy(&numbers[7], &crc, 4);
     write_mark(f, numbers, 60);
-    must_refuse(f, "has format 4, but this coordd reads formats up to 3; run the version that wrote it");
+    must_refuse(f, "has format 6, but this coordd reads formats up to 5; run the version that wrote it");
     numbers[0] = 1;
     write_mark(f, numbers, 60);
     must_refuse(f, "no valid applied index");
