@@ -73,6 +73,8 @@ var operationTable = []operation{
 	{"guard.get", "GET", "/v1/guards/{prefix}", false, "", false, 0},
 	{"guard.list", "GET", "/v1/guards", false, "", false, 0},
 	{"guard.put", "PUT", "/v1/guards/{prefix}", true, "", false, 0},
+	{"history.get", "GET", "/v1/cluster/history", false, "", false, 0},
+	{"history.put", "PUT", "/v1/cluster/history", true, "", false, 0},
 	{"issuer.delete", "DELETE", "/v1/auth/issuers/{name}", true, "", false, 0},
 	{"issuer.get", "GET", "/v1/auth/issuers/{name}", false, "", false, 0},
 	{"issuer.list", "GET", "/v1/auth/issuers", false, "", false, 0},

@@ -1232,6 +1232,25 @@ type GuardPutArgs struct {
 	IfMatch  *int64 `json:"if_match,omitempty"`
 }
 
+type HistoryGetArgs struct {
+	Consistency string `json:"consistency,omitempty"`
+	MinRevision *int64 `json:"min_revision,omitempty"`
+}
+
+type History struct {
+	KeepMs         int64  `json:"keep_ms"`
+	MaxBytes       int64  `json:"max_bytes"`
+	Bytes          int64  `json:"bytes"`
+	OldestRevision int64  `json:"oldest_revision"`
+	OldestTime     string `json:"oldest_time"`
+	Warning        string `json:"warning,omitempty"`
+}
+
+type HistoryPutArgs struct {
+	Keep     *time.Duration `json:"keep,omitempty"`
+	MaxBytes *int64         `json:"max_bytes,omitempty"`
+}
+
 type IssuerDeleteArgs struct {
 	Name string `json:"name"`
 }
@@ -3557,6 +3576,22 @@ func (GuardPutArgs) OperationName() string {
 
 func (GuardPutArgs) NewResult() *Guard {
 	return new(Guard)
+}
+
+func (HistoryGetArgs) OperationName() string {
+	return "history.get"
+}
+
+func (HistoryGetArgs) NewResult() *History {
+	return new(History)
+}
+
+func (HistoryPutArgs) OperationName() string {
+	return "history.put"
+}
+
+func (HistoryPutArgs) NewResult() *History {
+	return new(History)
 }
 
 func (IssuerDeleteArgs) OperationName() string {

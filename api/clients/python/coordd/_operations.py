@@ -74,6 +74,8 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'guard.get': ('GET', '/v1/guards/{prefix}', False, '', False, 0, {'prefix': 'bytes', 'wait': 'duration'}),
     'guard.list': ('GET', '/v1/guards', False, '', False, 0, {'prefix': 'bytes', 'cursor': 'bytes', 'wait': 'duration'}),
     'guard.put': ('PUT', '/v1/guards/{prefix}', True, '', False, 0, {'prefix': 'bytes'}),
+    'history.get': ('GET', '/v1/cluster/history', False, '', False, 0, {}),
+    'history.put': ('PUT', '/v1/cluster/history', True, '', False, 0, {'keep': 'duration'}),
     'issuer.delete': ('DELETE', '/v1/auth/issuers/{name}', True, '', False, 0, {}),
     'issuer.get': ('GET', '/v1/auth/issuers/{name}', False, '', False, 0, {}),
     'issuer.list': ('GET', '/v1/auth/issuers', False, '', False, 0, {}),

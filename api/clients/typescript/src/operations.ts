@@ -72,6 +72,8 @@ export const OPERATIONS = new Map<string, Operation>([
   ["guard.get", { method: "GET", path: "/v1/guards/{prefix}", conversions: {"prefix": "bytes", "wait": "duration"} }],
   ["guard.list", { method: "GET", path: "/v1/guards", conversions: {"prefix": "bytes", "cursor": "bytes", "wait": "duration"} }],
   ["guard.put", { method: "PUT", path: "/v1/guards/{prefix}", keyed: true, conversions: {"prefix": "bytes"} }],
+  ["history.get", { method: "GET", path: "/v1/cluster/history" }],
+  ["history.put", { method: "PUT", path: "/v1/cluster/history", keyed: true, conversions: {"keep": "duration"} }],
   ["issuer.delete", { method: "DELETE", path: "/v1/auth/issuers/{name}", keyed: true }],
   ["issuer.get", { method: "GET", path: "/v1/auth/issuers/{name}" }],
   ["issuer.list", { method: "GET", path: "/v1/auth/issuers" }],

@@ -141,6 +141,9 @@ export interface Guard { prefix: string | { base64: string }; lock: string | nul
 export interface GuardListArgs { prefix?: string | Uint8Array | undefined; limit?: number | undefined; cursor?: string | Uint8Array | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface Guards { guards: Array<Guard>; cursor: string | { base64: string } | null; revision: number; warning?: string }
 export interface GuardPutArgs { prefix: string | Uint8Array; lock?: string | undefined; election?: string | undefined; if_match?: number | undefined }
+export interface HistoryGetArgs { consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
+export interface History { keep_ms: number; max_bytes: number; bytes: number; oldest_revision: number; oldest_time: string | null; warning?: string }
+export interface HistoryPutArgs { keep?: Duration | undefined; max_bytes?: number | undefined }
 export interface IssuerDeleteArgs { name: string }
 export interface IssuerGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface IssuerBinding { claims: unknown; policies: Array<string>; scope_match: "exact" | "list" | null }
@@ -398,6 +401,8 @@ export interface Arguments {
   "guard.get": GuardGetArgs;
   "guard.list": GuardListArgs;
   "guard.put": GuardPutArgs;
+  "history.get": HistoryGetArgs;
+  "history.put": HistoryPutArgs;
   "issuer.delete": IssuerDeleteArgs;
   "issuer.get": IssuerGetArgs;
   "issuer.list": IssuerListArgs;
@@ -559,6 +564,8 @@ export interface Results {
   "guard.get": Guard | null;
   "guard.list": Guards | null;
   "guard.put": Guard;
+  "history.get": History;
+  "history.put": History;
   "issuer.delete": null;
   "issuer.get": Issuer;
   "issuer.list": Issuers;
