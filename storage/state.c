@@ -47,16 +47,15 @@ enum {
     READERS_MAX = 512,
 };
 
-void state_must(int error, const char *what)
+void state_fail(int error, const char *what)
 {
     if (error == MDB_MAP_FULL)
         fatal("the state has outgrown its memory map (%s: %s); no data is lost: raise or remove the limit on "
               "address space (ulimit -v) if there is one, and start the node again",
               what, mdb_strerror(error));
-    if (error)
-        fatal("the state cannot be used (%s: %s); check the disk and start the node again; if the error "
-              "returns, " REMEDY,
-              what, mdb_strerror(error));
+    fatal("the state cannot be used (%s: %s); check the disk and start the node again; if the error "
+          "returns, " REMEDY,
+          what, mdb_strerror(error));
 }
 
 static void assertion(MDB_env *env, const char *text)

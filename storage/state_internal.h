@@ -113,8 +113,13 @@ bool stored_is_extended(const struct stored *stored, MDB_txn *txn, uint64_t *sav
 int stored_open_extension(struct stored *stored, unsigned flags);
 /* Returns the size of the pages that are in use. */
 uint64_t stored_used_bytes(const struct stored *stored, MDB_txn *txn);
-/* Terminates the process if `error` is an LMDB error. */
-void state_must(int error, const char *what);
+/* Terminates the process with a message for this LMDB error. */
+_Noreturn void state_fail(int error, const char *what);
+
+static inline void state_must(int error, const char *what)
+{
+    if (error) state_fail(error, what);
+}
 
 static inline MDB_val state_val(struct slice bytes)
 {

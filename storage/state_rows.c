@@ -47,7 +47,8 @@ struct row_cursor *stored_position(struct stored *stored, struct slice from)
     return &cursor->at;
 }
 
-static inline bool read_row(struct row_cursor *cursor, struct slice *key, struct slice *value)
+__attribute__((always_inline)) static inline bool read_row(struct row_cursor *cursor, struct slice *key,
+                                                           struct slice *value)
 {
     if (!cursor->record.key.size) return false;
     const struct row_record *record = row_cursor_record(cursor);
@@ -81,8 +82,7 @@ void stored_will_change(struct stored *stored, struct slice key)
 {
     struct stored_reader *reader = &stored->reader;
     const struct row_cursor *cursor = &reader->cursors[key.data[0]].at;
-    if (cursor->record.form & FORM_PACKED && slice_equal(key, cursor->record.key))
-        reader->pages += PACKED_PAGES;
+    if (cursor->record.form & FORM_PACKED) reader->pages += PACKED_PAGES;
     uintptr_t address = (uintptr_t)cursor->slot.data;
     uint64_t page = (uint64_t)address / PAGE_BYTES * 0x9e3779b97f4a7c15u >> 48;
     uint64_t *word = &reader->touched[page % TOUCHED_PAGES / 64], bit = (uint64_t)1 << page % 64;
