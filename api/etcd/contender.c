@@ -33,6 +33,18 @@ static struct slice predecessor_of(const struct contender *contender)
     return slice_of(contender->predecessor, contender->predecessor_size);
 }
 
+/* The memory is reused, because a contender can see any number of predecessors. */
+static void set_predecessor(struct rpc *rpc, struct contender *contender, const struct etcd_key_value *kv)
+{
+    if (kv->key.size > contender->predecessor_capacity) {
+        contender->predecessor_capacity += kv->key.size;
+        contender->predecessor = arena_alloc(rpc_arena(rpc), contender->predecessor_capacity);
+    }
+    memcpy(contender->predecessor, kv->key.data, kv->key.size);
+    contender->predecessor_size = kv->key.size;
+    contender->predecessor_created = (uint64_t)kv->create_revision;
+}
+
 static bool created_its_key(const struct contender *contender)
 {
     return contender->create_revision == contender->put_revision;
@@ -157,9 +169,7 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
         else
             win(rpc, contender);
     } else {
-        memcpy(contender->predecessor, predecessor->key.data, predecessor->key.size);
-        contender->predecessor_size = predecessor->key.size;
-        contender->predecessor_created = (uint64_t)predecessor->create_revision;
+        set_predecessor(rpc, contender, predecessor);
         watch_deletion(rpc, contender->key, revision, &contender->watches[0]);
         watch_deletion(rpc, predecessor_of(contender), revision, &contender->watches[1]);
     }

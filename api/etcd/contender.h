@@ -27,8 +27,8 @@ struct contender {
     bool has_won;
     uint64_t won_revision; /* the revision at which its key was the oldest, or 0 */
     /* The key that it waits for. `predecessor_created` is 0 until it has seen one. */
-    uint8_t predecessor[KV_KEY_MAX];
-    size_t predecessor_size;
+    uint8_t *predecessor;
+    size_t predecessor_size, predecessor_capacity;
     uint64_t predecessor_created;
     struct rpc_call *watches[2]; /* of its own key and of the predecessor */
 };

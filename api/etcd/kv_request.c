@@ -56,7 +56,7 @@ struct rpc_status etcd_check_range(const struct etcd_range_request *request)
     return RPC_SUCCESS;
 }
 
-_Static_assert(KV_KEY_MAX == 480, "the message below names the limit");
+_Static_assert(KV_KEY_MAX == 4096, "the message below names the limit");
 
 static struct rpc_status check_put(const struct etcd_put_request *request)
 {
@@ -65,7 +65,7 @@ static struct rpc_status check_put(const struct etcd_put_request *request)
     if (request->ignore_lease && request->lease) return ETCD_LEASE_PROVIDED;
     if (request->value.size > KV_VALUE_MAX) return ETCD_REQUEST_TOO_LARGE;
     if (request->key.size > KV_KEY_MAX)
-        return RPC_STATUS(INVALID_ARGUMENT, "coordd: the key is too long; a key can have at most 480 bytes");
+        return RPC_STATUS(INVALID_ARGUMENT, "coordd: the key is too long; a key can have at most 4096 bytes");
     return RPC_SUCCESS;
 }
 

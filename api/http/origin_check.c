@@ -184,7 +184,8 @@ bool origin_check_admits(const struct origin_check *gate, const struct request_h
         problem->detail = slice_text(unclear);
         return false;
     }
-    if (head->header_bytes > HEAD_BYTES_MAX) {
+    if (head->header_bytes > HEAD_BYTES_MAX &&
+        head->header_bytes - url_key_allowance(head->target) > HEAD_BYTES_MAX) {
         problem->outcome = OUTCOME_HEADERS_TOO_LARGE;
         problem->detail = SLICE("the URL and headers exceed 16 KiB; move long parameters into the body");
         problem->limit = HEAD_BYTES_MAX;

@@ -7,7 +7,11 @@
 #include "api/call/condition.h"
 #include "api/mcp/mcp.h"
 
-enum { HEAD_BYTES_MAX = 16 * 1024, HEAD_VERSION_1_1 = 0x101 };
+enum {
+    HEAD_BYTES_MAX = 16 * 1024,
+    URL_KEY_BYTES_MAX = 48 * 1024, /* A list names up to four keys, and each may be fully percent-encoded. */
+    HEAD_VERSION_1_1 = 0x101
+};
 
 struct request_head {
     struct slice method, target; /* `target` is the path and the query as they were sent. */
@@ -39,5 +43,14 @@ void origin_check_free(struct origin_check *check);
  * host and the origin are not checked. */
 bool origin_check_admits(const struct origin_check *check, const struct request_head *head, bool open,
                          struct problem *problem);
+
+/* Returns how many bytes of the URL do not count toward HEAD_BYTES_MAX, because it can contain long keys. */
+static inline size_t url_key_allowance(struct slice target)
+{
+    if (!slice_starts_with(target, SLICE("/v1/kv")) && !slice_starts_with(target, SLICE("/v1/guards")) &&
+        !slice_starts_with(target, SLICE("/v1/watch")))
+        return 0;
+    return target.size < URL_KEY_BYTES_MAX ? target.size : URL_KEY_BYTES_MAX;
+}
 
 #endif

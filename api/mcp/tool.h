@@ -9,7 +9,7 @@ enum {
     /* MCP clients give up on a request after 60 s, and older ones leave it open when they do. */
     TOOL_WAIT_MAX_MS = 50 * 1000,
     TOOL_BYTES_DEFAULT = 20000, /* the size of a result, unless the call sets max_bytes */
-    TOOL_BYTES_MIN = 8000,      /* It leaves space for the longest key and for a cursor that repeats it. */
+    TOOL_BYTES_MIN = 8000,      /* A result exceeds its size only to return a long key or cursor whole. */
     TOOL_ADVICE_BYTES = 1500,   /* the part of a result that is reserved for `next` */
 };
 

@@ -9,6 +9,7 @@ enum {
     SMALL_FIELD_BYTES = 100, /* Omitting a smaller field would save nothing. */
     OMITTED_NOTE_BYTES = 64, /* the null and the entry in `omitted`, without the field's name */
     PART_HEAD_BYTES = 400,   /* the fields around `part` */
+    NAME_MARGIN_BYTES = 250, /* the small fields around a key or a cursor */
     PART_BYTES_MIN = 16,     /* A part must have space for any one character. */
     PAGE_ITEMS_MIN = 5,      /* Items lose their large fields so that a page has space for this many. */
 };
@@ -111,7 +112,8 @@ static const struct member *omit_largest(struct members members, size_t size, si
         struct member *largest = NULL;
         for (size_t i = 0; i < members.count; i++) {
             struct member *each = &members.items[i];
-            bool stays = (i == 0 && each->value.data[0] == '"') || each->value.size < SMALL_FIELD_BYTES;
+            bool is_name = i == 0 && (each->value.data[0] == '"' || slice_is(each->name, "\"key\""));
+            bool stays = is_name || each->value.size < SMALL_FIELD_BYTES;
             if (!stays && !each->omitted && (!largest || each->value.size > largest->value.size))
                 largest = each;
         }
@@ -307,11 +309,20 @@ static struct fitted fit_parts(const struct operation *operation, struct tool_op
     return current ? fitted : (struct fitted){0};
 }
 
+/* A key or a cursor cannot be shortened. If it would leave no space for anything else, it is not counted. */
+static size_t uncounted_bytes(struct slice document, size_t bytes, struct arena *arena)
+{
+    size_t cost =
+        cost_of(json_member(document, "key", arena)) + cost_of(json_member(document, "cursor", arena));
+    return cost + NAME_MARGIN_BYTES > bytes ? cost : 0;
+}
+
 struct fitted tool_fit(const struct operation *operation, const struct tool_options *options,
                        struct slice document, struct arena *arena)
 {
     size_t bytes = options->max_bytes - TOOL_ADVICE_BYTES;
     if (cost_of(document) <= bytes && !options->field) return (struct fitted){.document = document};
+    bytes += uncounted_bytes(document, bytes, arena);
     if (tool_reads_parts(operation)) return fit_parts(operation, *options, document, bytes, arena);
     if (tool_lists(operation) || (operation->flags & OPERATION_STARTS_WORK))
         return fit_list(document, bytes, arena);

@@ -18,9 +18,15 @@ static void count_length(struct topics *topics, size_t length, int change)
     bool had = topics->lengths[length] > 0;
     topics->lengths[length] += (uint32_t)change;
     if (had == (topics->lengths[length] > 0)) return;
-    topics->used_count = 0;
-    for (size_t i = 0; i <= EVENT_PATH_MAX; i++)
-        if (topics->lengths[i]) topics->used[topics->used_count++] = (uint16_t)i;
+    size_t at = 0;
+    while (at < topics->used_count && topics->used[at] < length) at++;
+    uint16_t *place = &topics->used[at];
+    if (had) {
+        memmove(place, place + 1, (--topics->used_count - at) * sizeof *place);
+    } else {
+        memmove(place + 1, place, (topics->used_count++ - at) * sizeof *place);
+        *place = (uint16_t)length;
+    }
 }
 
 static bool same_types(const struct topic *topic, struct list types)

@@ -108,8 +108,8 @@ def test_keys_are_bytes_with_slashes(client, node, key):
 
 
 def test_keys_have_480_bytes(client, key):
-    put(client, key.ljust(480, "x"), b"v", status=201)
-    status, _, answer = client.request("PUT", "/v1/kv/" + "x" * 481, b"v")
+    put(client, key.ljust(4096, "x"), b"v", status=201)
+    status, _, answer = client.request("PUT", "/v1/kv/" + "x" * 4097, b"v")
     assert status == 400 and answer["field"] == "key"
 
 

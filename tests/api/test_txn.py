@@ -260,7 +260,7 @@ def test_422_senseless(client, body, why):
     ({"then": [{"op": "lock.release", "name": "x"}]}, "then[0].token"),
     ({"if": [{"op": "kv.compare", "key": "a", "exists": 2}]}, "if[0].exists"),
     ({"else": [{"op": "kv.put", "key": ""}]}, "else[0].key"),
-    ({"then": [{"op": "kv.put", "key": "k" * 481}]}, "then[0].key"),
+    ({"then": [{"op": "kv.put", "key": "k" * 4097}]}, "then[0].key"),
     ({"then": [{"op": "kv.put", "key": "a", "colour": 1}]}, "then[0].colour"),
     ({"then": [{"op": "lock.acquire", "name": "a", "ttl": "1ms"}]}, "then[0].ttl"),
     ({"then": [{"op": "txn", "then": [{"op": "txn", "else": [{"op": "kv.get"}]}]}]}, "then[0].then[0].else[0].key"),

@@ -192,10 +192,10 @@ def test_rewriting_large_values_counts_against_the_budget(client, prefix):
 # --- sizes ---
 
 def test_long_keys_cannot_be_written_but_can_be_bounds(client, prefix):
-    longest = prefix.ljust(480, b"k")
+    longest = prefix.ljust(4096, b"k")
     client.put(longest)
     error = client.error("Put", key=longest + b"k")
-    assert error.code == "INVALID_ARGUMENT" and "480 bytes" in error.message
+    assert error.code == "INVALID_ARGUMENT" and "4096 bytes" in error.message
     assert client.get(longest + b"k") is None and client.get(longest + b"\0") is None
     assert client.call("DeleteRange", key=longest + b"k").deleted == 0
     assert keys_of(client.call("Range", key=prefix, range_end=longest + b"k" * 100)) == [longest]

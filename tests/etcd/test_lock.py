@@ -62,7 +62,7 @@ def test_a_lock_without_a_lease_gets_one_of_60_seconds(client, name):
 def test_bad_requests(client, name):
     for lease in (12345, -1, 2**63 - 1):
         assert client.error("Lock", name=name, lease=lease).message == "etcdserver: requested lease not found"
-    assert "at most 463 bytes" in client.error("Campaign", name=b"n" * 464).message
+    assert "at most 4079 bytes" in client.error("Campaign", name=b"n" * 4080).message
     assert client.error("Unlock").message == "etcdserver: key is not provided"
     assert client.error("Leader", name=b"n" * 1000).message == "election: no leader"
     assert client.error("Proclaim", leader={"key": name + b"/1"}).message == "election: not leader"

@@ -64,9 +64,11 @@ static void apply_entry(struct rows *rows, uint64_t index, const struct operatio
 static void check_row_sizes(struct rows *rows)
 {
     for (unsigned kind = 0; kind <= UINT8_MAX; kind++) {
-        struct key from = key_of((enum key_kind)kind);
+        struct long_key from;
+        long_key_of(&from, (enum key_kind)kind);
         struct slice key, value;
-        while (rows_next(rows, &from, 1, &key, &value)) CHECK(value.size + KEY_SIZE_MAX < BACKUP_CHUNK_MAX);
+        while (rows_next_long(rows, &from, 1, &key, &value))
+            CHECK(value.size + ROW_KEY_MAX < BACKUP_CHUNK_MAX);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "coord/coord.h"
 #include "coord/level.h"
+#include "coord/primitive/kv/kv_records.h"
 #include "coord/primitive/cluster.h"
 #include "coord/txn/txn.h"
 #include "coordd/process/log.h"
@@ -112,6 +113,8 @@ static void adopt_level(struct node *node, uint64_t cluster)
 
 static uint64_t needed_by(const struct call *call)
 {
+    /* etcd clients may read keys of any size at any level. Such a query never leaves this node. */
+    if (call->work.operation == kv_operation(KV_OP_RANGE)) return call->work.operation->level;
     uint64_t level = operation_level(call->work.operation, call->work.args);
     uint64_t guard = call->work.guard ? operation_level(operation_guarded, call->work.guard) : 0;
     return guard > level ? guard : level;

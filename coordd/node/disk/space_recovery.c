@@ -87,16 +87,16 @@ static size_t keys_in_range(struct apply *reading, const struct kv_delete_prefix
     struct kv_scan scan = kv_scan(reading->arena, args->prefix, args->from, args->to, KV_NEWEST);
     struct kv_version version;
     struct slice key;
-    uint64_t looks = args->limit && args->limit < max ? args->limit : max;
+    uint64_t looks = max, left = args->limit ? args->limit : max;
     size_t count = 0;
-    while (kv_scan_next(reading, &scan, &looks, &key, &version)) count++;
+    while (left-- && kv_scan_next(reading, &scan, &looks, &key, &version)) count += key_weight(key);
     return count;
 }
 
 static void count_attachment(struct apply *reading, uint8_t primitive, struct slice name, void *count)
 {
-    (void)reading, (void)primitive, (void)name;
-    ++*(size_t *)count;
+    (void)reading, (void)primitive;
+    *(size_t *)count += key_weight(name);
 }
 
 /* Counts up to `max` objects. Other large deletions, such as that of a queue, continue as deferred work. */

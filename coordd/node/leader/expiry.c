@@ -25,7 +25,7 @@ struct expiry_batch {
 static void count_attachment(struct apply *apply, uint8_t primitive, struct slice name, void *context)
 {
     struct expiry_batch *batch = context;
-    size_t work = EXPIRY_ATTACHMENT_WORK;
+    size_t work = EXPIRY_ATTACHMENT_WORK * key_weight(name);
     if (primitive == lease_primitive.code) work = lease_on_expire_work(apply, batch->lease, &batch->keys);
     batch->needs_own_entry |=
         work == SIZE_MAX || (primitive == KV_CODE && !lease_ends_key(&batch->keys, name));

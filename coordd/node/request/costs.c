@@ -56,7 +56,7 @@ static void survey_range(struct survey *survey, struct slice prefix, struct slic
     struct kv_version version;
     struct slice key;
     while (survey->looks && kv_scan_next(survey->apply, &scan, &survey->looks, &key, &version)) {
-        survey->work_us += ROW_US;
+        survey->work_us += ROW_US * key_weight(key);
         survey->bytes += version.size;
     }
     if (survey->looks) return;
@@ -93,7 +93,7 @@ static void count_attachment(struct apply *apply, uint8_t primitive, struct slic
     struct survey *survey = context;
     (void)apply;
     survey->looks -= survey->looks > 0;
-    survey->work_us += ROW_US;
+    survey->work_us += ROW_US * key_weight(tag);
     if (primitive == KV_CODE) survey_key(survey, tag);
 }
 

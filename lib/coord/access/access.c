@@ -19,6 +19,7 @@ const struct record caller_record = RECORD("caller", caller, caller_fields);
 
 static const struct field rule_fields[] = {
     FIELD(1, BYTES, access_rule, path, "path", .flags = FIELD_REQUIRED, .min = 1, .max = ACCESS_PATH_MAX,
+          .max_first = ACCESS_PATH_FIRST_MAX, .max_level = 6,
           .about = "Path of an object, which also covers the paths below it. With `*` or `/` at the end, the "
                    "rule covers every path that has this prefix."),
     FIELD(2, TEXTS, access_rule, may, "may", .flags = FIELD_REQUIRED, .min = 1, .max = 4,
@@ -493,41 +494,45 @@ bool access_skips_hidden(const struct apply *apply)
 bool access_next_shown(struct apply *apply, struct slice name, struct slice *next)
 {
     const struct access_rule *rules = apply->identity->rules.items;
-    struct key best = {.size = 0};
+    struct long_key best;
+    best.size = 0;
     for (size_t i = 0; i < apply->identity->rules.count; i++) {
         struct slice stem = stem_of(rules[i].path);
         if (!access_rule_grants(&rules[i], MAY_READ) || !slice_starts_with(stem, apply->listed)) continue;
-        struct key start = {.size = 0};
-        key_bytes(&start, slice_skip(stem, apply->listed.size));
-        if (slice_compare(key_slice(&start), name) <= 0 && !is_prefix_rule(rules[i].path))
-            key_byte(&start, '/');
-        if (slice_compare(key_slice(&start), name) <= 0) continue;
-        if (!best.size || slice_compare(key_slice(&start), key_slice(&best)) < 0) best = start;
+        struct long_key start;
+        long_key_set(&start, slice_skip(stem, apply->listed.size));
+        if (slice_compare(long_key_slice(&start), name) <= 0 && !is_prefix_rule(rules[i].path))
+            long_key_byte(&start, '/');
+        if (slice_compare(long_key_slice(&start), name) <= 0) continue;
+        if (!best.size || slice_compare(long_key_slice(&start), long_key_slice(&best)) < 0)
+            long_key_set(&best, long_key_slice(&start));
     }
-    *next = arena_copy(apply->arena, key_slice(&best));
+    *next = arena_copy(apply->arena, long_key_slice(&best));
     return best.size > 0;
 }
 
 bool access_previous_shown(struct apply *apply, struct slice name, struct slice *bound)
 {
     const struct access_rule *rules = apply->identity->rules.items;
-    struct key best = {.size = 0};
+    struct long_key best;
+    best.size = 0;
     for (size_t i = 0; i < apply->identity->rules.count; i++) {
         struct slice stem = stem_of(rules[i].path);
         if (!access_rule_grants(&rules[i], MAY_READ) || !slice_starts_with(stem, apply->listed)) continue;
-        struct key end = {.size = 0};
-        key_bytes(&end, slice_skip(stem, apply->listed.size));
-        if (slice_compare(key_slice(&end), name) >= 0) continue;
+        struct long_key end;
+        long_key_set(&end, slice_skip(stem, apply->listed.size));
+        if (slice_compare(long_key_slice(&end), name) >= 0) continue;
         if (is_prefix_rule(rules[i].path)) {
             while (end.size && end.bytes[end.size - 1] == 0xff) end.size--;
             if (end.size) end.bytes[end.size - 1]++;
         } else { /* The names below the stem, or the stem alone if `name` comes before those. */
-            key_byte(&end, '/' + 1);
-            if (slice_compare(key_slice(&end), name) > 0) end.bytes[end.size - 1] = 0;
+            long_key_byte(&end, '/' + 1);
+            if (slice_compare(long_key_slice(&end), name) > 0) end.bytes[end.size - 1] = 0;
         }
-        if (slice_compare(key_slice(&end), key_slice(&best)) > 0) best = end;
+        if (slice_compare(long_key_slice(&end), long_key_slice(&best)) > 0)
+            long_key_set(&best, long_key_slice(&end));
     }
-    *bound = arena_copy(apply->arena, key_slice(&best));
+    *bound = arena_copy(apply->arena, long_key_slice(&best));
     return best.size > 0;
 }
 

@@ -24,10 +24,12 @@
 #include "coord/store/key.h"
 
 enum {
-    ACCESS_RULES_MAX = 1000,   /* Per policy. */
-    ACCESS_POLICIES_MAX = 100, /* Per token. */
-    ACCESS_PATH_MAX = 500,     /* The size of a rule's path in bytes. */
-    ACCESS_DIGEST_SIZE = 32    /* SHA-256 */
+    ACCESS_RULES_MAX = 1000,     /* Per policy. */
+    ACCESS_POLICIES_MAX = 100,   /* Per token. */
+    ACCESS_PATH_MAX = 4116,      /* The size of a rule's path in bytes. */
+    ACCESS_PATH_FIRST_MAX = 500, /* The same below level 6. */
+    ACCESS_PATHS_MAX = 500000,   /* The total size of a policy's paths, which every request loads. */
+    ACCESS_DIGEST_SIZE = 32      /* SHA-256 */
 };
 #define ACCESS_ANONYMOUS "anonymous" /* The policy for requests without a credential. */
 #define ACCESS_ADMIN "admin"

@@ -114,8 +114,11 @@ static void policy_put(struct apply *apply, const void *arguments)
     const struct access_rule *rules = args->rules.items;
     struct key key = key_with(KEY_POLICY, args->name);
     struct policy_row row = {args->rules, apply->index};
-    for (size_t i = 0; i < args->rules.count; i++) {
+    for (size_t i = 0, bytes = 0; i < args->rules.count; i++) {
         struct slice error = access_rule_error(apply, &rules[i]);
+        bytes += rules[i].path.size;
+        if (bytes > ACCESS_PATHS_MAX)
+            error = SLICE("the paths of the rules exceed 500,000 bytes in total; split the policy");
         if (!error.size) continue;
         apply_invalid(apply, error);
         return;

@@ -252,17 +252,19 @@ void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason)
 
 void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = key_tagged(KEY_ATTACHMENT, lease, primitive, tag);
-    if (rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0))) keep_count(apply, lease, 1);
+    struct long_key key;
+    if (rows_put(apply->rows, long_key_tagged(&key, KEY_ATTACHMENT, lease, primitive, tag),
+                 slice_of(NULL, 0)))
+        keep_count(apply, lease, 1);
 }
 
 /* When its lease has just ended, the row and the attachment are gone already. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = key_tagged(KEY_ATTACHMENT, lease, primitive, tag);
+    struct long_key key;
     struct lease_row row;
     struct slice left;
-    bool attached = rows_delete(apply->rows, key_slice(&key));
+    bool attached = rows_delete(apply->rows, long_key_tagged(&key, KEY_ATTACHMENT, lease, primitive, tag));
     bool ends = lease_get(apply, lease, &row) && (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) &&
                 !first_attachment(apply, lease, &left);
     if (ends)
@@ -276,12 +278,12 @@ void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
                                         void *context),
                            void *context)
 {
-    struct key from = key_numbered(KEY_ATTACHMENT, lease);
-    const size_t head = from.size;
+    struct long_key from;
+    const size_t head = long_key_numbered(&from, KEY_ATTACHMENT, lease).size;
     struct slice key, value;
-    while (max-- && rows_next(apply->rows, &from, head, &key, &value)) {
-        key = arena_copy(apply->arena, key);
-        budget_move(apply, MOVED_INSPECTED);
+    while (max-- && rows_next_long(apply->rows, &from, head, &key, &value)) {
+        key = key.size > KEY_SIZE_MAX ? slice_of(from.bytes, key.size) : arena_copy(apply->arena, key);
+        budget_move(apply, MOVED_INSPECTED * key_weight(key));
         each(apply, key.data[ATTACHMENT_HEAD - 1], slice_skip(key, ATTACHMENT_HEAD), context);
     }
 }
@@ -326,10 +328,10 @@ static void check_counts(struct apply *apply)
 
 static void check_attachments(struct apply *apply)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct long_key from;
     struct slice key, value;
     struct lease_row row;
-    while (rows_next(apply->rows, &from, 1, &key, &value)) {
+    for (long_key_of(&from, KEY_ATTACHMENT); rows_next_long(apply->rows, &from, 1, &key, &value);) {
         uint64_t lease;
         CHECK(key.size >= ATTACHMENT_HEAD && primitive_by_code(key.data[ATTACHMENT_HEAD - 1]));
         key = slice_skip(key, 1);

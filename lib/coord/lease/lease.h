@@ -208,7 +208,8 @@ void lease_check(struct rows *rows, struct arena *arena);
 enum outcome lease_missing(const struct apply *apply, uint64_t lease);
 /* Whether clients may name the lease. They cannot name a timer or a node's session. */
 bool lease_is_client_visible(const struct lease_row *row);
-/* Calls `each` for at most `max` attachments of the lease, in key order. */
+/* Calls `each` for at most `max` attachments of the lease, in key order. A tag is in the arena, except that
+ * a KV key, which can be long, is valid only during that call. */
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
                            void (*each)(struct apply *apply, uint8_t primitive, struct slice tag,
                                         void *context),

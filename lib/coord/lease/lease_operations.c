@@ -188,7 +188,8 @@ static void add_tag(struct apply *apply, uint8_t primitive, struct slice tag, vo
     struct tag_search *search = context;
     budget_spend(apply, BUDGET_ATTACHMENT);
     if (primitive == search->primitive)
-        buffer_add(&search->found, &(struct lease_tag){tag}, sizeof(struct lease_tag));
+        buffer_add(&search->found, &(struct lease_tag){arena_copy(apply->arena, tag)},
+                   sizeof(struct lease_tag));
 }
 
 static struct list tags_of(struct apply *apply, uint64_t lease, uint64_t primitive)

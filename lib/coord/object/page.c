@@ -11,28 +11,40 @@ enum {
 const struct field page_args_fields[3] = {
     PAGE_PREFIX(1), PAGE_LIMIT(2, "Maximum number of items in one page."), PAGE_CURSOR(3, 255)};
 
-/* Appends as much of `text` as fits. Truncation is safe, because no name is as long as a full row key. */
-static void add(struct key *key, struct slice text)
+/* Returns the row key of a name. Truncation is safe, because no name is as long as a full row key. */
+static struct slice row_of(const struct page *page, struct slice name, struct long_key *row)
 {
-    size_t capacity = KEY_SIZE_MAX - 1 - key->size;
-    key_bytes(key, slice_of(text.data, text.size < capacity ? text.size : capacity));
+    size_t capacity = ROW_KEY_MAX - 1 - page->head;
+    long_key_set(row, slice_of(page->prefix.data, page->head));
+    return long_key_bytes(row, slice_of(name.data, name.size < capacity ? name.size : capacity));
+}
+
+/* The byte 1 also skips all nested rows of the name, which continue with a zero byte. */
+static void continue_after(struct page *page, struct slice name)
+{
+    struct long_key row;
+    row_of(page, name, &row);
+    page->next = arena_copy(page->apply->arena, long_key_byte(&row, page->nested));
+}
+
+static bool resumes(const struct page_args *args)
+{
+    return args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0;
 }
 
 struct page *page_new(struct apply *apply, const struct page_args *args, struct key of, size_t item_size)
 {
     struct page *page = arena_alloc(apply->arena, sizeof *page);
-    bool resumes = args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0;
+    struct long_key row;
     *page = (struct page){.items = {arena_alloc(apply->arena, args->limit * item_size), 0},
                           .revision = apply->index,
                           .apply = apply,
-                          .prefix = of,
-                          .next = of,
+                          .prefix = key_slice(&of),
                           .head = of.size,
                           .limit = args->limit,
                           .moved_before = apply->bytes_moved};
-    add(&page->prefix, args->prefix);
-    add(&page->next, resumes ? args->cursor : args->prefix);
-    if (resumes) key_byte(&page->next, 0);
+    page->prefix = page->next = arena_copy(apply->arena, row_of(page, args->prefix, &row));
+    if (resumes(args)) continue_after(page, args->cursor);
     return page;
 }
 
@@ -41,8 +53,7 @@ struct page *page_new_nested(struct apply *apply, const struct page_args *args, 
 {
     struct page *page = page_new(apply, args, of, item_size);
     page->nested = true;
-    if (args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0)
-        page->next.bytes[page->next.size - 1] = 1; /* This skips all rows of the cursor's name. */
+    if (resumes(args)) continue_after(page, args->cursor);
     return page;
 }
 
@@ -59,14 +70,13 @@ static bool seek(struct page *page, struct slice *key)
 {
     struct apply *apply = page->apply;
     struct slice value, next;
-    while (rows_seek(apply->rows, key_slice(&page->next), key, &value) &&
-           slice_starts_with(*key, key_slice(&page->prefix))) {
+    while (rows_seek(apply->rows, page->next, key, &value) && slice_starts_with(*key, page->prefix)) {
         *key = through_name(page, *key);
         struct slice name = slice_skip(*key, page->head);
         if (!access_skips_hidden(apply) || access_shows(apply, name)) return true;
         if (!access_next_shown(apply, name, &next)) return false;
-        page->next.size = page->head;
-        add(&page->next, next);
+        struct long_key row;
+        page->next = arena_copy(apply->arena, row_of(page, next, &row));
     }
     return false;
 }
@@ -85,9 +95,9 @@ static bool inspect_next(struct page *page, struct slice *name)
         page->cursor = page->last;
         return false;
     }
-    page->next = key_after(key);
-    if (page->nested) page->next.bytes[key.size] = 1;
-    *name = page->last = arena_copy(page->apply->arena, slice_skip(key, page->head));
+    if (key.size > KEY_SIZE_MAX) budget_move(page->apply, key.size);
+    continue_after(page, slice_skip(key, page->head));
+    *name = page->last = slice_of(page->next.data + page->head, key.size - page->head);
     return true;
 }
 

@@ -33,7 +33,7 @@ struct page {
     uint64_t revision;
     /* The remaining members are the iteration state of page_next. */
     struct apply *apply;
-    struct key prefix, next;
+    struct slice prefix, next; /* row keys in the arena */
     struct slice last;
     size_t head; /* the size of the part of a row key that precedes the name */
     uint64_t limit, inspected;

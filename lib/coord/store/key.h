@@ -188,6 +188,14 @@ static inline struct slice long_key_numbered(struct long_key *key, enum key_kind
     return long_key_with(key, kind, slice_of(&big_endian, sizeof big_endian));
 }
 
+static inline struct slice long_key_tagged(struct long_key *key, enum key_kind kind, uint64_t number,
+                                           uint8_t primitive, struct slice tag)
+{
+    long_key_numbered(key, kind, number);
+    long_key_byte(key, primitive);
+    return long_key_bytes(key, tag);
+}
+
 /* Returns how many rows a key or a path counts as in a limit on rows. It is 1 for every key below level 6. */
 static inline uint64_t key_weight(struct slice key)
 {

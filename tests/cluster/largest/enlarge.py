@@ -126,6 +126,8 @@ class Enlarger:
                 and operation != "guard.get":
             return padded(given, 0, self.copy, variant) if given.endswith("/") else given
         size = form.get("maxLength") or ITEM_BYTES
+        if (operation, field) == ("policy.put", "path"):
+            size = limit("ACCESS_PATHS_MAX") // limit("ACCESS_RULES_MAX")
         return self.filler(size + 2) if size > NAME_MAX else padded(given, size, self.copy, variant)
 
     def filler(self, *bounds):

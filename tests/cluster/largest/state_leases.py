@@ -51,7 +51,8 @@ def full_lease(trial):
     trial.read("lock.list", "without a match", owner="nobody")
     trial.write("lease.revoke", "with the most locks", id=lease)
     lease = trial.call("lease.create", ttl=HOUR)["lease"]
-    trial.fill("kv.put", ({"key": key("a/", i), "value": "x", "lease": lease} for i in range(limit("KV_LEASE_KEYS_MAX"))))
+    size = limit("KV_KEY_FIRST_MAX") + limit("KV_LEASE_EXCESS_MAX") // limit("KV_LEASE_KEYS_MAX")
+    trial.fill("kv.put", ({"key": key("a/", i, size), "value": "x", "lease": lease} for i in range(limit("KV_LEASE_KEYS_MAX"))))
     with trial.step("lease.revoke", "with the most keys"):
         trial.call("lease.revoke", id=lease)
         await_deletion(trial, "a/")

@@ -47,6 +47,6 @@ def test_it_stops_at_a_revision_with_more_than_128_changes(real_etcd, source, st
 def test_it_stops_at_a_key_that_is_too_long_for_coordd(real_etcd, source, store, tmp_path):
     if not isinstance(store, Coordd):
         pytest.skip("etcd has no such limit")
-    source.put(b"k" * 481)
+    source.put(b"k" * 4097)
     with Mirror(tmp_path, real_etcd, store) as mirror:
-        assert mirror.process.wait(120) != 0 and "a key can have at most 480 bytes" in mirror.output()
+        assert mirror.process.wait(120) != 0 and "a key can have at most 4096 bytes" in mirror.output()

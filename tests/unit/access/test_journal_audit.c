@@ -155,14 +155,14 @@ static void the_largest_policy_is_recorded_whole(void **state)
     const struct operation *put = operation_by_name(SLICE("policy.put"));
     void *args = arena_alloc(&world->arena, put->args->size);
     struct list list = {rules, ACCESS_RULES_MAX};
-    uint8_t path[ACCESS_PATH_MAX];
+    uint8_t path[ACCESS_PATHS_MAX / ACCESS_RULES_MAX];
     for (size_t i = 0; i < ACCESS_RULES_MAX; i++)
         rules[i] = (struct access_rule){.path = {path, sizeof path}, .may = {verbs, 4}};
     memcpy((char *)args + record_field(put->args, SLICE("rules"))->offset, &list, sizeof list);
     for (const char *filler = "\"\x01\x7f\xff"; *filler; filler++) {
         memset(path, *filler, sizeof path);
-        assert_in_range(journal_arguments(&world->arena, LEVEL_NEWEST, put, args).size,
-                        ACCESS_RULES_MAX * ACCESS_PATH_MAX, JOURNAL_ARGUMENTS_MAX);
+        assert_in_range(journal_arguments(&world->arena, LEVEL_NEWEST, put, args).size, ACCESS_PATHS_MAX,
+                        JOURNAL_ARGUMENTS_MAX);
     }
 }
 

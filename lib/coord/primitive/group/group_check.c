@@ -145,10 +145,11 @@ static void check_group(struct apply *apply, struct slice name, struct group_tot
 
 static uint64_t count_ours(struct apply *apply, enum key_kind kind)
 {
-    struct key from = key_of(kind);
+    struct long_key from;
     struct slice key, value;
     uint64_t count = 0;
-    while (rows_next(apply->rows, &from, 1, &key, &value)) count += key.data[KIND_AND_NUMBER] == GROUP_CODE;
+    for (long_key_of(&from, kind); rows_next_long(apply->rows, &from, 1, &key, &value);)
+        count += key.data[KIND_AND_NUMBER] == GROUP_CODE;
     return count;
 }
 

@@ -124,6 +124,7 @@ static bool is_new(struct apply *apply, const struct kv_put_args *args, const st
 static bool has_room(struct apply *apply, const struct kv_put_args *args, const struct kv_version *live)
 {
     if (!args->lease || (live && live->lease == args->lease)) return true;
+    if (!kv_lease_admits(apply, args->lease, args->key)) return false;
     bool room = kv_lease_keys(apply, args->lease) < KV_LEASE_KEYS_MAX;
     if (room && (!rule_holds(apply, RULE_LEASE_ROOM) || lease_has_capacity(apply, args->lease))) return true;
     struct kv_refusal *facts = arena_alloc(apply->arena, sizeof *facts);

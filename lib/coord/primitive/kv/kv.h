@@ -6,6 +6,7 @@
  *     KEY_VERSION index key -> kv_version
  *     KEY_SPACE             -> kv_space
  *     KEY_LEASE_KEYS lease  -> the number of keys attached to the lease, if there are several
+ *     KEY_LEASE_KEYS lease 'x' -> the total excess of those keys, if they have any
  *     KEY_COMPACTED         -> the compaction mark
  *     KEY_GUARD prefix      -> guard_row
  *
@@ -29,7 +30,7 @@
  * 2. An older version exists exactly as long as the history holds the event that replaced it. The same
  *    applies to the row of a deleted key. Every KEY_VERSION row belongs to a list.
  * 3. An existing key that names a lease is attached to that lease, and every attachment belongs to such a
- *    key. KEY_LEASE_KEYS counts these keys.
+ *    key. KEY_LEASE_KEYS counts these keys and their excess.
  * 4. The dense revision increases with the log index. KEY_SPACE holds the latest dense revision and the
  *    number of keys.
  * 5. A log entry changes a key at most once, with two exceptions. The first is that the end of a lease may
@@ -45,7 +46,15 @@
 #include "coord/primitive/kv/kv_records.h"
 #include "coord/lease/lease.h"
 
-enum { KV_CODE = 6, KV_LEASE_KEYS_MAX = 10000 };
+enum {
+    KV_CODE = 6,
+    /* One entry deletes all keys of a lease, so their number and their size are limited. The excess of a key is
+     * the part of its size above KV_KEY_FIRST_MAX. */
+    KV_LEASE_KEYS_MAX = 10000,
+    KV_LEASE_EXCESS_MAX = 4 * 1024 * 1024
+};
+_Static_assert(KV_KEY_MAX + sizeof "/guards/" <= EVENT_PATH_MAX && (int)EVENT_PATH_MAX < ROW_KEY_MAX,
+               "the longest key must fit into paths and row keys");
 /* The rows that one response inspects, whether their keys exist or not. Tests set lower limits. */
 #ifndef KV_LIST_LOOKS
 #define KV_LIST_LOOKS 20000
@@ -113,10 +122,10 @@ uint64_t kv_index_of_revision(struct rows *rows, uint64_t space_revision);
 
 /* An iterator over the keys from `next` up to `to`, in byte order, as of the revision `at`. */
 struct kv_scan {
-    struct key next; /* the row key at which the scan continues, just after the last key found */
-    struct slice to; /* the exclusive upper bound */
-    bool endless;    /* The scan has no upper bound, and `to` is unused. */
-    bool reverse;    /* The scan descends. `next` is then exclusive, and `to` is the inclusive lower bound. */
+    struct long_key next; /* the row key at which the scan continues, just after the last key found */
+    struct slice to;      /* the exclusive upper bound */
+    bool endless;         /* The scan has no upper bound, and `to` is unused. */
+    bool reverse; /* The scan descends. `next` is then exclusive, and `to` is the inclusive lower bound. */
     uint64_t at;
     struct slice found; /* the last key inspected; valid until the next write to the rows */
 };
@@ -129,14 +138,14 @@ void kv_scan_reverse(struct arena *arena, struct kv_scan *scan);
 /* Continues a scan at `key`, or just below `key` if the scan descends. */
 static inline void kv_scan_seek(struct kv_scan *scan, struct slice key)
 {
-    scan->next = key_with(KEY_KEY, key);
+    long_key_with(&scan->next, KEY_KEY, key);
 }
 /* Advances a scan past `key`, unless it is past that key already. */
 void kv_scan_skip_key(struct kv_scan *scan, struct slice key);
 /* Advances a scan past all keys that start with `prefix`, without inspecting them. */
 void kv_scan_skip_prefix(struct kv_scan *scan, struct slice prefix);
 /* Finds the next existing key, and its version without the value. `key` is valid until the next call. The
- * function inspects at most `*looks` rows and subtracts them from `*looks`. If it returns false and
+ * function inspects at most `*looks` rows and charges them (kv_scan_charge). If it returns false and
  * `*looks` is 0, there may be more keys. */
 bool kv_scan_next(struct apply *apply, struct kv_scan *scan, uint64_t *looks, struct slice *key,
                   struct kv_version *version);
@@ -150,6 +159,16 @@ static inline struct slice kv_scan_last(const struct kv_scan *scan)
 {
     return slice_of(scan->next.bytes + 1, scan->next.size - (scan->reverse ? 1 : 2));
 }
+
+/* --- kv_lease_excess.c --- */
+static inline uint64_t kv_key_excess(struct slice key)
+{
+    return key.size > KV_KEY_FIRST_MAX ? key.size - KV_KEY_FIRST_MAX : 0;
+}
+uint64_t kv_lease_excess(struct apply *apply, uint64_t lease);
+void kv_lease_set_excess(struct apply *apply, uint64_t lease, uint64_t excess);
+/* Returns whether the lease has capacity for the key's excess, and responds with an error if it has not. */
+bool kv_lease_admits(struct apply *apply, uint64_t lease, struct slice key);
 
 /* --- kv_event.c --- */
 enum kv_event { KV_PUT = 1, KV_DELETED, KV_GUARDED, KV_UNGUARDED };

@@ -54,31 +54,31 @@ static uint64_t check_chain(struct apply *apply, struct slice key, const struct 
 static void check_lease(struct apply *apply, struct slice key, const struct kv_version *newest)
 {
     if (!newest->lease || newest->deleted) return;
-    struct key attachment = key_tagged(KEY_ATTACHMENT, newest->lease, KV_CODE, key);
-    CHECK(rows_has(apply->rows, key_slice(&attachment)));
+    struct long_key attachment;
+    CHECK(rows_has(apply->rows, long_key_tagged(&attachment, KEY_ATTACHMENT, newest->lease, KV_CODE, key)));
 }
 
 /* Every row of a kind, by its key without the kind, which is valid until the next one. */
-static bool next_row(struct rows *rows, struct key *from, struct slice *key)
+static bool next_row(struct rows *rows, struct long_key *from, struct slice *key)
 {
     struct slice value;
-    if (!rows_next(rows, from, 1, key, &value)) return false;
+    if (!rows_next_long(rows, from, 1, key, &value)) return false;
     *key = slice_of(from->bytes + 1, key->size - 1);
     return true;
 }
 
 static uint64_t check_keys(struct apply *apply, enum key_kind kind, uint64_t *rows, uint64_t *attached)
 {
-    struct key from = key_of(kind);
+    struct long_key from;
+    long_key_of(&from, kind);
     struct kv_version newest;
-    struct slice key, other;
+    struct slice key;
     uint64_t keys = 0;
     while (next_row(apply->rows, &from, &key)) {
         CHECK(key.size && key.size <= KV_KEY_MAX && kv_newest(apply, key, &newest) && !newest.value.size);
         CHECK(newest.deleted == (kind == KEY_KEY_DELETED));
-        struct key at = key_of(kind == KEY_KEY ? KEY_KEY_DELETED : KEY_KEY);
-        key_bytes(&at, key);
-        CHECK(!rows_get(apply->rows, key_slice(&at), &other));
+        struct long_key at;
+        CHECK(!rows_has(apply->rows, long_key_with(&at, kind == KEY_KEY ? KEY_KEY_DELETED : KEY_KEY, key)));
         *rows += check_chain(apply, key, &newest);
         check_lease(apply, key, &newest);
         keys++;
@@ -88,36 +88,41 @@ static uint64_t check_keys(struct apply *apply, enum key_kind kind, uint64_t *ro
 }
 
 /* 3: how many keys are attached to a lease; `counts` loses one for a row that says so. */
-static void check_count(struct apply *apply, uint64_t lease, uint64_t count, uint64_t *counts)
+static void check_count(struct apply *apply, uint64_t lease, uint64_t count, uint64_t excess,
+                        uint64_t *counts)
 {
-    CHECK(kv_lease_keys(apply, lease) == count);
+    CHECK(kv_lease_keys(apply, lease) == count && kv_lease_excess(apply, lease) == excess);
+    if (excess) --*counts;
     if (count > 1) --*counts;
 }
 
 /* 3: there are as many as keys that name a lease, so there is none beside. */
 static void check_attachments(struct apply *apply, uint64_t attached)
 {
-    struct key from = key_of(KEY_ATTACHMENT);
+    struct long_key from;
+    long_key_of(&from, KEY_ATTACHMENT);
     struct kv_version newest;
     struct slice key;
-    uint64_t lease, of = 0, count = 0, counts = rows_count(apply->rows, key_of(KEY_LEASE_KEYS));
+    uint64_t lease, of = 0, count = 0, excess = 0, counts = rows_count(apply->rows, key_of(KEY_LEASE_KEYS));
     while (next_row(apply->rows, &from, &key)) {
         CHECK(take_u64be(&key, &lease) && key.size);
         if (key.data[0] != KV_CODE) continue;
-        if (lease != of && of) check_count(apply, of, count, &counts);
+        if (lease != of && of) check_count(apply, of, count, excess, &counts);
         count = lease == of ? count + 1 : 1;
-        of = lease;
         key = slice_skip(key, 1);
+        excess = (lease == of ? excess : 0) + kv_key_excess(key);
+        of = lease;
         CHECK(kv_newest(apply, key, &newest) && !newest.deleted && newest.lease == lease && attached--);
     }
-    if (of) check_count(apply, of, count, &counts);
+    if (of) check_count(apply, of, count, excess, &counts);
     CHECK(!attached && !counts);
 }
 
 /* 4: the rows lie in the order of their revisions. */
 static uint64_t check_space(struct apply *apply, uint64_t keys)
 {
-    struct key from = key_of(KEY_VERSION);
+    struct long_key from;
+    long_key_of(&from, KEY_VERSION);
     struct kv_space space = kv_space(apply);
     struct kv_version version, before = {.space_revision = 1};
     struct slice key;

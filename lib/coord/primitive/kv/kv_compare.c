@@ -195,15 +195,17 @@ static void compare_range(struct apply *apply, const struct kv_compare_args *arg
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     struct kv_version version;
     struct slice key = {0};
-    uint64_t looks = KEYS_MAX + 1, found = 0;
-    for (; !budget_is_exceeded(apply) && kv_scan_next(apply, &scan, &looks, &key, &version); found++)
+    uint64_t looks = UINT64_MAX, found = 0;
+    for (; found <= KEYS_MAX && !budget_is_exceeded(apply) &&
+           kv_scan_next(apply, &scan, &looks, &key, &version);
+         found++)
         if (!fits(apply, args, target, key, &version)) {
             kv_refuse(apply, OUTCOME_PRECONDITION_FAILED, key, &version);
             return;
         }
     if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
-    else if (!looks)
+    else if (found > KEYS_MAX)
         kv_refuse_limit(apply, KEYS_MAX,
                         slice_text(DETAIL(apply, OLD_COMPARE_SIZE,
                                           "the range has more than 10,000 keys; compare a smaller range")));

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/object/object.h"
 #include "coord/object/page.h"
@@ -22,8 +23,8 @@ static const struct record row_record = RECORD("guard_row", guard_row, row_field
 
 static bool load(struct apply *apply, struct slice prefix, struct guard_row *row)
 {
-    struct key key = key_with(KEY_GUARD, prefix);
-    return row_get(apply, key_slice(&key), &row_record, row);
+    struct long_key key;
+    return row_get(apply, long_key_with(&key, KEY_GUARD, prefix), &row_record, row);
 }
 
 /* --- what they do --- */
@@ -41,12 +42,15 @@ static bool longest(struct apply *apply, struct slice key, struct slice *prefix)
 {
     struct slice found, value;
     for (size_t size = key.size;;) {
-        struct key before = key_with(KEY_GUARD, slice_of(key.data, size));
-        key_byte(&before, 0);
-        if (!rows_seek_back(apply->rows, key_slice(&before), &found, &value)) return false;
+        struct long_key before;
+        long_key_with(&before, KEY_GUARD, slice_of(key.data, size));
+        if (!rows_seek_back(apply->rows, long_key_byte(&before, 0), &found, &value)) return false;
         found = slice_skip(found, 1);
         size = common(found, key);
-        if (size < found.size) continue;
+        if (size < found.size) {
+            budget_move(apply, kv_key_excess(slice_of(key.data, size)));
+            continue;
+        }
         *prefix = slice_of(key.data, size);
         return true;
     }
@@ -172,14 +176,14 @@ static bool may_change(struct apply *apply, struct slice prefix)
 void kv_guard_put(struct apply *apply, const void *arguments)
 {
     const struct put_args *args = arguments;
-    struct key key = key_with(KEY_GUARD, args->prefix);
+    struct long_key key;
     struct guard_row row;
     if (!may_change(apply, args->prefix)) return;
     bool there = load(apply, args->prefix, &row);
     if (!object_settings_match(apply, args->if_match, 0, there ? row.revision : 0)) return;
     if (!there || !slice_equal(row.lock, args->lock) || !slice_equal(row.election, args->election)) {
         row = (struct guard_row){args->lock, args->election, apply->index, apply->time_ms};
-        row_put(apply, key_slice(&key), &row_record, &row);
+        row_put(apply, long_key_with(&key, KEY_GUARD, args->prefix), &row_record, &row);
         kv_tell_guard(apply, KV_GUARDED, args->prefix, row.lock, row.election);
     }
     answer(apply, there ? OUTCOME_OK : OUTCOME_CREATED, args->prefix, &row);
@@ -199,12 +203,12 @@ void kv_guard_delete(struct apply *apply, const void *arguments)
 {
     const struct prefix_args *args = arguments;
     struct unguarded *result = arena_alloc(apply->arena, sizeof *result);
-    struct key key = key_with(KEY_GUARD, args->prefix);
+    struct long_key key;
     struct guard_row row;
     if (!may_change(apply, args->prefix)) return;
     *result = (struct unguarded){args->prefix, load(apply, args->prefix, &row)};
     if (result->deleted) {
-        rows_delete(apply->rows, key_slice(&key));
+        rows_delete(apply->rows, long_key_with(&key, KEY_GUARD, args->prefix));
         kv_tell_guard(apply, KV_UNGUARDED, args->prefix, row.lock, row.election);
     }
     apply_answer(apply, OUTCOME_OK, &kv_unguarded_record, result);
@@ -226,10 +230,10 @@ void kv_guard_list(struct apply *apply, const void *arguments)
 void kv_guard_check(struct rows *rows, struct arena *arena)
 {
     struct apply apply = {.rows = rows, .arena = arena};
-    struct key from = key_with(KEY_GUARD, (struct slice){0});
+    struct long_key from;
     struct guard_row row;
-    struct slice prefix;
-    while (object_next(&apply, &from, &prefix))
-        CHECK(prefix.size && load(&apply, prefix, &row) && !row.lock.size == (row.election.size > 0) &&
-              row.revision);
+    struct slice key, value;
+    for (long_key_of(&from, KEY_GUARD); rows_next_long(rows, &from, 1, &key, &value);)
+        CHECK(key.size > 1 && load(&apply, slice_skip(key, 1), &row) &&
+              !row.lock.size == (row.election.size > 0) && row.revision);
 }

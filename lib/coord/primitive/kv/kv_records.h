@@ -6,7 +6,7 @@
 #include "coord/codec/record.h"
 
 enum {
-    KV_KEY_MAX = 480,
+    KV_KEY_MAX = 4096,
     KV_KEY_FIRST_MAX = 480, /* below level 6 */
     KV_VALUE_MAX = 1536 * 1024,
     KV_VALUE_FIRST_MAX = 1024 * 1024, /* below level 5 */

@@ -35,11 +35,10 @@ static const struct field space_fields[] = {
 };
 static const struct record space_record = RECORD("kv_space", kv_space, space_fields);
 
-static struct key version_key(struct slice key, uint64_t revision)
+static struct slice version_key(struct long_key *row, struct slice key, uint64_t revision)
 {
-    struct key row = key_numbered(KEY_VERSION, revision);
-    key_bytes(&row, key);
-    return row;
+    long_key_numbered(row, KEY_VERSION, revision);
+    return long_key_bytes(row, key);
 }
 
 /* --- reading --- */
@@ -53,24 +52,25 @@ static void decode(struct slice row, struct kv_version *version)
               "others");
 }
 
-static bool read(struct apply *apply, const struct key *at, struct kv_version *version)
+static bool read(struct apply *apply, struct slice at, struct kv_version *version)
 {
     struct slice row;
-    if (!rows_get(apply->rows, key_slice(at), &row)) return false;
+    if (!rows_get(apply->rows, at, &row)) return false;
     decode(row, version);
     return true;
 }
 
 bool kv_newest(struct apply *apply, struct slice key, struct kv_version *version)
 {
-    struct key there = key_with(KEY_KEY, key), gone = key_with(KEY_KEY_DELETED, key);
-    return read(apply, &there, version) || read(apply, &gone, version);
+    struct long_key at;
+    return read(apply, long_key_with(&at, KEY_KEY, key), version) ||
+           read(apply, long_key_with(&at, KEY_KEY_DELETED, key), version);
 }
 
 bool kv_version_of(struct apply *apply, struct slice key, uint64_t revision, struct kv_version *version)
 {
-    struct key at = version_key(key, revision);
-    return read(apply, &at, version);
+    struct long_key at;
+    return read(apply, version_key(&at, key, revision), version);
 }
 
 /* What replaced a version after the entry `at` is in the history, so the version is in the rows. */
@@ -112,19 +112,19 @@ struct kv_space kv_space(struct apply *apply)
 static void put_both(struct apply *apply, struct slice key, const struct kv_version *old,
                      const struct kv_version *version)
 {
-    struct key of_version = version_key(key, version->revision);
-    struct key of_key = key_with(version->deleted ? KEY_KEY_DELETED : KEY_KEY, key);
-    struct key other = key_with(version->deleted ? KEY_KEY : KEY_KEY_DELETED, key);
+    struct long_key at;
     uint8_t room[512];
     struct buffer row = BUFFER_ON(room);
     CHECK(apply->level);
     record_encode_at(&facts_record, version, apply->level, &row);
     size_t facts = row.size;
     record_encode_at(&value_record, version, apply->level, &row);
-    rows_put(apply->rows, key_slice(&of_version), buffer_slice(&row));
-    rows_put(apply->rows, key_slice(&of_key), slice_of(row.data, facts));
+    rows_put(apply->rows, version_key(&at, key, version->revision), buffer_slice(&row));
+    rows_put(apply->rows, long_key_with(&at, version->deleted ? KEY_KEY_DELETED : KEY_KEY, key),
+             slice_of(row.data, facts));
     buffer_free(&row);
-    if (old && old->deleted != version->deleted) rows_delete(apply->rows, key_slice(&other));
+    if (old && old->deleted != version->deleted)
+        rows_delete(apply->rows, long_key_with(&at, version->deleted ? KEY_KEY : KEY_KEY_DELETED, key));
 }
 
 /* The dense revision of this entry. The row says whether it has one already: a transaction that was taken
@@ -195,6 +195,7 @@ static void erase(struct apply *apply, struct slice key, const struct kv_version
                   uint64_t space_revision)
 {
     CHECK(!old->deleted);
+    budget_move(apply, kv_key_excess(key));
     struct kv_version made = {.revision = apply->index, .space_revision = space_revision, .deleted = true};
     if (old->revision == apply->index) {
         made = *old;
@@ -225,16 +226,17 @@ void kv_delete_all(struct apply *apply, const struct kv_found *found, uint64_t c
 
 void kv_forget(struct apply *apply, struct slice key, uint64_t revision)
 {
-    struct key at = version_key(key, revision);
-    rows_delete(apply->rows, key_slice(&at));
+    struct long_key at;
+    rows_delete(apply->rows, version_key(&at, key, revision));
 }
 
 void kv_forget_deleted(struct apply *apply, struct slice key, uint64_t revision)
 {
-    struct key gone = key_with(KEY_KEY_DELETED, key);
+    struct long_key at;
+    struct slice gone = long_key_with(&at, KEY_KEY_DELETED, key);
     struct kv_version newest;
-    if (!read(apply, &gone, &newest) || newest.revision != revision) return;
-    rows_delete(apply->rows, key_slice(&gone));
+    if (!read(apply, gone, &newest) || newest.revision != revision) return;
+    rows_delete(apply->rows, gone);
     kv_forget(apply, key, revision);
 }
 
@@ -265,12 +267,16 @@ static void set_lease_keys(struct apply *apply, uint64_t lease, uint64_t count)
 void kv_attach(struct apply *apply, struct slice key, uint64_t lease)
 {
     set_lease_keys(apply, lease, kv_lease_keys(apply, lease) + 1);
+    if (kv_key_excess(key))
+        kv_lease_set_excess(apply, lease, kv_lease_excess(apply, lease) + kv_key_excess(key));
     lease_attach(apply, lease, KV_CODE, key);
 }
 
 void kv_detach(struct apply *apply, struct slice key, uint64_t lease)
 {
     set_lease_keys(apply, lease, kv_lease_keys(apply, lease) - 1);
+    if (kv_key_excess(key))
+        kv_lease_set_excess(apply, lease, kv_lease_excess(apply, lease) - kv_key_excess(key));
     lease_detach(apply, lease, KV_CODE, key);
 }
 
@@ -279,6 +285,7 @@ void kv_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum 
 {
     struct kv_version newest;
     set_lease_keys(apply, lease, 0);
+    if (kv_key_excess(tag)) kv_lease_set_excess(apply, lease, 0);
     CHECK(kv_newest(apply, tag, &newest) && !newest.deleted && newest.lease == lease);
     kv_erase(apply, tag, &newest, KV_END_LEASE + reason - 1);
 }
@@ -296,6 +303,7 @@ struct slice kv_path(struct apply *apply, struct slice tag)
         else
             buffer_add_byte(&path, byte);
     }
+    if (kv_key_excess(tag)) budget_move(apply, path.size);
     struct slice copy = arena_copy(apply->arena, buffer_slice(&path));
     buffer_free(&path);
     return copy;
@@ -347,46 +355,59 @@ static struct slice behind(struct arena *arena, struct slice prefix)
 struct kv_scan kv_scan(struct arena *arena, struct slice prefix, struct slice from, struct slice to,
                        uint64_t at)
 {
-    struct kv_scan scan = {.to = behind(arena, prefix), .at = at};
+    struct kv_scan scan; /* An initializer would zero the whole of `next`. */
+    scan.to = behind(arena, prefix);
+    scan.at = at;
+    scan.reverse = false;
+    scan.found = (struct slice){0};
     struct slice first = slice_compare(from, prefix) > 0 ? from : prefix;
     scan.endless = !scan.to.size && !to.size;
     if (to.size && (!scan.to.size || slice_compare(to, scan.to) < 0)) scan.to = to;
-    scan.next = key_with(KEY_KEY, first);
+    kv_scan_seek(&scan, first);
     return scan;
 }
 
-/* Appends bytes until the row key is above every key that starts with its current bytes. */
-static void pad_to_end(struct key *row)
+/* Raises the row key above every key that starts with its current bytes. */
+static void pass_prefix(struct long_key *row)
 {
-    while (row->size <= 1 + KV_KEY_MAX) key_byte(row, 0xff);
+    while (row->bytes[row->size - 1] == 0xff) row->size--;
+    if (row->size > 1) {
+        row->bytes[row->size - 1]++;
+    } else {
+        memset(row->bytes + 1, 0xff, KV_KEY_MAX + 1);
+        row->size += KV_KEY_MAX + 1;
+    }
 }
 
 void kv_scan_reverse(struct arena *arena, struct kv_scan *scan)
 {
-    struct slice first = arena_copy(arena, slice_skip(key_slice(&scan->next), 1));
-    scan->next = key_with(KEY_KEY, scan->to);
-    if (scan->endless) pad_to_end(&scan->next);
+    struct slice first = arena_copy(arena, slice_skip(long_key_slice(&scan->next), 1));
+    kv_scan_seek(scan, scan->to);
+    if (scan->endless) pass_prefix(&scan->next);
     scan->to = first;
     scan->reverse = true;
 }
 
-static void advance_to(struct kv_scan *scan, const struct key *row)
+static void advance_to(struct kv_scan *scan, const struct long_key *row)
 {
-    int order = slice_compare(slice_skip(key_slice(row), 1), slice_skip(key_slice(&scan->next), 1));
-    if (scan->reverse ? order < 0 : order > 0) scan->next = *row;
+    struct slice key = slice_skip(long_key_slice(row), 1);
+    int order = slice_compare(key, slice_skip(long_key_slice(&scan->next), 1));
+    if (scan->reverse ? order < 0 : order > 0) kv_scan_seek(scan, key);
 }
 
 void kv_scan_skip_key(struct kv_scan *scan, struct slice key)
 {
-    struct key row = key_with(KEY_KEY, key);
-    if (!scan->reverse) key_byte(&row, 0);
+    struct long_key row;
+    long_key_with(&row, KEY_KEY, key);
+    if (!scan->reverse) long_key_byte(&row, 0);
     advance_to(scan, &row);
 }
 
 void kv_scan_skip_prefix(struct kv_scan *scan, struct slice prefix)
 {
-    struct key row = key_with(KEY_KEY, prefix);
-    if (!scan->reverse) pad_to_end(&row);
+    struct long_key row;
+    long_key_with(&row, KEY_KEY, prefix);
+    if (!scan->reverse) pass_prefix(&row);
     advance_to(scan, &row);
 }
 
@@ -395,7 +416,7 @@ static bool next_row(struct apply *apply, struct kv_scan *scan, enum key_kind ki
                      struct slice *row)
 {
     scan->next.bytes[0] = (uint8_t)kind;
-    if (!(scan->reverse ? rows_seek_back : rows_seek)(apply->rows, key_slice(&scan->next), key, row))
+    if (!(scan->reverse ? rows_seek_back : rows_seek)(apply->rows, long_key_slice(&scan->next), key, row))
         return false;
     *key = slice_skip(*key, 1);
     if (scan->reverse) return slice_compare(*key, scan->to) >= 0;
@@ -415,9 +436,8 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
         return false;
     }
     scan->found = key;
-    scan->next.size = 1;
-    key_bytes(&scan->next, key);
-    if (!scan->reverse) key_byte(&scan->next, 0);
+    kv_scan_seek(scan, key);
+    if (!scan->reverse) long_key_byte(&scan->next, 0);
     decode(row, newest);
     return true;
 }
@@ -425,13 +445,14 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
 bool kv_scan_next(struct apply *apply, struct kv_scan *scan, uint64_t *looks, struct slice *key,
                   struct kv_version *version)
 {
-    for (; *looks; --*looks) {
+    while (*looks) {
         budget_spend(apply, 1);
         if (!next_newest(apply, scan, version)) return false;
         *key = kv_scan_last(scan);
+        kv_scan_charge(looks, *key);
+        budget_spend(apply, key_weight(*key) - 1);
         if (!back_to(apply, *key, scan->at, version)) continue;
         version->value = (struct slice){0};
-        --*looks;
         return true;
     }
     return false;

@@ -273,8 +273,10 @@ static void check_strays(struct checking *checking)
     for (from = key_of(KEY_TIMER); next_row(checking, &from, &rest, &value);)
         timers += rest.size > 9 && rest.data[8] == QUEUE_CODE && rest.data[9] == WORK_TASK;
     CHECK(timers == checking->timers);
-    for (from = key_of(KEY_ATTACHMENT); next_row(checking, &from, &rest, &value);)
-        attached += rest.data[8] == QUEUE_CODE && rest.size == 17;
+    struct long_key next;
+    struct slice key;
+    for (long_key_of(&next, KEY_ATTACHMENT); rows_next_long(checking->apply.rows, &next, 1, &key, &value);)
+        attached += key.data[9] == QUEUE_CODE && key.size == 18;
     CHECK(attached == checking->claimed);
 }
 
