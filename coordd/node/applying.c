@@ -75,6 +75,7 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
     }
     for (const struct answer *each = apply->answers.first; each; each = each->link.next)
         pending_answer(node->pending, each, apply->index, apply->lease_changes.first);
+    if (apply->unfinished) pending_continues(node->pending, apply->unfinished);
     pending_applied(node->pending, apply->index);
     handle_node_commands(node, apply, command);
 }

@@ -53,6 +53,7 @@ struct apply {
     uint64_t budget_spent;            /* The work that transactions have done in this entry (budget.h). */
     uint64_t bytes_moved;             /* The bytes that this entry has read and written (budget.h). */
     uint64_t continues_at; /* The revision at which the client may read the rest of a query, or 0. */
+    uint64_t unfinished;   /* The request that this entry worked on and a later one completes, or 0. */
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;

@@ -72,7 +72,12 @@ ADVICE(REVISION_GONE, "The events or old values of the requested revision have b
 ADVICE(REVISION_AHEAD, "The cluster has not reached the requested revision.",
        "Use a revision that this cluster has returned.")
 ADVICE(TOO_MANY_KEYS, "The request matches more keys than one request may process. Nothing was changed.",
-       "Use a longer prefix. To delete many keys, set `limit` and repeat the request.")
+       "Use a longer prefix. Delete a large range outside a transaction and without `prev`, or set `limit` "
+       "and repeat the request.")
+ADVICE(DELETE_INCOMPLETE,
+       "The deletion of a large range stopped at a guard, or lost its fence or its permission. The keys that "
+       "it had reached stay deleted.",
+       "Resolve the cause that `detail` names, and repeat the request to delete the remaining keys.")
 ADVICE(TXN_REFUSED,
        "An operation in the transaction failed, so nothing was changed. `branch` and `position` identify the "
        "operation.",

@@ -166,19 +166,19 @@ def test_too_large_a_deletion_or_result_changes_nothing(client, many, prefix):
 
 @pytest.mark.campaign
 def test_a_deletion_takes_64000_keys_at_one_revision(cluster):
-    keys = [b"/perf/%05d".ljust(276, b"k") % i for i in range(64001)]
+    keys = [b"/perf/%05d".ljust(130, b"k") % i for i in range(64001)]
     with cluster[cluster.followers()[0]].grpc() as client:
         put_all(client, [(key, b"") for key in keys])
-        assert "64,000" in client.error("DeleteRange", **prefix_range(b"/perf/")).message
         done = client.call("DeleteRange", key=keys[0], range_end=keys[-1])
         assert done.deleted == 64000
+        assert client.get(keys[0], revision=done.header.revision - 1)
         assert keys_of(client.call("Range", **prefix_range(b"/perf/"), revision=done.header.revision)) == keys[-1:]
 
 
-def test_only_the_etcd_api_deletes_more_than_10000_keys(node, client, prefix):
+def test_only_the_etcd_api_deletes_more_than_10000_keys_atomically(node, client, prefix):
     put_all(client, [(prefix + b"%d" % i, b"") for i in range(10001)])
-    assert node.request("DELETE", "/v1/kv?prefix=" + prefix.decode())[2]["code"] == "too_many_keys"
-    assert client.call("DeleteRange", **prefix_range(prefix)).deleted == 10001
+    assert node.request("DELETE", "/v1/kv?prev=true&prefix=" + prefix.decode())[2]["code"] == "too_many_keys"
+    assert client.call("DeleteRange", **prefix_range(prefix), prev_kv=True).deleted == 10001
 
 
 def test_rewriting_large_values_counts_against_the_budget(client, prefix):

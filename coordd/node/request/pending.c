@@ -309,10 +309,17 @@ void pending_answer(struct pending *pending, const struct answer *answer, uint64
         finish(pending, wait, answer, revision, from_own_entry ? changes : NULL);
 }
 
+void pending_continues(struct pending *pending, uint64_t index)
+{
+    struct call *call = pending_call_at(pending, index);
+    if (call) call->progress_ms = pending->now_ms;
+}
+
 void pending_applied(struct pending *pending, uint64_t index)
 {
     struct wait *wait = map_get(&pending->by_index, index);
-    if (wait) heap_set(&pending->deadlines, &wait->deadline, wait->gone ? 0 : call_wait_end_ms(wait->call));
+    if (!wait || (wait->call->progress_ms && !wait->gone)) return;
+    heap_set(&pending->deadlines, &wait->deadline, wait->gone ? 0 : call_wait_end_ms(wait->call));
 }
 
 /* Schedules the cancellation of the wait, unless one is in flight. If the call's entry is not applied yet,
@@ -383,6 +390,7 @@ void pending_cancelled(struct pending *pending, const struct wait_cancel_args *c
     }
     CHECK(wait->gone);
     enum outcome outcome = pending->shutting_down ? OUTCOME_SHUTTING_DOWN : OUTCOME_WAIT_BROKEN_OFF;
+    if (wait->call->progress_ms) outcome = OUTCOME_OUTCOME_UNKNOWN; /* It continues without this node. */
     finish(pending, wait, &(struct answer){.outcome = outcome}, cancel->index, NULL);
 }
 

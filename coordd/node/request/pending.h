@@ -79,6 +79,9 @@ void pending_answer(struct pending *pending, const struct answer *answer, uint64
                     const struct lease_change *changes);
 /* Starts the deadline of the call at `index`, if it belongs to this node and is still waiting. */
 void pending_applied(struct pending *pending, uint64_t index);
+/* The command of the entry `index` has made progress, and later entries will complete it. It cannot be
+ * cancelled. Call this before pending_applied. */
+void pending_continues(struct pending *pending, uint64_t index);
 /* Called when a wait.cancel entry was applied. A call whose client has disconnected completes now. A call
  * that timed out already has either its response or an offer. */
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel);

@@ -392,7 +392,8 @@ static void a_range_of_many_long_keys_is_not_deleted_in_one_entry(void **state)
         kv_write(&apply, arena_printf(&world->arena, "%0*u", KV_KEY_MAX, i), NULL, SLICE("v"), 0, &made);
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     kv_delete_prefix(&apply, &(struct kv_delete_prefix_args){.prefix = SLICE("0"), .bulk = true});
-    assert_int_equal(apply.answers.first->outcome, OUTCOME_TOO_MANY_KEYS);
+    assert_null(apply.events.first);
+    assert_int_equal(apply.unfinished, apply.index);
 }
 
 /* --- scans --- */

@@ -5,6 +5,7 @@
 
 static uint64_t kept_bytes = 64u * 1024 * 1024;
 #define EVENT_BYTES_KEPT kept_bytes
+#include "coord/level.h"
 #include "coord/event.c"
 
 #include "coord/coord.h"
@@ -251,6 +252,7 @@ static void more_than_ten_thousand_go_by_a_limit(void **unused)
         put(key, "v");
         arena_reset(&arena);
     }
+    level_begin(rows, 5); /* Later levels use several entries (test_kv_large.c). */
     const struct answer *answer = delete_prefix("k", 0);
     assert_int_equal(answer->outcome, OUTCOME_TOO_MANY_KEYS);
     assert_int_equal(record_number(answer->shape, answer->data, "limit"), KV_DELETE_MAX);

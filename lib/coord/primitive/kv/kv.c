@@ -354,10 +354,11 @@ static const struct operation operations[] = {
      .result = &kv_delete_prefix_result_record,
      .refusal = &kv_refusal_record,
      .apply = kv_delete_prefix,
-     .about = "Atomically deletes all keys in a prefix or range.",
-     .description = "At least one of `prefix`, `from` and `to` is required. One request deletes at most "
-                    "10,000 keys; for more, set `limit` and repeat while `more` is true.",
-     .outcomes = "ok guarded too_many_keys senseless"},
+     .about = "Deletes all keys in a prefix or range.",
+     .description = "At least one of `prefix`, `from` and `to` is required. Up to 10,000 keys that are 8 MiB "
+                    "long in total are deleted atomically. A larger range is deleted over several revisions, "
+                    "which is not possible in a transaction or with `prev`.",
+     .outcomes = "ok guarded too_many_keys delete_incomplete senseless"},
     {.code = 105,
      .name = "kv.compare",
      .may = MAY_READ,
@@ -499,7 +500,7 @@ const struct primitive kv_primitive = {
     .event_count = KV_EVENTS,
     .event_read = kv_event_read,
     .event_gone = kv_event_gone,
-    .deferred = kv_count_build,
+    .deferred = kv_deferred,
     .level_raised = kv_count_begin,
     .conditions = conditions,
     .check = kv_check,

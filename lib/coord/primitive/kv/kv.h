@@ -9,6 +9,7 @@
  *     KEY_LEASE_KEYS lease 'x' -> the total excess of those keys, if they have any
  *     KEY_COMPACTED         -> the compaction mark
  *     KEY_GUARD prefix      -> guard_row
+ *     KEY_DELETION index    -> deletion (kv_deletion.c)
  *
  * Tombstones have their own kind of row, so that a scan of the current state does not have to skip them.
  *
@@ -228,6 +229,13 @@ bool kv_refuse_second_change(struct apply *apply);
 /* --- kv_delete_prefix.c --- */
 extern const struct record kv_delete_prefix_record, kv_delete_prefix_result_record;
 void kv_delete_prefix(struct apply *apply, const void *args);
+
+/* --- kv_deletion.c --- */
+/* Begins to delete a range, which must not be empty, in later entries. The last of them responds. */
+void kv_deletion_begin(struct apply *apply, const struct kv_delete_prefix_args *args);
+/* Continues a deletion or, for an empty tag, the building of the count index. */
+void kv_deferred(struct apply *apply, struct slice tag);
+void kv_deletion_check(struct rows *rows);
 
 /* --- kv_range.c --- */
 extern const struct record kv_item_record, kv_range_args_record, kv_range_record, kv_compact_args_record;

@@ -148,4 +148,5 @@ void kv_check(struct rows *rows, struct arena *arena)
     check_attachments(&apply, attached);
     kv_count_check(rows);
     kv_guard_check(rows, arena);
+    kv_deletion_check(rows);
 }

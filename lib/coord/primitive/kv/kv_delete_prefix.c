@@ -1,4 +1,4 @@
-/* The atomic deletion of a range of keys. */
+/* The atomic deletion of a range of keys. kv_deletion.c takes over if the range is too large for that. */
 #include "coord/primitive/kv/kv.h"
 
 #include "coord/access/access.h"
@@ -13,8 +13,8 @@ static const struct field delete_prefix_fields[] = {
     FIELD(3, BYTES, kv_delete_prefix_args, to, "to", KV_BOUND_SIZE,
           .about = "End of the key range (exclusive)."),
     FIELD(4, UINT, kv_delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
-          .about = "Delete at most this many keys, in key order. Without it, the request fails if more than "
-                   "10,000 keys match."),
+          .about = "Atomically delete at most this many keys, in key order. Fewer are deleted if the keys "
+                   "are more than 8 MiB long in total."),
     FIELD(5, BOOL, kv_delete_prefix_args, prev, "prev", .level = 5,
           .about = "Return the deleted keys with their values, which may have 8 MiB in total. This also "
                    "requires read permission."),
@@ -28,7 +28,7 @@ static const struct field delete_prefix_result_fields[] = {
     FIELD(2, BOOL, kv_delete_prefix_result, more, "more",
           .about = "True if matching keys remain because of `limit`."),
     FIELD(3, UINT, kv_delete_prefix_result, revision, "revision",
-          .about = "Revision at which the request was applied."),
+          .about = "Revision at which the deletion was complete."),
     FIELD(
         4, LIST, kv_delete_prefix_result, prev, "prev", .flags = FIELD_ON_REQUEST, .record = &kv_item_record,
         .level = 5,
@@ -38,17 +38,26 @@ static const struct field delete_prefix_result_fields[] = {
 const struct record kv_delete_prefix_result_record =
     RECORD("kv_delete_prefix_result", kv_delete_prefix_result, delete_prefix_result_fields);
 
-/* Finds the first `limit` keys and whether there are more. Responds with an error and returns false if one of them may not be deleted. */
-static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
+/* An amount of keys. Each deleted key is written several times, so its size matters and that of its value does
+ * not. */
+struct amount {
+    uint64_t keys, bytes;
+};
+
+/* Finds the first keys that fit into `room`, and whether there are more. Responds with an error and returns false
+ * if one of them may not be deleted. */
+static bool survey(struct apply *apply, const struct kv_delete_prefix_args *args, struct amount room,
                    struct kv_delete_prefix_result *result, const struct kv_found **found)
 {
+    struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     CHAIN(, kv_found) keys = {0};
     bool guards = kv_any_guard(apply);
     struct kv_version version;
     struct slice key;
-    uint64_t looks = limit + 1;
-    while (kv_scan_next(apply, scan, &looks, &key, &version)) {
-        result->more = result->deleted == limit;
+    uint64_t looks = UINT64_MAX, moved_max = apply->bytes_moved + MOVED_REJECT;
+    while (kv_scan_next(apply, &scan, &looks, &key, &version)) {
+        result->more =
+            result->deleted == room.keys || key.size > room.bytes || budget_moved_over(apply, moved_max);
         if (result->more) break;
         if (guards && kv_guarded(apply, key)) return false;
         if (version.revision == apply->index) return kv_refuse_second_change(apply);
@@ -56,31 +65,63 @@ static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
         *one = (struct kv_found){.key = arena_copy(apply->arena, key), .version = version};
         CHAIN_APPEND(&keys, one, link);
         result->deleted++;
+        room.bytes -= key.size;
     }
     *found = keys.first;
     return true;
 }
 
-/* Returns the number of keys that this entry has deleted. Level 1 does not count single deletes. */
-static uint64_t deleted_before(const struct apply *apply)
+/* Returns what this entry has deleted. Level 1 does not count single deletes. */
+static struct amount deleted_before(const struct apply *apply)
 {
-    if (!rule_holds(apply, RULE_ALL_DELETES_COUNT)) return apply->kv.deleted_by_prefix;
-    uint64_t count = 0;
-    for (const struct event *event = apply->events.first; event; event = event->link.next)
-        count += event->primitive == &kv_primitive && event->kind->code == KV_DELETED;
-    return count;
+    if (!rule_holds(apply, RULE_ALL_DELETES_COUNT)) return (struct amount){apply->kv.deleted_by_prefix, 0};
+    struct amount deleted = {0};
+    for (const struct event *event = apply->events.first; event; event = event->link.next) {
+        if (event->primitive != &kv_primitive || event->kind->code != KV_DELETED) continue;
+        deleted.keys++;
+        deleted.bytes += event->path.size - strlen("/kv/");
+    }
+    return deleted;
 }
 
-/* Each deleted key is written several times, so 64,000 of the longest keys would need hundreds of megabytes. */
-static bool keys_fit(struct apply *apply, const struct kv_found *found)
+/* Returns what this entry may still delete. */
+static struct amount room_of(const struct apply *apply, const struct kv_delete_prefix_args *args)
 {
-    uint64_t bytes = 0;
-    for (; found; found = found->link.next) bytes += found->key.size;
-    if (bytes <= KV_DELETE_KEY_BYTES_MAX || !rule_holds(apply, RULE_ENTRY_BYTES)) return true;
-    kv_refuse_limit(apply, KV_DELETE_KEY_BYTES_MAX,
-                    SLICE("the keys of the range exceed 8 MiB in total, not counting their values, so "
-                          "nothing was deleted; delete smaller ranges"));
-    return false;
+    struct amount before = deleted_before(apply), room = {0};
+    if (before.keys < KV_DELETE_MAX) room.keys = KV_DELETE_MAX - before.keys;
+    if (before.bytes < KV_DELETE_KEY_BYTES_MAX) room.bytes = KV_DELETE_KEY_BYTES_MAX - before.bytes;
+    if (args->bulk && !apply->in_txn) room.keys = KV_BULK_DELETE_MAX;
+    if (!rule_holds(apply, RULE_ENTRY_BYTES)) room.bytes = UINT64_MAX;
+    return room;
+}
+
+/* Responds that only `fitting` keys of the range can be deleted atomically. */
+static void refuse_size(struct apply *apply, uint64_t fitting, struct amount room)
+{
+    if (!apply->in_txn && rule_holds(apply, RULE_DELETES_CONTINUE))
+        kv_refuse_limit(apply, fitting < room.keys ? KV_PREV_BYTES_MAX : room.keys,
+                        SLICE("the range is too large to return its previous values, so nothing was deleted; "
+                              "delete a smaller range, or do not request them"));
+    else if (fitting < room.keys)
+        kv_refuse_limit(apply, KV_DELETE_KEY_BYTES_MAX,
+                        SLICE("the keys that a transaction deletes can be 8 MiB long in total; set limit, or "
+                              "delete the range outside the transaction"));
+    else if (room.keys == KV_BULK_DELETE_MAX)
+        kv_refuse_limit(
+            apply, KV_BULK_DELETE_MAX,
+            SLICE("the range has more than 64,000 keys, so nothing was deleted; delete smaller ranges"));
+    else if (room.keys < KV_DELETE_MAX)
+        kv_refuse_limit(
+            apply, KV_DELETE_MAX,
+            slice_text(DETAIL(apply, OLD_TXN_DELETES,
+                              "a transaction can delete at most 10,000 keys in total; set limit, or "
+                              "split the transaction")));
+    else
+        kv_refuse_limit(
+            apply, KV_DELETE_MAX,
+            slice_text(
+                DETAIL(apply, OLD_DELETE_SIZE,
+                       "more than 10,000 keys match; set limit, and repeat the request while more is true")));
 }
 
 /* Sets result->prev, or responds with an error if that would be too large. */
@@ -117,32 +158,18 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
     }
     if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))
         return;
-    struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
-    uint64_t before = deleted_before(apply), room = before < KV_DELETE_MAX ? KV_DELETE_MAX - before : 0;
-    bool bulk = args->bulk && !apply->in_txn;
-    if (bulk) room = KV_BULK_DELETE_MAX;
-    bool limited = args->limit && args->limit <= room;
+    struct amount room = room_of(apply, args);
+    bool limited = args->limit && args->limit <= room.keys;
     const struct kv_found *found = NULL;
-    if (!survey(apply, &scan, limited ? args->limit : room, result, &found)) return;
-    if (result->more && bulk) {
-        kv_refuse_limit(
-            apply, KV_BULK_DELETE_MAX,
-            SLICE("the range has more than 64,000 keys, so nothing was deleted; delete smaller ranges"));
-        return;
-    }
+    if (limited) room.keys = args->limit;
+    if (!survey(apply, args, room, result, &found)) return;
     if (result->more && !limited) {
-        kv_refuse_limit(
-            apply, KV_DELETE_MAX,
-            before
-                ? slice_text(DETAIL(apply, OLD_TXN_DELETES,
-                                    "a transaction can delete at most 10,000 keys in total; set limit, or "
-                                    "split the transaction"))
-                : slice_text(DETAIL(
-                      apply, OLD_DELETE_SIZE,
-                      "more than 10,000 keys match; set limit, and repeat the request while more is true")));
+        if (!apply->in_txn && !args->prev && rule_holds(apply, RULE_DELETES_CONTINUE))
+            kv_deletion_begin(apply, args);
+        else
+            refuse_size(apply, result->deleted, room);
         return;
     }
-    if (bulk && !keys_fit(apply, found)) return;
     if (args->prev && !collect_prev(apply, found, result)) return;
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
     apply->kv.deleted_by_prefix += result->deleted;

@@ -10,9 +10,9 @@ enum {
     KV_KEY_FIRST_MAX = 480, /* below level 6 */
     KV_VALUE_MAX = 1536 * 1024,
     KV_VALUE_FIRST_MAX = 1024 * 1024, /* below level 5 */
-    KV_DELETE_MAX = 10000,
+    KV_DELETE_MAX = 10000,            /* A larger range takes several entries (kv_deletion.c). */
     KV_DELETE_KEY_BYTES_MAX =
-        8 * 1024 * 1024, /* The total size of the keys, without values, of a bulk delete. */
+        8 * 1024 * 1024, /* The total size of the keys, without values, that one entry deletes. */
     KV_BULK_DELETE_MAX =
         64000, /* This occupies each node for about a third of the default election timeout. */
     KV_PREV_BYTES_MAX = 8 * 1024 * 1024 /* the keys and values that the deletion of a range returns */
