@@ -514,7 +514,7 @@ def test_readers_that_read_nothing_are_bounded_and_cut_off(own_node, watch):
     ("since=x", 400, "bad_field"), ("since=1&since=2", 400, "bad_field"), ("since=9007199254740992", 400, "bad_field"),
     ("prefix=locks", 422, "senseless"), ("prefix=/a&path=/b", 422, "senseless"), ("nonsense=1", 400, "bad_field"),
     ("since=1&initial=true", 400, "bad_field"), ("initial=maybe", 400, "bad_field"), ("wait=1s", 400, "bad_field"),
-    ("consistency=stale", 400, "bad_field"), ("path=/" + "a" * 500, 400, "bad_field"),
+    ("consistency=stale", 400, "bad_field"), ("path=/" + "a" * 4116, 400, "bad_field"),
     ("prefix=/v1/locks/", 422, "senseless"), ("path=/lock/x", 422, "senseless"), ("path=/locks/", 422, "senseless"),
     ("path=/locks", 422, "senseless"), ("prefix=/locksmith", 422, "senseless"), ("types=Acquired", 422, "senseless"),
     ("types=lock_acquired,Released", 422, "senseless"), ("types=acquired&prefix=/kv/", 422, "senseless"),

@@ -119,6 +119,14 @@ def test_large_values_that_would_all_fit_into_the_history(tmp_path):
         check_recovers(node)
 
 
+def test_a_range_that_takes_several_entries(tmp_path):
+    with one_node(tmp_path) as node:
+        fill(node, small_keys())
+        assert node.request("DELETE", "/v1/kv?prefix=k/")[0] in (200, 504)
+        until(lambda: not node.request("GET", "/v1/kv?prefix=k/&limit=1")[2]["keys"], "all keys are deleted")
+        check_recovers(node)
+
+
 def etcd_delete(node, count):
     port = int(re.search(r"etcd_listen=127.0.0.1:(\d+)", node.log_text())[1])
     keys = {"key": b"k/", "range_end": f"k/{count:040x}".encode()}

@@ -7,7 +7,7 @@ LONGEST = LONG.ljust(4096, b"y")
 # etcd sorts at most 12 keys stably. With more, the order of keys that tie would be arbitrary.
 KEYS = [b"\0", b"a", b"k/", b"k/a", b"k/a\0", b"k/a/b", LONG + b"z", LONGEST, b"k/b", b"k/\xff", b"k0", b"\xff\xff"]
 RANGES = [(b"k/", b"k0"), (b"k/a", b"k/b"), (b"k/a", b"k/a\0"), (b"k/b", b"z"), (b"a", b"k/a/"), (b"x", b"y"), (b"k/a", b"\0"),
-          (b"\0", b"\0"), (b"k/b", b"k/a"), (b"k/a", b"k/a"), (LONG, LONGEST), (LONG, LONGEST + b"yy"), (LONGEST + b"\0", b"z")]
+          (b"\0", b"\0"), (b"k/b", b"k/a"), (b"k/a", b"k/a"), (b"a", LONGEST), (LONGEST, LONGEST + b"yy"), (LONG + b"z", b"z")]
 VALUES = [b"", b"0", b"1", b"10", b"2", b"\0\xff", b"long " * 60]
 FUTURE = 10**12  # a revision that neither server reaches
 UNKNOWN_LEASES = [12345, -1]  # IDs that neither server grants

@@ -81,8 +81,8 @@ def test_many_watches_share_a_stream(client, prefix):
     cases = [({"key": b}, [b, b]), (prefix_range(prefix + b"c/"), [c]), ({"key": b, "range_end": d}, [b, c, b]),
              ({"key": c, "range_end": b"\0"}, [c, d, b"\xff\xff"]), ({"range_end": b"\0"}, [a, b, c, d, b"\xff\xff", b]),
              ({"key": b, "filters": ["NOPUT"]}, [b]), ({"key": b, "filters": ["NODELETE"]}, [b]),
-             ({"key": b, "filters": ["NOPUT", "NODELETE"]}, []), ({"key": b + b"x" * 1000}, []),
-             ({"key": b + b"x" * 1000, "range_end": d + b"x" * 1000}, [c, d])]
+             ({"key": b, "filters": ["NOPUT", "NODELETE"]}, []), ({"key": b + b"x" * 5000}, []),
+             ({"key": b + b"x" * 5000, "range_end": d + b"x" * 5000}, [c, d])]
     with client.stream("Watch", *(create(**fields) for fields, _ in cases)) as stream:
         assert [stream.receive().watch_id for _ in cases] == list(range(len(cases)))
         for key in (a, b, c, d, b"\xff\xff"):

@@ -202,6 +202,16 @@ def deleting_watched_keys(trial):
     assert METHODS["DeleteRange"].response.FromString(response.body).deleted == most
 
 
+@case("kv.list kv.delete_prefix etcd.Range etcd.DeleteRange")
+def many_long_keys(trial):
+    trial.fill("kv.put", ({"key": key("a/", i), "value": "x"} for i in range(3 * limit("KV_DELETE_MAX"))))
+    trial.read("kv.list", prefix="a/", limit=trial.bound("kv.list", "limit"))
+    trial.repeated(Grpc("Range", **prefix_range(b"a/"), limit=1), "limit 1")
+    trial.write("kv.delete_prefix", prefix="a/", limit=trial.bound("kv.delete_prefix", "limit"))
+    trial.alone(Grpc("DeleteRange", **prefix_range(b"a/")))
+    assert key_count(trial, "a/") == 0
+
+
 @case("kv.put")
 def watched_large_value(trial):
     put = trial.request("kv.put", key="a", value=VALUE)

@@ -1,12 +1,14 @@
 /* Random runs get only a few largest values, because the simulated store copies all rows at every commit.
  *
- * The script of `sim --largest` has enough of them to exceed the limits of judge_size.c. A worker dies with
+ * The script of `sim --largest` has enough of them to exceed the limits of judge_size.c. A node crashes while
+ * a large range of long keys is being deleted. Then a worker dies with
  * its tasks, a follower misses a backlog, many clients read pages at once, and everything is deleted. The seed
  * selects the node that crashes while the worker's lease ends. Another client keeps a short lease until then. */
 #include "tests/sim/clients/largest.h"
 
 #include "base/check.h"
 #include "coord/coord.h"
+#include "coord/primitive/kv/kv_records.h"
 #include "tests/sim/clients/script.h"
 #include "tests/sim/world/schemes.h"
 
@@ -31,6 +33,29 @@ static bool enlarge(struct call *call)
     return any;
 }
 
+/* Pads the keys, prefixes and bounds that start with "b" at their front, which keeps their order. */
+static void lengthen_keys(struct arena *arena, const struct operation *operation, void *args)
+{
+    enum { DRAWN_MAX = 16, PADDING = KV_KEY_MAX - DRAWN_MAX };
+    const struct operation_item *part;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        lengthen_keys(arena, part->operation, part->args);
+    for (size_t i = 0; i < operation->args->field_count; i++) {
+        const struct field *field = &operation->args->fields[i];
+        if (field->max_first != KV_KEY_FIRST_MAX && field->max_first != KV_KEY_FIRST_MAX + 1) continue;
+        struct slice *key = (struct slice *)(void *)((char *)args + field->offset);
+        if (!slice_starts_with(*key, SLICE("b")) || key->size > DRAWN_MAX) continue;
+        char *text = memset(arena_alloc(arena, PADDING + key->size), 'b', PADDING);
+        memcpy(text + PADDING, key->data, key->size);
+        *key = slice_of(text, PADDING + key->size);
+    }
+}
+
+static bool has_long_keys(void)
+{
+    return !world.script && world.seed % 5 == 2;
+}
+
 static bool is_in_this_run(void)
 {
     if (world.script) return strcmp(world.script, "--largest") == 0;
@@ -39,12 +64,14 @@ static bool is_in_this_run(void)
 
 uint64_t largest_segment_bytes(void)
 {
-    return is_in_this_run() ? 2 * 1024 * 1024 : RAFTLOG_SEGMENT_BYTES_MIN;
+    if (is_in_this_run()) return 2UL * 1024 * 1024;
+    return has_long_keys() ? 256 * 1024 : RAFTLOG_SEGMENT_BYTES_MIN;
 }
 
 struct call *largest_sometimes(struct call *call)
 {
     static unsigned count;
+    if (has_long_keys()) lengthen_keys(&call->arena, call->request.operation, call->request.args);
     if (is_in_this_run() && count < PER_RUN && !world.calm && draw(8) == 0) count += enlarge(call);
     return call;
 }
@@ -98,6 +125,41 @@ static void await_settled(void)
 {
     for (uint64_t limit_ms = world.now_ms + LIMIT_MS; !is_settled(); step())
         if (world.now_ms >= limit_ms) sim_fail("the nodes do not finish their work");
+}
+
+static bool lists_a_key(const char *arguments)
+{
+    const struct answer *answer = judge_ask("kv.list", arguments);
+    return view_number(answer->shape, answer->data, "count");
+}
+
+static void put_too_many_long_keys(void)
+{
+    for (size_t count = 0; count <= KV_DELETE_KEY_BYTES_MAX / KV_KEY_MAX;) {
+        for (size_t i = 0; i < READERS; i++) {
+            struct call *call = call_of("kv.put", "key=k value=1");
+            struct kv_put_args *args = call->request.args;
+            args->key = arena_printf(&call->arena, "k%04zu%0*d", count++, KV_KEY_MAX - 5, 0);
+            connection_ask_at(&readers[i].connection, leader(), call);
+        }
+        for (size_t i = 0; i < READERS; i++) await_success(&readers[i]);
+    }
+}
+
+/* The seed selects the victim: the leader, the client's node or the third one. */
+static void crash_during_a_deletion(void)
+{
+    size_t victim = world.seed % NODES;
+    put_too_many_long_keys();
+    connection_ask_at(&client.connection, node_at(1), call_of("kv.delete_prefix", "prefix=k"));
+    for (uint64_t limit_ms = world.now_ms + LIMIT_MS; lists_a_key("to=k0001"); step())
+        if (world.now_ms >= limit_ms) sim_fail("the deletion does not begin");
+    CHECK(lists_a_key("to=l"));
+    sim_died(node_at(victim), DEATH_CRASH);
+    await_cluster();
+    await_settled();
+    if (victim != 1) await_success(&client);
+    if (lists_a_key("to=l")) sim_fail("the deletion has left keys behind");
 }
 
 static void fill_while_a_follower_is_frozen(void)
@@ -160,6 +222,7 @@ void largest_run(void)
     schemes_step(); /* This upgrades the nodes. */
     await_cluster();
 
+    crash_during_a_deletion();
     ask(&keeper, leader(), call_of("lease.create", "ttl=2s"));
     kept_lease = keeper.lease;
     fill_while_a_follower_is_frozen();

@@ -6,7 +6,8 @@
 
 /* Returns the size of a log segment in this run, which must hold the largest entry. */
 uint64_t largest_segment_bytes(void);
-/* In one random run of sixteen, gives a few calls the largest value or payload. Returns the call. */
+/* In one random run of sixteen, gives a few calls the largest value or payload. In one of five, makes
+ * some keys long. Returns the call. */
 struct call *largest_sometimes(struct call *call);
 /* Runs the script of `sim --largest`. */
 void largest_run(void);

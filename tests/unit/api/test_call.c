@@ -269,6 +269,19 @@ static void deadlines_follow_the_wait_and_a_late_grant_goes_back(void **state)
     assert_true(take_notice(NOTICE_UNDELIVERED, number));
 }
 
+static void progress_extends_a_deadline(void **state)
+{
+    (void)state;
+    start(0, take, 0);
+    pass();
+    uint64_t progress_ms = world.calls[0]->progress_ms = world.calls[0]->request.arrived_ms + 4000;
+    dispatcher_expire(&world.dispatcher, progress_ms + CALL_TIMEOUT_MS - 1);
+    assert_int_equal(world.rpcs[0].outcome, 0);
+    dispatcher_expire(&world.dispatcher, progress_ms + CALL_TIMEOUT_MS);
+    assert_int_equal(world.rpcs[0].outcome, OUTCOME_OUTCOME_UNKNOWN);
+    node_respond(0, OUTCOME_DELETE_INCOMPLETE);
+}
+
 static void a_closed_connection_gives_up_all_of_its_calls_and_streams(void **state)
 {
     (void)state;
@@ -467,7 +480,7 @@ static void an_internal_operation_never_reaches_the_node(void **state)
 static void an_argument_outside_its_bounds_never_reaches_the_node(void **state)
 {
     (void)state;
-    static const uint8_t key[600];
+    static const uint8_t key[KV_KEY_MAX + 1];
     struct kv_put_args args = {.key = slice_of(key, sizeof key)};
     submit(0, operation_by_name(SLICE("kv.put")), &args, sizeof args);
     assert_int_equal(world.rpcs[0].outcome, OUTCOME_BAD_FIELD);
@@ -493,6 +506,7 @@ int main(void)
         CASE(calls_of_one_connection_finish_in_any_order),
         CASE(an_abandoned_call_stops_waiting_and_the_others_continue),
         CASE(deadlines_follow_the_wait_and_a_late_grant_goes_back),
+        CASE(progress_extends_a_deadline),
         CASE(a_closed_connection_gives_up_all_of_its_calls_and_streams),
         CASE(a_grant_that_is_too_large_to_send_goes_back),
         CASE(a_barrier_is_answered_after_the_requests_that_had_arrived),

@@ -7,7 +7,7 @@
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/kv/kv_arguments.h"
 
-enum { SEEDS = 60, ENTRIES = 250, KEYS = 14, CHANGES = 8192, LEASES = 2048, GUARDS = 4, OPERATIONS_MAX = 4 };
+enum { SEEDS = 60, ENTRIES = 250, KEYS = 16, CHANGES = 8192, LEASES = 2048, GUARDS = 4, OPERATIONS_MAX = 4 };
 
 struct change {
     unsigned kind, key;
@@ -38,14 +38,15 @@ static uint8_t long_key[KV_KEY_MAX];
 /* In the order of bytes; with NULs, bytes that are no UTF-8, and keys that begin others. */
 static struct slice key_number_(unsigned number)
 {
-    static const struct slice keys[KEYS - 1] = {
+    static const struct slice keys[KEYS - 3] = {
         {(const uint8_t *)"\0", 1},       {(const uint8_t *)"\0\0", 2},      {(const uint8_t *)"a", 1},
         {(const uint8_t *)"a\0", 2},      {(const uint8_t *)"a\0b", 3},      {(const uint8_t *)"a/", 2},
         {(const uint8_t *)"a/b", 3},      {(const uint8_t *)"a/b/c", 5},     {(const uint8_t *)"a/c", 3},
         {(const uint8_t *)"a\xff", 2},    {(const uint8_t *)"a\xff\xff", 3}, {(const uint8_t *)"b", 1},
         {(const uint8_t *)"\xff\xff", 2},
     };
-    return number < KEYS - 1 ? keys[number] : slice_of(long_key, sizeof long_key);
+    static const size_t long_sizes[] = {KV_KEY_FIRST_MAX, KEY_SIZE_MAX, KV_KEY_MAX};
+    return number < KEYS - 3 ? keys[number] : slice_of(long_key, long_sizes[number - (KEYS - 3)]);
 }
 
 static const struct slice prefixes[] = {
