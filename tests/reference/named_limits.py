@@ -6,6 +6,7 @@ NAMED_LIMITS = {
     "Requests and connections": [
         ("api/call/body.h", "BODY_MAX", "bytes", "Size of a request body"),
         ("api/http/origin_check.h", "HEAD_BYTES_MAX", "bytes", "Size of the URL and the headers together"),
+        ("api/http/origin_check.h", "URL_KEY_BYTES_MAX", "bytes", "Additional size of a URL for keys, guards or watches"),
         ("lib/base/json_read.h", "JSON_DEPTH_MAX", "", "Nesting depth of a JSON body"),
         ("lib/coord/coord.h", "COMMAND_ARGS_MAX", "bytes", "Size of one request after it is encoded for the Raft log"),
         ("api/call/caller.c", "REASON_MAX", "bytes", "Size of the `Coord-Reason` header"),
@@ -28,6 +29,8 @@ NAMED_LIMITS = {
         ("lib/coord/lease/lease.h", "LEASE_KEYS_TTL_MAX_MS", "ms", "Longest TTL of a lease that has only keys attached"),
         ("lib/coord/lease/lease.h", "LEASE_HOLDS_MAX", "", "Attachments of one lease"),
         (P + "kv/kv.h", "KV_LEASE_KEYS_MAX", "", "Keys attached to one lease"),
+        (P + "kv/kv.h", "KV_LEASE_EXCESS_MAX", "bytes", "Total size of those keys, not counting the start of each"),
+        (P + "kv/kv_records.h", "KV_KEY_FIRST_MAX", "bytes", "Size of that start"),
         (P + "lock/lock.h", "LOCK_WAITERS_MAX", "", "Waiters of one lock"),
         (P + "lock/lock.h", "LOCK_MANY_MAX", "", "Locks in one request"),
         (P + "lock/lock.h", "LOCK_FORMER_MAX", "", "Earlier tokens of a holder that stay valid after it upgrades a lock"),
@@ -36,8 +39,8 @@ NAMED_LIMITS = {
     "Keys, transactions and watches": [
         (P + "kv/kv_records.h", "KV_KEY_MAX", "bytes", "Size of a key"),
         (P + "kv/kv_records.h", "KV_VALUE_MAX", "bytes", "Size of a value"),
-        (P + "kv/kv_records.h", "KV_DELETE_MAX", "", "Keys that one request deletes"),
-        (P + "kv/kv_records.h", "KV_BULK_DELETE_MAX", "", "Keys that etcd's DeleteRange deletes outside a transaction"),
+        (P + "kv/kv_records.h", "KV_DELETE_MAX", "", "Keys that one request deletes atomically"),
+        (P + "kv/kv_records.h", "KV_BULK_DELETE_MAX", "", "The same for etcd's DeleteRange outside a transaction"),
         (P + "kv/kv_records.h", "KV_DELETE_KEY_BYTES_MAX", "bytes", "Total size of those keys, without their values"),
         (P + "kv/kv_records.h", "KV_PREV_BYTES_MAX", "bytes", "Size of the keys and values that deleting a range returns"),
         (P + "kv/kv_compare.c", "KEYS_MAX", "", "Keys that one condition on a prefix compares"),
@@ -80,6 +83,7 @@ NAMED_LIMITS = {
     ],
     "Access control and the audit trail": [
         ("lib/coord/access/access.h", "ACCESS_RULES_MAX", "", "Rules of one policy"),
+        ("lib/coord/access/access.h", "ACCESS_PATHS_MAX", "bytes", "Total size of the paths of those rules"),
         ("lib/coord/access/access.h", "ACCESS_POLICIES_MAX", "", "Policies of one access token"),
         ("lib/coord/access/auth_secrets.c", "SECRETS_MAX", "", "Secrets that one access token keeps across rotations"),
         ("lib/base/jwt.h", "JWKS_KEYS_MAX", "", "Public keys of one JWT issuer"),
