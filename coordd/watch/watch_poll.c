@@ -151,7 +151,8 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     }
     struct waiter *waiter = map_get(&watches->waiters, call->number);
     if (waiter) let_go(watches, waiter);
-    if (!call->work.skipped_pages++) call->work.first_page_revision = watches->view.applied;
+    if (!call->work.skipped_pages++)
+        call->work.first_page_revision = record_number(shape, answer->data, "revision");
     if (call->work.args == call->request.args)
         call->work.args = record_copy(args, call->request.args, &call->arena, NULL, NULL);
     memcpy((char *)call->work.args + from->offset, cursor, more);
