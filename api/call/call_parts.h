@@ -34,6 +34,7 @@ struct call_request {
      * the revision `since`. A STREAM begins with the events after `since`. */
     bool since_given;
     uint64_t since;
+    uint64_t since_time_ms; /* Unless it is 0, the node derives `since` from this wall-clock time. */
     enum stream_form form;
     bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
     struct slice address; /* The client's address for the audit log; empty if access control is off. */

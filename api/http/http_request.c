@@ -154,6 +154,7 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->request.min_revision = options.min_revision;
     call->request.since_given = options.since_given;
     call->request.since = options.since;
+    call->request.since_time_ms = options.since_time_ms;
     call->request.wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
     call->response.warning = problem->warning;

@@ -65,6 +65,11 @@ bool query_parse(struct slice raw, const struct operation *operation, struct arg
             done = set_revision(argument, "min_revision", value, &min_revision_given, &options->min_revision);
         } else if (slice_is(name, "since") && query_takes_since(operation)) {
             done = set_revision(argument, "since", value, &options->since_given, &options->since);
+        } else if (slice_is(name, "since_time") && query_takes_since(operation)) {
+            if (options->since_time_ms) return argument_refuse(argument, name, "is given twice");
+            done = (time_from_text(value, &options->since_time_ms) && options->since_time_ms &&
+                    options->since_time_ms <= FIELD_TIME_MAX) ||
+                   argument_refuse(argument, name, FIELD_TIME_WANTED);
         } else if (slice_is(name, "wait") && query_takes_wait(operation)) {
             done = set_wait(argument, value, options);
         } else {
@@ -72,6 +77,10 @@ bool query_parse(struct slice raw, const struct operation *operation, struct arg
         }
         if (!done) return false;
     }
+    if (options->since_time_ms && options->since_given)
+        return argument_refuse(argument, SLICE("since_time"),
+                               "and since cannot be combined; set only one of them");
+    if (options->since_time_ms) options->since_given = true;
     return true;
 }
 
@@ -87,23 +96,23 @@ bool query_seen(struct slice if_none_match, struct slice last_event_id, const st
                 struct argument *argument, struct query_options *options)
 {
     uint64_t revision;
+    struct slice since = slice_text(options->since_time_ms ? "since_time" : "since");
     const struct field *initial =
         options->since_given ? record_field(operation->args, SLICE("initial")) : NULL;
     if (initial && (argument->setting.given >> (initial - operation->args->fields) & 1))
-        return argument_refuse(argument, SLICE("since"),
-                               "and initial cannot be combined; set only one of them");
+        return argument_refuse(argument, since, "and initial cannot be combined; set only one of them");
     if (operation->kind == OPERATION_STREAM && query_takes_since(operation) && last_event_id.size) {
         /* a client that goes on repeats its first request, with the since of then */
         if (!number_from_text(last_event_id, &options->since))
             return argument_refuse(argument, SLICE("Last-Event-ID"),
                                    "must be the ID of an event, which is a revision number");
+        options->since_time_ms = 0;
         options->since_given = true;
         return true;
     }
     bool tagged = operation->kind == OPERATION_QUERY && query_takes_since(operation) && if_none_match.size;
     if (tagged && options->since_given)
-        return argument_refuse(argument, SLICE("since"),
-                               "and If-None-Match cannot be combined; set only one of them");
+        return argument_refuse(argument, since, "and If-None-Match cannot be combined; set only one of them");
     if (tagged && tag_of(if_none_match, &revision)) {
         options->since_given = true;
         options->since = revision;

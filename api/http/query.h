@@ -14,7 +14,8 @@ struct query_options {
     uint64_t min_revision; /* QUERY; 0 if absent */
     bool since_given;      /* for a QUERY of an object, and for a stream that is opened with GET */
     uint64_t since;
-    bool wait_given; /* for a QUERY of an object that has no `wait` field of its own */
+    uint64_t since_time_ms; /* It replaces `since` unless it is 0. */
+    bool wait_given;        /* for a QUERY of an object that has no `wait` field of its own */
     uint64_t wait_ms;
 };
 

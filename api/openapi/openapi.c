@@ -76,8 +76,10 @@ static void parameters(struct json *json, const struct route *route, const struc
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/consistency\"}"));
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/min_revision\"}"));
     }
-    if (query_takes_since(route->operation))
+    if (query_takes_since(route->operation)) {
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/since\"}"));
+        json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/since_time\"}"));
+    }
     if (query_takes_wait(route->operation))
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/wait\"}"));
     if (query_takes_since(route->operation))

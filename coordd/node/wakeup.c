@@ -46,6 +46,8 @@ uint64_t wakeup_next_ms(struct node *node)
     earliest(&until_ms, proposals_next_ms(node));
     earliest(&until_ms, admission_next_ms(node));
     earliest(&until_ms, read_index_next_ms(node));
+    if (node->request.time_barrier.retry_ms > now_ms)
+        earliest(&until_ms, node->request.time_barrier.retry_ms);
     bool installs = node->disk.snapshot_receiver.complete;
     earliest(&until_ms, installs ? now_ms + INSTALL_RETRY_MS : snapshot_sender_next_ms(node));
     earliest(&until_ms, backups_next_ms(node));

@@ -50,9 +50,11 @@ const struct error_group error_groups[] = {
      "fenced idempotency_key_reused duplicate_in_flight too_many_idempotency_keys lease_over storage_full",
      writes},
     {"read", "The node has not reached the revision in `min_revision`.", "min_revision_ahead", reads},
-    {"long poll", "A long poll could not start or was interrupted.", "revision_gone wait_broken_off", polls},
+    {"long poll", "A long poll could not start or was interrupted.",
+     "revision_gone revision_ahead wait_broken_off", polls},
     {"wait", "The request was interrupted while it waited.", "session_over wait_broken_off", waits},
-    {"stream", "The stream cannot start at the requested revision.", "revision_gone", streams},
+    {"stream", "The stream cannot start at the requested revision or time.", "revision_gone revision_ahead",
+     streams},
     {NULL, NULL, NULL, NULL},
 };
 

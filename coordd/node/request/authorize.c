@@ -85,13 +85,14 @@ bool authorize_holds(struct node *node, struct call *call)
     return true;
 }
 
-/* Local reads and renewals are checked when they are executed. */
+/* Local reads and renewals are checked when they are executed. A read at a time may cause a log entry before
+ * that. */
 static bool is_checked_later(const struct call *call)
 {
     const struct operation *operation = call->work.operation;
     bool runs_on_leader = (operation->flags & OPERATION_AT_LEADER) && !call->request.stale;
-    return operation->kind == OPERATION_RENEWAL ||
-           (operation->kind == OPERATION_QUERY && !runs_on_leader && operation != operation_backup);
+    return operation->kind == OPERATION_RENEWAL || (operation->kind == OPERATION_QUERY && !runs_on_leader &&
+                                                    operation != operation_backup && !time_barrier_ms(call));
 }
 
 /* Whether the call changes the cluster or downloads the whole state. No later log entry or read checks

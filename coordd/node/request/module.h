@@ -19,6 +19,7 @@
 #include "coordd/node/request/renewals.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/request/session.h"
+#include "coordd/node/request/time_barrier.h"
 
 struct request_module {
     struct session session;
@@ -32,6 +33,7 @@ struct request_module {
     struct admission admission;
     struct costs costs;
     struct postponed postponed;
+    struct time_barrier time_barrier;
     struct authorization authorization;
     struct history_care history_care;
     struct denied_waits denied_waits;

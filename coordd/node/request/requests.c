@@ -93,6 +93,8 @@ void requests_calls(struct node *node, struct call_chain calls)
             continue;
         else if ((call->work.needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
+        else if (time_barrier_holds(node, call))
+            continue;
         else if (call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only)
             submit_command(node, call);
         else if (call->work.operation->kind == OPERATION_CLUSTER)

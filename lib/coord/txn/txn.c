@@ -461,7 +461,7 @@ static const struct operation operations[] = {
                     "`else` run. Both cases return 200, so check `succeeded`. If a write fails, all changes "
                     "are rolled back and the response is 409 `txn_refused`. A transaction can have at most "
                     "384 conditions and operations, 128 in each list, and none of them can wait.",
-                .outcomes = "ok txn_refused budget_exceeded senseless"},
+                .outcomes = "ok txn_refused budget_exceeded senseless revision_ahead"},
     [OP_GUARDED] = {.code = 71,
                     .name = "guarded",
                     .kind = OPERATION_COMMAND,

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/primitive/kv/kv_count.h"
+#include "coord/primitive/kv/kv_time.h"
 
 enum {
     LIST_DEFAULT = 100,
@@ -85,7 +86,7 @@ bool kv_readable(struct apply *apply, uint64_t *at)
 
 struct get_args {
     struct slice key;
-    uint64_t at;
+    uint64_t at, at_time_ms;
 };
 static const struct field get_args_fields[] = {
     FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
@@ -93,6 +94,7 @@ static const struct field get_args_fields[] = {
     FIELD(2, UINT, get_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
                    "in the event history."),
+    KV_AT_TIME_FIELD(3, get_args),
 };
 const struct record kv_get_args_record = RECORD("kv_get", get_args, get_args_fields);
 
@@ -142,7 +144,7 @@ void kv_get(struct apply *apply, const void *arguments)
     const struct get_args *args = arguments;
     struct kv_version version;
     uint64_t at = args->at;
-    if (!kv_readable(apply, &at)) return;
+    if (!kv_resolve_time(apply, args->at_time_ms, &at) || !kv_readable(apply, &at)) return;
     if (!kv_at(apply, args->key, at, &version)) {
         kv_refuse(apply, OUTCOME_KEY_NOT_FOUND, args->key, NULL);
         return;
@@ -156,7 +158,7 @@ void kv_get(struct apply *apply, const void *arguments)
 
 struct list_args {
     struct slice prefix, from, to, cursor, separator;
-    uint64_t limit, at;
+    uint64_t limit, at, at_time_ms;
     bool keys_only, count_only, reverse;
 };
 static const struct field list_args_fields[] = {
@@ -182,6 +184,7 @@ static const struct field list_args_fields[] = {
                    "and each group is returned once in `prefixes`."),
     FIELD(10, BOOL, list_args, reverse, "reverse", .level = 5,
           .about = "List in descending order, starting with the last key."),
+    KV_AT_TIME_FIELD(11, list_args),
 };
 const struct record kv_list_args_record = RECORD("kv_list", list_args, list_args_fields);
 
@@ -354,7 +357,7 @@ void kv_list(struct apply *apply, const void *arguments)
 {
     const struct list_args *args = arguments;
     uint64_t at = args->at;
-    if (!kv_readable(apply, &at)) return;
+    if (!kv_resolve_time(apply, args->at_time_ms, &at) || !kv_readable(apply, &at)) return;
     struct list_result *result = arena_alloc(apply->arena, sizeof *result);
     struct listing listing;
     listing_begin(&listing, apply->arena, args, at);
