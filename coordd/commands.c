@@ -17,6 +17,8 @@ const struct subcommand commands[] = {
     {"put", "KEY [VALUE]", "Set a key to VALUE or to standard input", put_command},
     {"delete", "KEY", "Delete a key", delete_command},
     {"list", "[PREFIX]", "List keys", list_command},
+    {"export", "[PREFIX]", "Print keys and their values as JSON Lines", export_command},
+    {"import", "[FILE]", "Write the keys of an export", import_command},
     {"watch", "[PREFIX]", "Print changes as they happen", watch_command},
     {"locks", "[PREFIX]", "List the locks that are held or have waiters", locks_command},
     {"elections", "[PREFIX]", "List elections and their leaders", elections_command},

@@ -24,6 +24,8 @@ int get_command(int argc, char **argv); /* client/keys.c */
 int put_command(int argc, char **argv);
 int delete_command(int argc, char **argv);
 int list_command(int argc, char **argv);
+int export_command(int argc, char **argv);
+int import_command(int argc, char **argv);
 int watch_command(int argc, char **argv);
 int locks_command(int argc, char **argv); /* client/lists.c */
 int elections_command(int argc, char **argv);

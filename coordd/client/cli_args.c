@@ -379,28 +379,36 @@ static bool names_stdin(const char *file)
     return file && (strcmp(file, "-") == 0 || strcmp(file, "/dev/stdin") == 0);
 }
 
-bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content)
+int cli_open(const struct cli_args *args, const char **file)
 {
-    enum { CHUNK = 65536 };
     const struct cluster *cluster = &args->cluster;
-    bool is_stdin = names_stdin(file);
+    bool is_stdin = !*file || names_stdin(*file);
     if (is_stdin && (names_stdin(cluster->token_file) || names_stdin(cluster->ca) ||
                      names_stdin(cluster->cert) || names_stdin(cluster->key))) {
         cli_message(
             args,
             "standard input cannot provide both a credential and the value; use a file for one of them");
-        return false;
+        return -1;
     }
-    int from = is_stdin ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
-    ssize_t got = from;
-    while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, CHUNK), CHUNK)) > 0)
+    int from = is_stdin ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0) : open(*file, O_RDONLY | O_CLOEXEC);
+    if (is_stdin) *file = "standard input";
+    if (from < 0) cli_message(args, "cannot read %s: %s", *file, strerror(errno));
+    return from;
+}
+
+bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content)
+{
+    enum { CHUNK = 65536 };
+    int from = cli_open(args, &file);
+    if (from < 0) return false;
+    ssize_t got = 1;
+    while (content->size <= max && (got = read(from, buffer_reserve(content, CHUNK), CHUNK)) > 0)
         content->size += (size_t)got;
     if (got < 0)
-        cli_message(args, "cannot read %s: %s", is_stdin ? "standard input" : file, strerror(errno));
+        cli_message(args, "cannot read %s: %s", file, strerror(errno));
     else if (got)
-        cli_message(args, "%s is larger than the limit of %zu bytes", is_stdin ? "standard input" : file,
-                    max);
-    if (!is_stdin && from >= 0) close(from);
+        cli_message(args, "%s is larger than the limit of %zu bytes", file, max);
+    close(from);
     return got == 0;
 }
 

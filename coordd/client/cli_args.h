@@ -73,6 +73,9 @@ void cli_export(struct cli_args *args);
 void cli_parameters(const struct cli_args *args, struct buffer *target);
 /* Returns --fence LOCK:TOKEN encoded for the Coord-Fence header, or NULL if the option is absent. */
 const char *cli_fence(const struct cli_args *args, struct buffer *fence);
+/* Returns a new descriptor for a file, or for standard input if `*file` is "-" or NULL, and sets `*file` to
+ * its name for messages. Prints an error and returns -1 on failure. */
+int cli_open(const struct cli_args *args, const char **file);
 /* Reads a whole file, or standard input for "-". Prints an error and returns false if the file cannot be
  * read or has more than `max` bytes. */
 bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content);

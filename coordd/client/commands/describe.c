@@ -173,8 +173,10 @@ void describe_operation(const struct operation *operation, struct buffer *out)
     buffer_add_text(out, "\n\nArguments:");
     size_t with_heading = out->size;
     add_arguments(out, operation, args, "");
-    if (query && operation->object && !record_field(args, SLICE("since")))
+    if (query && operation->object && !record_field(args, SLICE("since"))) {
         add_row(out, "since=REVISION", "Respond only if the object has changed after this revision.");
+        add_row(out, "since_time=TIME", "Like `since`, but with a time.");
+    }
     if (query && operation->object && !record_field(args, SLICE("wait")))
         add_row(out, "wait=DURATION",
                 operation->settled

@@ -12,10 +12,11 @@ static const struct usage usage = {
     .text =
         "Lists cluster events, newest first: leader changes, members, disks, backups, and the audit trail "
         "of the actions that need the manage or operate permission.",
-    .options = {{"kind", "KIND",
-                 "List only one kind: leader, member, level, disk, backup or action (default: all kinds)",
-                 false},
-                {"limit", "N", "List at most N events (default: 100)", false}}};
+    .options = {
+        {"kind", "KIND",
+         "List only one kind: leader, member, level, disk, backup or action (default: all kinds)", false},
+        {"since-time", "TIME", "List only the events after this time, e.g. 2026-12-24T08:00:00Z", false},
+        {"limit", "N", "List at most N events (default: 100)", false}}};
 
 static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},
                                         {"KIND", "kind", COLUMN_TEXT},

@@ -1,6 +1,6 @@
 /* coordd get, put, delete and list: the commands of the key-value store. */
 #include "coord/primitive/kv/kv_records.h"
-#include "coordd/client/cli_args.h"
+#include "coordd/client/commands/key_pages.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 
@@ -16,7 +16,7 @@ static int send_key_request(struct cli_args *args, struct request *request, stru
     cli_parameters(args, &target);
     request->target = target_text(&target);
     request->fence = cli_fence(args, &fence);
-    int code = client_send(client, request, response) ? EXIT_DONE : cli_failed(args, response);
+    int code = key_send_at(args, client, request, response) ? EXIT_DONE : cli_failed(args, response);
     buffer_free(&target);
     buffer_free(&fence);
     client_close(client);
@@ -45,8 +45,7 @@ int get_command(int argc, char **argv)
         .text = "Prints the value of a key, byte for byte. With --json, it also prints the key's revision, "
                 "version and lease.\n"
                 "Exits with 1 if the key does not exist.",
-        .options = {{"at", "REVISION",
-                     "Read the value that the key had at this revision (default: the current value)", false},
+        .options = {CLI_AT_OPTIONS,
                     {"consistency", "LEVEL",
                      "Set to stale to read the node's local state, which works without a leader but may be "
                      "outdated (default: a linearizable read)",
@@ -115,25 +114,6 @@ int delete_command(int argc, char **argv)
     return finish(&args, &response, send_key_request(&args, &request, &response), args.json);
 }
 
-/* Fetches all pages. The cursor keeps them at the revision of the first page. */
-static bool list_all(const struct cli_args *args, struct client *client, json_t *keys,
-                     struct response *response)
-{
-    char cursor[KV_KEY_MAX + 1] = "";
-    do {
-        struct buffer target = {0};
-        target_add(&target, "/v1/kv?keys_only=true&limit=1000&prefix=%s",
-                   args->operands[0] ? args->operands[0] : "");
-        if (*cursor) target_add(&target, "&cursor=%s", cursor);
-        bool done = client_send(client, &(struct request){.target = target_text(&target)}, response);
-        buffer_free(&target);
-        if (!done) return false;
-        json_array_extend(keys, json_object_get(response->json, "keys"));
-        snprintf(cursor, sizeof cursor, "%s", response_string(response, "cursor"));
-    } while (*cursor);
-    return true;
-}
-
 int list_command(int argc, char **argv)
 {
     static const struct usage usage = {
@@ -141,7 +121,8 @@ int list_command(int argc, char **argv)
         .operands = "[PREFIX]",
         .max_operands = 1,
         .json = true,
-        .text = "Lists the keys that start with PREFIX, or all keys, without their values."};
+        .text = "Lists the keys that start with PREFIX, or all keys, without their values.",
+        .options = {CLI_AT_OPTIONS}};
     static const struct column columns[] = {{"KEY", "key", COLUMN_TEXT},
                                             {"SIZE", "size", COLUMN_NUMBER},
                                             {"VERSION", "version", COLUMN_NUMBER},
@@ -150,17 +131,18 @@ int list_command(int argc, char **argv)
                                             {"ENDS IN", "expires_in_ms", COLUMN_DURATION},
                                             {0}};
     struct cli_args args;
-    struct response response = {0};
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
-    struct client *client = cli_client(&args);
-    if (!client) return EXIT_NO_RESPONSE;
+    struct key_pages pages = {.args = &args, .client = cli_client(&args), .keys_only = true};
+    if (!pages.client) return EXIT_NO_RESPONSE;
     json_t *keys = json_array();
-    code = list_all(&args, client, keys, &response) ? EXIT_DONE : cli_failed(&args, &response);
+    if (key_pages_open(&pages))
+        for (json_t *page; (page = key_pages_next(&pages));) json_array_extend(keys, page);
+    code = pages.complete ? EXIT_DONE : cli_failed(&args, &pages.response);
     if (code == EXIT_DONE && args.json) table_write_json(stdout, keys);
     if (code == EXIT_DONE && !args.json) table_write(stdout, columns, keys);
     json_decref(keys);
-    response_free(&response);
-    client_close(client);
+    response_free(&pages.response);
+    client_close(pages.client);
     return code;
 }

@@ -18,6 +18,8 @@ static const struct usage usage = {
             "prints a warning and continues with new changes.",
     .options = {{"since", "REVISION",
                  "Start with the first change after this revision (default: the current revision)", true},
+                {"since-time", "TIME",
+                 "Start with the first change after this time, e.g. 2026-12-24T08:00:00Z", true},
                 {"types", "TYPE,...",
                  "Print only events of these types, e.g. acquired,released (default: all types)", false},
                 {"initial", NULL, "Print the existing objects before the changes", true},
@@ -26,9 +28,10 @@ static const struct usage usage = {
 struct watch {
     const struct cli_args *args;
     char since[24];
-    bool initial;       /* the initial state has not been received completely */
-    bool history_lost;  /* the history no longer reaches back to `since` */
-    unsigned long left; /* events still to print; 0: unlimited */
+    const char *since_time; /* applies until the first revision is known */
+    bool initial;           /* the initial state has not been received completely */
+    bool history_lost;      /* the history no longer reaches back to `since` */
+    unsigned long left;     /* events still to print; 0: unlimited */
     bool done;
     uint64_t pause_ms; /* before the next reconnect */
     /* `printed` counts the events received so far of an incomplete revision. The node sends them again
@@ -86,6 +89,8 @@ static void read_once(struct watch *watch, struct client *client, struct respons
         buffer_add_text(&target, "&initial=true");
     else if (*watch->since)
         target_add(&target, "&since=%s", watch->since);
+    else if (watch->since_time)
+        target_add(&target, "&since_time=%s", watch->since_time);
     events_read(client, &(struct request){.target = target_text(&target)}, handle_event, watch, response);
     buffer_free(&target);
 }
@@ -106,6 +111,11 @@ int watch_command(int argc, char **argv)
             "--since and --initial cannot be combined, because the initial state is always the current one");
         return EXIT_USAGE;
     }
+    watch.since_time = cli_option(&args, "since-time");
+    if (watch.since_time && (watch.initial || since)) {
+        cli_message(&args, "--since-time cannot be combined with --since or --initial");
+        return EXIT_USAGE;
+    }
     snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
@@ -121,9 +131,11 @@ int watch_command(int argc, char **argv)
             break;
         if (watch.history_lost) {
             cli_message(&args,
-                        "the history since revision %s is no longer available, so some changes were missed; "
+                        "the history since %s%s is no longer available, so some changes were missed; "
                         "continuing with new changes",
-                        watch.since);
+                        *watch.since ? "revision " : "",
+                        *watch.since || !watch.since_time ? watch.since : watch.since_time);
+            watch.since_time = NULL;
             *watch.since = 0;
             watch.history_lost = false;
         }

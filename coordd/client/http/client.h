@@ -109,6 +109,8 @@ void client_pause(struct client *client, uint64_t until_ms);
 
 /* Appends to a request target. The only supported conversion is %s, whose argument is percent-encoded. */
 void target_add(struct buffer *target, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Appends any bytes, percent-encoded. */
+void target_add_bytes(struct buffer *target, struct slice bytes);
 /* Starts a query parameter by appending "?name=" or "&name=". */
 void target_parameter(struct buffer *target, const char *name);
 /* Returns the target as a C string, which is valid until the buffer changes. */

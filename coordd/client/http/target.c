@@ -4,10 +4,10 @@
 #include <ctype.h>
 #include <stdarg.h>
 
-static void add_encoded(struct buffer *target, const char *text)
+void target_add_bytes(struct buffer *target, struct slice bytes)
 {
-    for (const uint8_t *c = (const uint8_t *)text; *c; c++)
-        if (*c < 0x80 && (isalnum(*c) || strchr("-._~", *c)))
+    for (const uint8_t *c = bytes.data; bytes.size; c++, bytes.size--)
+        if (*c && *c < 0x80 && (isalnum(*c) || strchr("-._~", *c)))
             buffer_add_byte(target, *c);
         else
             buffer_printf(target, "%%%02X", *c);
@@ -22,7 +22,7 @@ void target_add(struct buffer *target, const char *format, ...)
             buffer_add_byte(target, (uint8_t)*c);
             continue;
         }
-        add_encoded(target, va_arg(arguments, const char *));
+        target_add_bytes(target, slice_text(va_arg(arguments, const char *)));
         c++;
     }
     va_end(arguments);

@@ -1,0 +1,63 @@
+/* coordd export: prints the keys of a prefix in the format of key_file.h. */
+#include "coordd/client/commands/key_file.h"
+#include "coordd/client/commands/key_pages.h"
+#include "coordd/client/table.h"
+#include "coordd/commands.h"
+
+#include <errno.h>
+#include <jansson.h>
+
+static const struct usage usage = {
+    .name = "export",
+    .operands = "[PREFIX]",
+    .max_operands = 1,
+    .text = "Prints the keys that start with PREFIX and their values as JSON Lines, all at one revision. "
+            "Without PREFIX, it prints all keys. Keys that you may not read are omitted.\n\n"
+            "The first and the last line describe the export, so that coordd import can reject an incomplete "
+            "one.",
+    .options = {CLI_AT_OPTIONS}};
+
+static void print_key(json_t *entry)
+{
+    static const char *const omitted[] = {"size", "revision", "create_revision", "version"};
+    for (size_t i = 0; i < sizeof omitted / sizeof *omitted; i++) json_object_del(entry, omitted[i]);
+    if (json_is_null(json_object_get(entry, "lease"))) {
+        json_object_del(entry, "lease");
+        json_object_del(entry, "expires_in_ms");
+    }
+    table_print_json(stdout, entry);
+    putchar('\n');
+}
+
+static int print_all(struct key_pages *pages)
+{
+    unsigned long long count = 0, revision = pages->revision;
+    printf("{\"coordd_export\":%d,\"revision\":%llu}\n", KEY_FILE_FORMAT, revision);
+    for (json_t *keys; !ferror(stdout) && (keys = key_pages_next(pages)); count += json_array_size(keys))
+        for (size_t i = 0; i < json_array_size(keys); i++) print_key(json_array_get(keys, i));
+    if (pages->complete) printf("{\"exported_keys\":%llu}\n", count);
+    if (fflush(stdout) || ferror(stdout)) {
+        cli_message(pages->args, "cannot write to standard output: %s; the export is incomplete",
+                    strerror(errno));
+        return EXIT_REJECTED;
+    }
+    if (!pages->complete) {
+        cli_message(pages->args, "the export is incomplete");
+        return cli_failed(pages->args, &pages->response);
+    }
+    if (!count) cli_message(pages->args, "no key has this prefix at revision %llu", revision);
+    return EXIT_DONE;
+}
+
+int export_command(int argc, char **argv)
+{
+    struct cli_args args;
+    int code;
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    struct key_pages pages = {.args = &args, .client = cli_client(&args)};
+    if (!pages.client) return EXIT_NO_RESPONSE;
+    code = key_pages_open(&pages) ? print_all(&pages) : cli_failed(&args, &pages.response);
+    response_free(&pages.response);
+    client_close(pages.client);
+    return code;
+}

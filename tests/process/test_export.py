@@ -1,0 +1,133 @@
+"""coordd export and import copy keys exactly, and notice input that is invalid or incomplete."""
+
+import base64
+import gzip
+import json
+import subprocess
+from urllib.parse import quote
+
+import pytest
+
+from tests.support.client import ended
+
+KEY_MAX, VALUE_MAX = 480, 1536 * 1024
+
+
+def path_of(key):
+    return "/v1/kv/" + quote(key, safe="")
+
+
+def raw(field):
+    return field.encode() if isinstance(field, str) else base64.b64decode(field["base64"])
+
+
+def keys_in(export):
+    return {raw(line["key"]): raw(line["value"]) for line in map(json.loads, export.splitlines()[1:-1])}
+
+
+def lines_of(keys):
+    return "".join(json.dumps({"key": {"base64": base64.b64encode(key).decode()}, "value": value.decode()}) + "\n"
+                   for key, value in keys.items()).encode()
+
+
+@pytest.fixture
+def export(client):
+    def run(*arguments):
+        code, out, error = ended(client("export", *arguments, text=False))
+        assert code == 0, error
+        return out
+    return run
+
+
+@pytest.fixture
+def load(client):
+    def run(data, *arguments, **options):
+        process = client("import", *arguments, stdin=subprocess.PIPE, text=False, **options)
+        out, error = process.communicate(data, timeout=120)
+        return process.returncode, out.decode(), error.decode()
+    return run
+
+
+def test_any_key_and_value_is_restored(node, client, export, tmp_path):
+    keys = {b"a\0b": bytes(range(256)), b"empty": b"", "é/😀\n".encode(): '"\\\r\n\x85\u2028'.encode(), b"..": b"\xfe" * VALUE_MAX,
+            b"\xff" * KEY_MAX: b"\1" * VALUE_MAX, b"\xff" * (KEY_MAX - 1): b"x" * VALUE_MAX, b"\1" * KEY_MAX: b"small"}
+    revision = max(node.request("PUT", path_of(key), value)[2]["revision"] for key, value in keys.items())
+    assert node.request("DELETE", "/v1/kv?from=%00")[2]["deleted"] == len(keys)
+    (tmp_path / "file").write_bytes(export("", "--at", revision))
+    assert ended(client("import", "file")) == (0, "imported 7 keys\n", "")
+    assert keys_in(export("")) == keys
+    assert len(keys_in(export("\udcff" * (KEY_MAX - 1)))) == 2
+
+
+def test_all_pages_have_one_revision_and_a_failure_is_noticed(node, client, load):
+    keys = {b"k/\xff%04d" % number: b"v" * 200 for number in range(2100)}
+    assert load(lines_of(keys)) == (0, "imported 2100 keys\n", "")
+    assert len(ended(client("list", "k/", "--json"))[1].splitlines()) == len(keys), "the cursor is not UTF-8"
+    with open("/dev/full", "wb") as full:
+        code, _, error = ended(client("export", "k/", stdout=full))
+    assert code == 1 and "No space left" in error
+    # A page is larger than a pipe's buffer, so both exports stop within their first page.
+    whole, broken = (client("export", "k/", text=False) for _ in range(2))
+    assert whole.stdout.peek(1) and broken.stdout.peek(1)
+    assert node.request("DELETE", "/v1/kv?prefix=k/")[0] == 200
+    assert keys_in(whole.stdout.read()) == keys
+    node.kill9()
+    part = broken.stdout.read()
+    assert broken.wait(120) == 3
+    assert "line 1001: the export is incomplete" in load(part)[2]
+
+
+def test_files_as_people_save_them(node, export, load):
+    keys = {"é".encode(): "€😀\u0a0d".encode(), b"b": b"2"}
+    assert load(lines_of({b"b": b"replaced"}) + lines_of(keys))[0] == 0
+    text = export("").decode()
+    for data in [*((mark + text.replace("\n", "\r\n")).encode(encoding)
+                   for mark in ("", "\ufeff") for encoding in ("utf-8", "utf-16-le", "utf-16-be")),
+                 text.replace("\n", "\r").encode(), ("\n" + text.replace("\n", " \n\t\n ")).encode(), text.strip().encode(),
+                 text.encode("utf-8-sig") * 2]:
+        assert node.request("DELETE", "/v1/kv?from=%00")[2]["deleted"] == 2
+        assert load(data)[0] == 0 and keys_in(export("")) == keys, data
+
+
+def test_bad_input_writes_nothing(export, load):
+    good = lines_of({b"%d" % number: b"v" for number in range(200)}).replace(b"\n", b"\r\n")
+    first = b'{"coordd_export":1}\n'
+    cases = [(good + line, "line 201: " + cause) for line, cause in [
+        (b'{"key":"a","val', "the line"), (b"[]", "an array"), (b'{"key":"a"}', "value is missing"),
+        (b'{"key":"a","value":null}', "value is missing"), (b'{"key":"","value":""}', "key is empty"),
+        (b'{"key":"a","value":1}', "value must be a string"), (b'{"key":{"base64":"?"},"value":""}', "key must be a string"),
+        (b'{"key":"a","value":"","ttl":"5s"}', 'unknown field "ttl"'), (b'{"key":"\xe9","value":""}', "byte 9 is not UTF-8"),
+        (b'{"key":"a","value":"","expires_in_ms":-1}', "expires_in_ms"), (b'{"coordd_export":2}', "coordd_export must be"),
+        (lines_of({b"k" * 4097: b""}), "key has"), (lines_of({b"k": b"v" * (VALUE_MAX + 1)}), "value has"),
+        (b"x" * 7 * VALUE_MAX, "the line is too long"), (b'{"exported_keys":200}', "the beginning")]]
+    for data, cause in [*cases, (b"", "empty"), (first + good, "incomplete"), (first + good + first, "incomplete"),
+                        (first + good + b'{"exported_keys":201}', "the file has 200"), (gzip.compress(good), "gunzip"),
+                        (good.decode().encode("utf-32"), "UTF-32"), (good.decode().encode("utf-16")[:-1], "within a UTF-16"),
+                        (b"\xff\xfe\x00\xd8{\0", "surrogate")]:
+        code, out, error = load(data)
+        assert (code, out) == (2, "") and cause in error, (cause, error)
+    assert "cannot read missing" in load(b"", "missing")[2]
+    assert "set TMPDIR" in load(good, environment={"TMPDIR": "missing"})[2]
+    assert not keys_in(export(""))
+
+
+@pytest.mark.parametrize("size", [1, VALUE_MAX])
+def test_a_key_with_a_lease_never_becomes_permanent_or_loses_its_lease(node, export, load, size):
+    put = {key: node.request("PUT", f"/v1/kv/{key}?ttl=1h", "v" * size)[2] for key in ("ended", "kept", "restored")}
+    node.request("DELETE", "/v1/kv/ended")
+    data = export("", "--at", put["restored"]["revision"])
+    node.request("DELETE", "/v1/kv/restored")
+    code, out, error = load(data)
+    assert (code, out) == (0, "imported 1 key\n") and "1 existing key" in error and "1 key whose lease had ended" in error
+    kept, restored = node.request("GET", "/v1/kv?keys_only=true")[2]["keys"]
+    assert kept["lease"] == put["kept"]["lease"] and 3_000_000 < restored["expires_in_ms"] <= 3_600_000
+
+
+def test_a_rejected_import_names_the_line_and_can_be_repeated(node, export, load):
+    keys = {b"%d" % number: b"v" for number in range(130)}
+    assert node.request("PUT", "/v1/guards/129?lock=deploy")[0] == 201
+    code, out, error = load(lines_of(keys))
+    assert (code, out) == (1, "imported 128 keys\n") and "line 130" in error and "--fence" in error
+    token = node.request("POST", "/v1/locks/deploy/acquire?ttl=10m")[2]["token"]
+    assert load(lines_of(keys), "--fence", f"deploy:{token}")[0] == 0
+    assert keys_in(export("")) == keys
