@@ -422,6 +422,15 @@ def test_watches(everyone):
         assert keys_of(watch.next("batch")) == ["b", "c"]
         watch.cancel()
 
+    def starts_at_a_time_and_resumes_at_its_revision(t):
+        since, _ = put(t, "a"), put(t, "b")
+        relay = t.relay(first(stream(*({"revision": since, "more": False, "type": kind} for kind in ("bookmark", "end")))))
+        watch = t.client([relay.url]).send("watch", prefix=f"/kv/{t.name}/", since_time="2020-01-01T00:00:00Z", initial=True)
+        batch = watch.next("batch")
+        assert keys_of(batch) == ["b"] and not batch["reset"]
+        assert len(relay.matching("since_time=2020-01-01T00")) == 1 and not relay.matching("initial")
+        watch.cancel()
+
     def reset(fault, initial):
         def case(t):
             since = put(t, "a")
@@ -439,7 +448,7 @@ def test_watches(everyone):
         t.c.send("watch", prefix="/v1/locks/").error("refused")
 
     faults = response(410, "revision_gone"), stream({"revision": 1, "more": False, "type": "reset"})
-    everyone(moves_to_another_node, drops_an_incomplete_revision, is_rejected,
+    everyone(moves_to_another_node, drops_an_incomplete_revision, starts_at_a_time_and_resumes_at_its_revision, is_rejected,
              *(reset(fault, initial) for fault in faults for initial in (False, True)))
 
 

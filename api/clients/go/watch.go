@@ -23,6 +23,8 @@ type WatchOptions struct {
 	Types   []string // Deliver only these event types.
 	Initial bool     // Start with a snapshot, and deliver another one after each reset.
 	Since   *int64   // Start after this revision (default: the current one).
+
+	SinceTime time.Time // Start after this time instead of a revision.
 }
 
 // An Event is one change of one object.
@@ -54,7 +56,7 @@ type Batch struct {
 func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Batch) error) error {
 	ctx, unbind := c.bind(ctx)
 	defer unbind()
-	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil}
+	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil && options.SinceTime.IsZero()}
 	for ctx.Err() == nil {
 		node := c.current.Load()
 		failed, err := w.stream(ctx, node)
@@ -86,7 +88,8 @@ type watch struct {
 // stream follows one node. It returns the reason to reconnect, or the error that ends the watch.
 func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error) {
 	r := requestFor(watchOperation, withoutZeros(api.Args{
-		"prefix": w.Prefix, "path": w.Path, "types": w.Types, "since": w.Since, "initial": w.Initial && w.Since == nil,
+		"prefix": w.Prefix, "path": w.Path, "types": w.Types, "since": w.Since, "since_time": w.SinceTime,
+		"initial": w.Initial && w.Since == nil && w.SinceTime.IsZero(),
 	}))
 	encoded, err := r.encode(node, w.client.credentials.token(), 0)
 	if err != nil {
@@ -110,7 +113,7 @@ func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error)
 	}
 	failed, err := interpret(r, readOutcome(response))
 	if refusal(err).Code == "revision_gone" {
-		w.Since, w.reset = nil, true
+		w.Since, w.SinceTime, w.reset = nil, time.Time{}, true
 		return &setback{cause: err.Error(), stay: true}, nil
 	}
 	return either(failed, &setback{cause: response.Status}), err
@@ -153,7 +156,7 @@ func (w *watch) read(ctx context.Context, lines *bufio.Reader) error {
 				continue
 			}
 		case line.Type == "reset":
-			w.Since, w.reset = nil, true
+			w.Since, w.SinceTime, w.reset = nil, time.Time{}, true
 			return nil
 		case line.Type == "end":
 			return nil
@@ -161,7 +164,7 @@ func (w *watch) read(ctx context.Context, lines *bufio.Reader) error {
 			continue
 		}
 		if w.Since == nil || *w.Since < line.Revision {
-			w.Since = &line.Revision
+			w.Since, w.SinceTime = &line.Revision, time.Time{}
 		}
 		if len(events) > 0 || w.reset {
 			if err := w.apply(Batch{line.Revision, events, w.reset}); err != nil {

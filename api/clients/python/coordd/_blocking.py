@@ -8,6 +8,7 @@ import threading
 import weakref
 from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from . import _flows as flows
@@ -350,11 +351,11 @@ class Client(BlockingCalls):
             raise lost
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
-              initial: bool = False, since: int | None = None,
+              initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,
               stop: threading.Event | None = None) -> Generator[Batch, None, None]:
         """Yields one revision at a time, without gaps or repeats, until `stop` is set."""
         engine = self._engine
-        batches = engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since))
+        batches = engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since, since_time))
 
         async def next_batch() -> Batch:
             return await anext(batches)

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 from ._wire import Json, Request, from_bytes_field, text_of
@@ -35,21 +36,22 @@ class Batch:
 
 class Position:
     def __init__(self, prefix: str | None, path: str | None, types: Sequence[str] | None, initial: bool,
-                 since: int | None) -> None:
+                 since: int | None, since_time: str | int | datetime | None) -> None:
         self._selection: Json = {"prefix": prefix, "path": path, "types": types}
         self._initial, self._revision = initial, since
-        self._reset = initial and since is None
+        self._time = since_time.isoformat() if isinstance(since_time, datetime) else since_time
+        self._reset = initial and since is None and since_time is None
         self._events: list[Event] = []
         self.stream_ended = False
 
     def request(self) -> Request:
         """Starts a new stream. The events of an incomplete revision are dropped, because the stream repeats them."""
         self._events, self.stream_ended = [], False
-        initial = self._initial and self._revision is None
-        return Request("watch", self._selection | {"since": self._revision, "initial": initial or None})
+        initial = self._initial and self._revision is None and self._time is None
+        return Request("watch", self._selection | {"since": self._revision, "since_time": self._time, "initial": initial or None})
 
     def history_gone(self) -> None:
-        self._revision, self._reset, self.stream_ended = None, True, True
+        self._revision, self._time, self._reset, self.stream_ended = None, None, True, True
 
     def feed(self, line: bytes | bytearray) -> Batch | None:
         event = json.loads(line)
@@ -62,7 +64,7 @@ class Position:
                 self.history_gone()
             self.stream_ended |= event["type"] == "end"
             return None
-        self._revision = max(event["revision"], self._revision or 0)
+        self._revision, self._time = max(event["revision"], self._revision or 0), None
         batch = Batch(event["revision"], self._events, self._reset) if self._events or self._reset else None
         self._events, self._reset = [], False
         return batch

@@ -4,6 +4,7 @@ import asyncio
 import functools
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from . import _flows as flows
@@ -273,9 +274,11 @@ class Client(AsyncCalls):
             raise lost
 
     async def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
-                    initial: bool = False, since: int | None = None) -> AsyncGenerator[Batch, None]:
+                    initial: bool = False, since: int | None = None,
+                    since_time: str | int | datetime | None = None) -> AsyncGenerator[Batch, None]:
         """Yields one revision at a time, without gaps or repeats."""
-        async with aclosing(self._engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since))) as batches:
+        position = Position(prefix, path, types, initial, since, since_time)
+        async with aclosing(self._engine.streams.watch(self._nodes, position)) as batches:
             async for batch in batches:
                 yield batch
 

@@ -129,6 +129,8 @@ export type WatchOptions = Options<{
   initial: boolean;
   /** Starts after this revision. */
   since: number;
+  /** Starts after this time instead of a revision. */
+  sinceTime: string | number | Date;
   /** Ends the loop. */
   signal: AbortSignal;
 }>;

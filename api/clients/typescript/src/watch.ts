@@ -38,24 +38,26 @@ class Position {
   /** The number of streams that have ended since the last line arrived. */
   failures = 0;
   #revision: number | undefined;
+  #time: string | number | undefined;
   #reset: boolean;
   #events: WatchEvent[] = [];
 
   constructor(private readonly options: Omit<WatchOptions, "signal">) {
     this.#revision = options.since;
-    this.#reset = !!options.initial && options.since === undefined;
+    this.#time = options.sinceTime instanceof Date ? options.sinceTime.toISOString() : options.sinceTime;
+    this.#reset = !!options.initial && options.since === undefined && this.#time === undefined;
   }
 
   /** Starts a new stream. The events of an incomplete revision are dropped, because the stream repeats them. */
   request(): Request {
     this.#events = [];
     this.streamEnded = false;
-    const initial = (this.options.initial && this.#revision === undefined) || undefined;
-    return new Request("watch", { ...this.options, since: this.#revision, initial });
+    const initial = (this.options.initial && this.#revision === undefined && this.#time === undefined) || undefined;
+    return new Request("watch", { ...this.options, since: this.#revision, sinceTime: undefined, since_time: this.#time, initial });
   }
 
   historyGone(): void {
-    this.#revision = undefined;
+    this.#revision = this.#time = undefined;
     this.#reset = this.streamEnded = true;
   }
 
@@ -71,6 +73,7 @@ class Position {
     }
     const batch = { revision: line.revision, events: this.#events, reset: this.#reset };
     this.#revision = Math.max(line.revision, this.#revision ?? 0);
+    this.#time = undefined;
     this.#events = [];
     this.#reset = false;
     return batch.events.length || batch.reset ? batch : undefined;

@@ -50,7 +50,8 @@ type command struct {
 	Load                                         float64
 	Rejoin                                       *bool
 	Since                                        *int64
-	IfMatch                                      *int64 `json:"if_match"`
+	SinceTime                                    time.Time `json:"since_time"`
+	IfMatch                                      *int64    `json:"if_match"`
 	Any, Initial, Preempt, Reverse               bool
 	AskToYield                                   bool `json:"ask_to_yield"`
 	Value, Payload                               any
@@ -238,7 +239,7 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 		options := coordd.WorkOptions{Concurrency: c.Concurrency, TTL: ttl, Grace: waitOf(c.Grace)}
 		return nil, coordd.Work(c.ctx, client, c.Queue, options, c.handle)
 	case "watch":
-		options := coordd.WatchOptions{Prefix: c.Prefix, Path: c.Path, Initial: c.Initial, Since: c.Since}
+		options := coordd.WatchOptions{Prefix: c.Prefix, Path: c.Path, Initial: c.Initial, Since: c.Since, SinceTime: c.SinceTime}
 		return nil, client.Watch(c.ctx, options, c.emitBatch)
 	case "get":
 		entry, found, err := client.Get(c.ctx, c.Key)
