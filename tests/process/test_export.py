@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.client import ended
 
-KEY_MAX, VALUE_MAX = 480, 1536 * 1024
+KEY_MAX, VALUE_MAX = 4096, 1536 * 1024
 
 
 def path_of(key):
@@ -98,7 +98,7 @@ def test_bad_input_writes_nothing(export, load):
         (b'{"key":"a","value":1}', "value must be a string"), (b'{"key":{"base64":"?"},"value":""}', "key must be a string"),
         (b'{"key":"a","value":"","ttl":"5s"}', 'unknown field "ttl"'), (b'{"key":"\xe9","value":""}', "byte 9 is not UTF-8"),
         (b'{"key":"a","value":"","expires_in_ms":-1}', "expires_in_ms"), (b'{"coordd_export":2}', "coordd_export must be"),
-        (lines_of({b"k" * 4097: b""}), "key has"), (lines_of({b"k": b"v" * (VALUE_MAX + 1)}), "value has"),
+        (lines_of({b"k" * (KEY_MAX + 1): b""}), "key has"), (lines_of({b"k": b"v" * (VALUE_MAX + 1)}), "value has"),
         (b"x" * 7 * VALUE_MAX, "the line is too long"), (b'{"exported_keys":200}', "the beginning")]]
     for data, cause in [*cases, (b"", "empty"), (first + good, "incomplete"), (first + good + first, "incomplete"),
                         (first + good + b'{"exported_keys":201}', "the file has 200"), (gzip.compress(good), "gunzip"),
