@@ -8,6 +8,7 @@
 #include "coord/legacy/details.h"
 #include "coord/codec/number_text.h"
 #include "coord/journal/journal_rows.h"
+#include "coord/wall_time.h"
 #include "coord/watch/watch.h"
 
 enum {
@@ -143,7 +144,7 @@ static void note(struct apply *apply, const void *arguments)
 /* --- reading --- */
 
 struct list_args {
-    uint64_t since, kind, limit, wait_ms;
+    uint64_t since, since_time_ms, kind, limit, wait_ms;
     struct slice cursor;
 };
 static const struct field list_args_fields[] = {
@@ -155,6 +156,8 @@ static const struct field list_args_fields[] = {
     FIELD(4, TEXT, list_args, cursor, "cursor", .max = 20, .about = "The cursor from the previous page."),
     FIELD(5, DURATION, list_args, wait_ms, "wait", .max = 600000,
           .about = "How long to wait for an event after the revision in since."),
+    FIELD(6, TIME, list_args, since_time_ms, "since_time", .flags = FIELD_WALL_TIME, .min = 1, .level = 6,
+          .about = "Like `since`, but with a time."),
 };
 static const struct record list_args_record = RECORD("journal_list_args", list_args, list_args_fields);
 
@@ -199,6 +202,8 @@ static uint64_t read_older(struct apply *apply, const struct list_args *args, st
         reader->next[newest] = journal_number_before(apply->rows, newest, number);
         journal_load(apply, newest, number, entry);
         if (entry->revision <= args->since) return 0;
+        if (args->since_time_ms && entry->time_ms + wall_time_ahead_ms(apply->rows) <= args->since_time_ms)
+            return 0;
         if (!args->kind || entry->kind == args->kind) return number;
     }
 }
@@ -214,6 +219,10 @@ static void list(struct apply *apply, const void *arguments)
                                                "cursor is invalid; use the cursor from the previous page")));
         return;
     }
+    if (args->since && args->since_time_ms) {
+        apply_invalid(apply, SLICE("since and since_time cannot be combined; set only one of them"));
+        return;
+    }
     *journal = (struct journal){{events, 0}, {0}, apply->index};
     struct reader reader = reader_before(apply, args, number);
     for (size_t bytes = 0; (number = read_older(apply, args, &reader, &next)); bytes += next.arguments.size) {
@@ -224,7 +233,7 @@ static void list(struct apply *apply, const void *arguments)
         events[journal->events.count++] = next;
         last = number;
     }
-    bool changed = journal->events.count || !args->since || args->cursor.size;
+    bool changed = journal->events.count || (!args->since && !args->since_time_ms) || args->cursor.size;
     apply_answer(apply, changed ? OUTCOME_OK : OUTCOME_UNCHANGED, &journal_record, journal);
 }
 

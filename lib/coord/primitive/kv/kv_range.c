@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/budget.h"
+#include "coord/primitive/kv/kv_time.h"
 #include "coord/txn/txn.h"
 
 enum {
@@ -87,6 +88,7 @@ static const struct field args_fields[] = {
           .about = "Omit the keys that were created at a higher revision."),
     FIELD(15, BOOL, kv_range_args, continued, "continued", .flags = FIELD_HIDDEN),
     FIELD(16, BOOL, kv_range_args, skip_count, "skip_count", .flags = FIELD_HIDDEN),
+    KV_AT_TIME_FIELD(17, kv_range_args),
 };
 const struct record kv_range_args_record = RECORD("kv_range", kv_range_args, args_fields);
 
@@ -260,7 +262,7 @@ static void read_range(struct apply *apply, struct selection *selection, struct 
 /* The entry of a command is not complete, so its own revision is still in the future. */
 static bool is_readable(struct apply *apply, const struct kv_range_args *args)
 {
-    if (!args->at) return true;
+    if (!args->at || args->at_time_ms) return true;
     uint64_t floor = events_floor(apply->rows), mark = args->continued ? 0 : kv_compaction_mark(apply->rows);
     bool in_entry = apply->in_txn && !apply->reads_only;
     return kv_revision_within(apply, args->at, mark > floor ? mark : floor, apply->index - in_entry);
@@ -272,6 +274,12 @@ void kv_range(struct apply *apply, const void *arguments)
     if (args->key.size && (args->prefix.size || args->from.size || args->to.size)) {
         apply_invalid(apply, SLICE("set either key, or a range with prefix, from and to, but not both"));
         return;
+    }
+    struct kv_range_args resolved;
+    if (args->at_time_ms) {
+        resolved = *args;
+        if (!kv_resolve_time(apply, args->at_time_ms, &resolved.at)) return;
+        args = &resolved;
     }
     if (!is_readable(apply, args)) return;
     uint64_t at = args->at ? args->at : KV_NEWEST;

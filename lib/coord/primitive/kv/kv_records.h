@@ -102,7 +102,7 @@ struct kv_compare_args {
 enum kv_order { KV_ORDER_KEY = 1, KV_ORDER_VERSION, KV_ORDER_CREATE, KV_ORDER_REVISION, KV_ORDER_VALUE };
 struct kv_range_args {
     struct slice key, prefix, from, to;
-    uint64_t at, limit, order;
+    uint64_t at, at_time_ms, limit, order;
     uint64_t min_revision, max_revision, min_create_revision, max_create_revision;
     bool descending, keys_only, count_only;
     bool continued;  /* An earlier part was read at `at`, so a compaction since then does not apply. */
