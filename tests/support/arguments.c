@@ -100,6 +100,9 @@ static bool draw_field(struct drawing *drawing, struct setting *setting, const s
     case FIELD_DURATION:
         return draw_number(drawing, setting, field);
     case FIELD_TIME:
+        if (strcmp(field->name, "at_time") == 0 && drawing->time_ms > DURATION_MS) /* mostly in the past */
+            return setting_uint(setting, field,
+                                drawing->time_ms + DURATION_MS / 4 - drawing->draw(DURATION_MS));
         return setting_uint(setting, field, drawing->time_ms + drawing->draw(DURATION_MS));
     case FIELD_LEASE:
         return setting_text(setting, field, draw_lease(drawing, setting->record, field));

@@ -451,6 +451,7 @@ void judge_unchanged(const struct call *call, uint64_t since)
     struct watch_request request = {0};
     struct event *events;
     bool polled = call->request.since_given && call->response.outcome == OUTCOME_UNCHANGED &&
+                  !record_number(call->request.operation->args, call->request.args, "at_time") &&
                   !record_number(call->request.operation->args, call->request.args,
                                  "at"); /* what was does not change */
     if (!polled || call->response.revision != judge.count || since < events_floor(judge.rows)) return;

@@ -240,7 +240,8 @@ static void judge_answer(struct connection *connection, const struct call *call)
 {
     connection->known = false;
     note_outcome(call);
-    if (is_denial(call->response.outcome)) {
+    bool future_time = call->response.outcome == OUTCOME_REVISION_AHEAD && !call->response.shape;
+    if (is_denial(call->response.outcome) || future_time) {
         if (call->request.operation->kind == OPERATION_COMMAND) judge_denied(call->number);
         return;
     }
