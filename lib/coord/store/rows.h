@@ -5,7 +5,7 @@
  *
  * Keys have 1 to ROW_KEY_MAX bytes, of which the first is the row's kind (key.h). Values have at most 2 MiB.
  * Returned slices stay valid until the next put or delete on the same store, or until a commit of the store
- * begins or ends. */
+ * begins or ends. The values of key versions have a shorter lifetime (packed_rows.h). */
 #ifndef COORDD_COORD_STORE_ROWS_H
 #define COORDD_COORD_STORE_ROWS_H
 

@@ -84,10 +84,13 @@ struct kv_space {
 /* --- kv_row.c ---
  *
  * The value of a loaded version points into the rows, so it is valid only until the next write to the
- * rows. */
+ * rows, and only for the last few versions that were loaded (coord/store/packed_rows.h). */
 /* Loads the newest version of a key, even if that version is a deletion. */
 bool kv_newest(struct apply *apply, struct slice key, struct kv_version *version);
 bool kv_version_of(struct apply *apply, struct slice key, uint64_t revision, struct kv_version *version);
+/* Like kv_version_of, but cheap for a large value, because `value` may stay empty. */
+bool kv_facts_of(struct apply *apply, struct slice key, uint64_t revision, struct kv_version *version);
+extern const struct record kv_facts_record; /* a kv_version without its value */
 /* Loads the version that was current after the log entry `at`, or the current version for KV_NEWEST.
  * Returns false if the key did not exist then. `at` must have passed kv_readable. */
 bool kv_at(struct apply *apply, struct slice key, uint64_t at, struct kv_version *version);

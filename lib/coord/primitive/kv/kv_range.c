@@ -226,7 +226,10 @@ static uint64_t consider(struct apply *apply, struct selection *selection, struc
     if (args->order == KV_ORDER_VALUE) {
         struct kv_version with_value;
         CHECK(kv_version_of(apply, key, version->revision, &with_value));
-        item.value = arena_copy(apply->arena, with_value.value); /* The cost bounds these copies. */
+        item.value = with_value.value;
+        /* Later reads invalidate the value (store/packed_rows.h). The cost bounds these copies. */
+        if (!is_full(selection) || kv_range_precedes(args, &item, selection->items))
+            item.value = arena_copy(apply->arena, item.value);
         cost += 1 + item.size / SORTED_BYTES;
     }
     select_item(selection, &item);

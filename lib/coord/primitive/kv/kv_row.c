@@ -25,8 +25,8 @@ static const struct field version_fields[] = {
 static const struct record version_record = RECORD("kv_version", kv_version, version_fields);
 /* All fields but the last, and that. */
 enum { FACTS = sizeof version_fields / sizeof *version_fields - 1 };
-static const struct record facts_record = {"kv_facts", sizeof(struct kv_version), version_fields, FACTS},
-                           value_record = {"kv_value", sizeof(struct kv_version), version_fields + FACTS, 1};
+const struct record kv_facts_record = {"kv_facts", sizeof(struct kv_version), version_fields, FACTS};
+static const struct record value_record = {"kv_value", sizeof(struct kv_version), version_fields + FACTS, 1};
 
 static const struct field space_fields[] = {
     FIELD(1, UINT, kv_space, space_revision, "space_revision"),
@@ -79,7 +79,7 @@ static bool back_to(struct apply *apply, struct slice key, uint64_t at, struct k
     while (version->revision > at) {
         uint64_t next = version->jump > at ? version->jump : version->before;
         if (!next) return false;
-        CHECK(kv_version_of(apply, key, next, version));
+        CHECK(kv_facts_of(apply, key, next, version));
     }
     return !version->deleted;
 }
@@ -116,7 +116,7 @@ static void put_both(struct apply *apply, struct slice key, const struct kv_vers
     uint8_t room[512];
     struct buffer row = BUFFER_ON(room);
     CHECK(apply->level);
-    record_encode_at(&facts_record, version, apply->level, &row);
+    record_encode_at(&kv_facts_record, version, apply->level, &row);
     size_t facts = row.size;
     record_encode_at(&value_record, version, apply->level, &row);
     rows_put(apply->rows, version_key(&at, key, version->revision), buffer_slice(&row));
@@ -157,7 +157,7 @@ static void link_back(struct apply *apply, struct slice key, const struct kv_ver
     made->before = made->jump = old->revision;
     made->jump_height = old->height;
     made->height = old->height + 1;
-    if (!old->jump || !kv_version_of(apply, key, old->jump, &far)) return;
+    if (!old->jump || !kv_facts_of(apply, key, old->jump, &far)) return;
     if (old->height - old->jump_height != old->jump_height - far.jump_height) return;
     made->jump = far.jump;
     made->jump_height = far.jump_height;
