@@ -2,7 +2,6 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
-#include "base/memory.h"
 #include "coord/budget.h"
 #include "coord/primitive/kv/kv_time.h"
 #include "coord/txn/txn.h"
@@ -106,9 +105,8 @@ const struct record kv_range_record = RECORD("kv_range_result", kv_range_result,
 
 /* --- selecting the first keys of an order --- */
 
-/* In the order of keys the items arrive sorted. In any other order they form a heap whose root is the last one, so
- * that a limit bounds the memory. Their keys point into the rows. They have values only if they are sorted by
- * value, and those are copies, because a value in the rows may not outlive the next read. */
+/* The items point into the rows. In the order of keys they arrive sorted. In any other order they form a heap
+ * whose root is the last one, so that a limit bounds the memory. */
 struct selection {
     const struct kv_range_args *args;
     struct buffer memory;
@@ -148,34 +146,18 @@ static bool is_full(const struct selection *selection)
     return selection->args->limit && selection->count == selection->args->limit;
 }
 
-static struct kv_item with_own_value(struct kv_item item)
-{
-    size_t size = item.value.size;
-    item.value.data = size ? memcpy(memory_resize(NULL, size), item.value.data, size) : NULL;
-    return item;
-}
-
-static void free_selection(struct selection *selection)
-{
-    for (size_t i = 0; selection->args->order == KV_ORDER_VALUE && i < selection->count; i++)
-        free((void *)selection->items[i].value.data);
-    buffer_free(&selection->memory);
-}
-
 static void select_item(struct selection *selection, const struct kv_item *item)
 {
     const struct kv_range_args *args = selection->args;
     if (!is_full(selection)) {
-        struct kv_item copy = with_own_value(*item);
-        buffer_add(&selection->memory, &copy, sizeof copy);
+        buffer_add_slice(&selection->memory, slice_of(item, sizeof *item));
         selection->items = (void *)selection->memory.data;
         selection->count++;
         if (args->order != KV_ORDER_KEY) sift_up(selection);
     } else if (args->order != KV_ORDER_KEY && kv_range_precedes(args, item, selection->items)) {
         selection->key_bytes -= ITEM_BYTES + selection->items->key.size;
         if (!args->keys_only) selection->value_bytes -= selection->items->size;
-        free((void *)selection->items->value.data);
-        *selection->items = with_own_value(*item);
+        *selection->items = *item;
         sift_down(selection, selection->count);
     } else {
         return;
@@ -307,7 +289,7 @@ void kv_range(struct apply *apply, const void *arguments)
             apply->continues_at = result->revision;
         apply_answer(apply, OUTCOME_OK, &kv_range_record, result);
     }
-    free_selection(&selection);
+    buffer_free(&selection.memory);
 }
 
 /* --- the compaction mark --- */
