@@ -102,6 +102,8 @@ static void add_counts(struct reading *reading, const struct kv_range_result *pa
     if (reading->counted) return;
     reading->count += part->count;
     reading->matched += part->matched;
+    reading->counted = part->counted;
+    reading->next.skip_count |= part->counted;
 }
 
 /* --- reading --- */

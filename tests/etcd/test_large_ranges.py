@@ -208,3 +208,18 @@ def test_a_revocation_and_a_shutdown_leave_responses_incomplete(own_node, tmp_pa
             with pytest.raises((http.client.IncompleteRead, ConnectionError)):
                 response.read()
     assert node.process.wait(60) == 0
+
+
+def test_a_slow_response_keeps_its_revision_in_a_short_history(own_node):
+    node = own_node()
+    until(lambda: node.request("PUT", "/v1/cluster/history?keep=0s")[0] == 200, "the history is short")
+    with node.grpc() as client, h2.Connection(node.etcd_port, window=WINDOW) as raw:
+        kvs = fill(client, [MIB // 2] * 32)
+        stream = begin(raw, sort_target="VERSION")
+        for step in range(1, 65):
+            client.put(b"b", bytes(3 * MIB // 2))
+            raw.send(h2.frame(h2.WINDOW_UPDATE, 0, stream, h2.number(MIB // 5)))
+            raw.read_until(lambda: len(raw.responses[stream].body) > step * (MIB // 5) or raw.responses[stream].status)
+        code, responses = read_rest(raw, stream)
+        assert code == "OK"
+        check(responses[0], kvs)

@@ -3,12 +3,14 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
+#include "coord/primitive/kv/kv_count.h"
 #include "coord/primitive/kv/kv_time.h"
 #include "coord/txn/txn.h"
 
 enum {
     PART_BYTES = 2 * 1024 * 1024, /* A part ends when its items have this size. */
     ITEM_BYTES = 16,              /* about the encoded size of an item without its key and value */
+    COUNTED_BY_SCAN = 8,          /* Inspecting this many keys costs less than using the count index. */
     SORTED_BYTES = 256            /* Sorting by this many bytes of a value costs as much as one row. */
 };
 
@@ -100,12 +102,13 @@ static const struct field result_fields[] = {
     FIELD(4, UINT, kv_range_result, revision, "revision", .about = "Revision of the state that was read."),
     FIELD(5, UINT, kv_range_result, matched, "matched", .flags = FIELD_HIDDEN),
     FIELD(6, BYTES, kv_range_result, cursor, "last", .flags = FIELD_HIDDEN),
+    FIELD(7, BOOL, kv_range_result, counted, "counted", .flags = FIELD_HIDDEN, .level = 6),
 };
 const struct record kv_range_record = RECORD("kv_range_result", kv_range_result, result_fields);
 
 /* --- selecting the first keys of an order --- */
 
-/* The items point into the rows. In the order of keys they arrive sorted. In any other order they form a heap
+/* The keys point into the rows. In the order of keys the items arrive sorted. In any other order they form a heap
  * whose root is the last one, so that a limit bounds the memory. */
 struct selection {
     const struct kv_range_args *args;
@@ -228,10 +231,26 @@ static bool must_stop(const struct apply *apply, const struct selection *selecti
     return selection->key_bytes + selection->value_bytes >= PART_BYTES;
 }
 
+/* Adds the keys that the scan has not reached from the count index, which exists only from level 6. Returns false if
+ * they must be inspected. */
+static bool count_rest(struct apply *apply, const struct kv_range_args *args, const struct kv_scan *scan,
+                       struct kv_range_result *result)
+{
+    uint64_t rest;
+    if (args->skip_count || (args->order != KV_ORDER_KEY && !args->count_only) || args->min_revision ||
+        args->max_revision || args->min_create_revision || args->max_create_revision ||
+        !kv_count(apply, scan, &rest))
+        return false;
+    result->matched = result->count += rest;
+    return true;
+}
+
 static void read_range(struct apply *apply, struct selection *selection, struct kv_range_result *result,
                        uint64_t at)
 {
     const struct kv_range_args *args = selection->args;
+    /* A scan of the current state need not look for deleted keys. */
+    if (args->continued && at >= kv_space(apply).revision) at = KV_NEWEST;
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at);
     uint64_t looks = apply->in_txn ? BUDGET_ROWS + 1 : KV_LIST_LOOKS;
     struct kv_version version;
@@ -239,9 +258,13 @@ static void read_range(struct apply *apply, struct selection *selection, struct 
     if (kv_range_descends(args)) kv_scan_reverse(apply->arena, &scan);
     while (kv_scan_next(apply, &scan, &looks, &key, &version)) {
         uint64_t cost = consider(apply, selection, result, scan.found, &version);
+        if (result->count == selection->count + COUNTED_BY_SCAN && count_rest(apply, args, &scan, result))
+            return;
         looks = cost >= looks || must_stop(apply, selection) ? 0 : looks - cost;
     }
-    if (!looks) result->cursor = arena_copy(apply->arena, kv_scan_last(&scan));
+    if (looks) return;
+    result->cursor = arena_copy(apply->arena, kv_scan_last(&scan));
+    result->counted = !apply->in_txn && count_rest(apply, args, &scan, result);
 }
 
 /* The entry of a command is not complete, so its own revision is still in the future. */
@@ -285,7 +308,7 @@ void kv_range(struct apply *apply, const void *arguments)
         result->keys = selected_items(apply, &selection);
         result->more = !args->count_only && result->matched > result->keys.count;
         result->revision = args->at ? args->at : apply->index;
-        if (result->cursor.size || (result->more && args->order == KV_ORDER_KEY))
+        if (args->continued || result->cursor.size || (result->more && args->order == KV_ORDER_KEY))
             apply->continues_at = result->revision;
         apply_answer(apply, OUTCOME_OK, &kv_range_record, result);
     }
