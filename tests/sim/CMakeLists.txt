@@ -5,7 +5,7 @@ file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${C
 set(kept_sources backup ballast frame next_state raftlog raftlog_open force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)
 list(TRANSFORM kept_sources PREPEND ${CMAKE_SOURCE_DIR}/storage/)
 list(TRANSFORM kept_sources APPEND .c)
-list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c)
+list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c)
 file(GLOB figure_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/api/metrics/*_metrics.c)
 list(APPEND node_sources ${figure_sources})
 foreach(source call/stream call/encoder call/release etcd/messages etcd/protobuf etcd/schema etcd/watch_frame metrics/figures metrics/busiest metrics/disk)
@@ -17,6 +17,8 @@ list(TRANSFORM shared_sources PREPEND ${CMAKE_SOURCE_DIR}/tests/support/)
 list(TRANSFORM shared_sources APPEND .c)
 add_executable(sim ${sim_sources} ${node_sources} ${kept_sources} ${shared_sources})
 target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_BYTES_MAX=600 APPLY_ENTRIES=2 READS_PER_TURN=2 ADMISSION_WINDOW_US=600 INCARNATION_MS=10000 ROWS_HELD_MAX=4000)
+set_source_files_properties(${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c
+  PROPERTIES COMPILE_DEFINITIONS "KV_BUCKET_KEYS=1;KV_TIER_FACTOR=6")
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib)
 target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c

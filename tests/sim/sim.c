@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/level.h"
+#include "tests/sim/world/short_history.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -264,6 +265,7 @@ static void turn(struct sim_node *sim)
     int how = setjmp(sim->death);
     if (how == DEATH_NONE) {
         if (!node_turn(sim->node)) sim_fail("%s stopped by itself", sim->name);
+        short_history_step(sim);
         judge_node(sim);
         sim->busy_until_ms = sim_local_ms(sim) + (draw(3) == 0);
         sim->lag_ms = 0;
