@@ -6,7 +6,7 @@
 
 enum {
     BLOCK_FORM = 2,
-    BLOCK_BYTES = 1920 /* With their headers, two such blocks fill a page of 4 KiB. */
+    BLOCK_BYTES = 1250 /* With their headers, three such blocks fill a page of 4 KiB. */
 };
 
 static struct slice set_key(struct key *key, uint64_t index, uint64_t part, bool block)
