@@ -111,6 +111,7 @@ static bool has_memory_for(const struct dispatcher *dispatcher, const struct cal
 {
     const struct capacity *capacity = dispatcher->shared->capacity;
     bool lasts = call->request.wait_ms || call->request.operation->kind == OPERATION_STREAM;
+    if (lasts && !capacity_may_keep(capacity, call->request.size)) return false;
     return capacity_overhead_free(capacity, lasts ? CAPACITY_FOR_LASTING : CAPACITY_FOR_REQUESTS) ||
            call_is_vital(call->request.operation) ||
            (command_releases(call->request.operation, call->request.args) &&

@@ -54,6 +54,11 @@ static inline bool capacity_has_bytes(const struct capacity *capacity, size_t by
 {
     return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(capacity);
 }
+/* A request that waits keeps its bytes, so large ones may wait only while half of the budget is free. */
+static inline bool capacity_may_keep(const struct capacity *capacity, size_t bytes)
+{
+    return bytes <= CAPACITY_SMALL_BYTES || capacity_bytes_used(capacity) <= capacity_bytes_free(capacity);
+}
 /* Returns true while the bytes in flight exceed their limit by less than a quarter. */
 bool capacity_may_overdraw(const struct capacity *capacity);
 

@@ -156,6 +156,9 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
             check_access(rpc, contender);
         else
             win(rpc, contender);
+    } else if (!contender->predecessor_created &&
+               !capacity_may_keep(rpc_dispatcher(rpc)->shared->capacity, contender->value.size)) {
+        rpc_fail(rpc, RPC_UNAVAILABLE, "coordd: too many large values are waiting on this node; retry later");
     } else {
         memcpy(contender->predecessor, predecessor->key.data, predecessor->key.size);
         contender->predecessor_size = predecessor->key.size;

@@ -122,9 +122,19 @@ struct batch {
     struct request_info info;
     struct slice rest;       /* the messages that have not started, for json_next */
     struct buffer responses; /* separated by commas */
+    size_t counted_before;   /* the connection's bytes in flight without the responses */
     bool unauthenticated;    /* The batch ends with 401. */
     bool interrupted;        /* A call got no response from the node, so the client may have gone. */
 };
+
+/* A batch reserves this much for each message when it begins, so that it can always finish with errors. */
+enum { ERROR_BYTES = 1024 };
+#define NO_MEMORY                                                                                            \
+    (struct problem)                                                                                         \
+    {                                                                                                        \
+        .outcome = OUTCOME_OVERLOADED,                                                                       \
+        .detail = SLICE("the call did not run, because this node has no memory left for its response")       \
+    }
 
 static void continue_batch(struct request *request);
 
@@ -225,6 +235,12 @@ static void continue_batch(struct request *request)
         batch->info.body_size = message.size;
         struct parsed parsed = parse(request, &batch->head, &batch->info, message);
         if (parsed.step == MCP_SUBMIT) reject_in_batch(batch, &parsed);
+        bool adds_much = parsed.step == MCP_SUBMIT ? !parsed.vital : loop->scratch.size > ERROR_BYTES;
+        if (adds_much && batch->responses.size > CAPACITY_SMALL_BYTES &&
+            !capacity_bytes_free(loop->api->shared.capacity)) {
+            parsed.step = MCP_REJECT;
+            parsed.problem = NO_MEMORY;
+        }
         if (!admit(request, &batch->info, &parsed)) {
             metrics_request(loop->metrics, parsed.counted_as, parsed.problem.outcome, 0);
             encode_batch_problem(request, &parsed.problem);
@@ -244,6 +260,8 @@ static void continue_batch(struct request *request)
         buffer_add_slice(&loop->scratch, buffer_slice(&batch->responses));
         buffer_add_text(&loop->scratch, "]\n");
     }
+    buffer_free(&batch->responses);
+    connection_set_bytes(request->connection, batch->counted_before);
     send_reply(loop, request->req, loop->scratch.size ? &json_reply : &accepted_reply,
                buffer_slice(&loop->scratch));
 }
@@ -251,6 +269,13 @@ static void continue_batch(struct request *request)
 static void free_batch(void *batch)
 {
     buffer_free(&((struct batch *)batch)->responses);
+}
+
+static size_t reserved_bytes(struct slice messages)
+{
+    size_t bytes = 0;
+    for (struct slice message; json_next(&messages, NULL, &message);) bytes += ERROR_BYTES;
+    return bytes;
 }
 
 void serve_mcp(struct request *request, const struct request_head *head, struct slice path)
@@ -266,9 +291,13 @@ void serve_mcp(struct request *request, const struct request_head *head, struct 
         serve_message(request, head, &info);
     } else if (!connection_has_room(request->connection)) {
         refuse_over_limit(loop, req, request->connection->over_limit);
+    } else if (!capacity_has_bytes(loop->api->shared.capacity, reserved_bytes(messages))) {
+        refuse(loop, req, METRICS_PAGES, &NO_MEMORY);
     } else {
         struct batch *batch = h2o_mem_alloc_shared(&req->pool, sizeof *batch, free_batch);
-        *batch = (struct batch){.head = *head, .info = info, .rest = messages};
+        *batch = (struct batch){
+            .head = *head, .info = info, .rest = messages, .counted_before = request->connection->bytes};
+        flight_add(request->connection, reserved_bytes(messages));
         request->mcp = &batch->message;
         continue_batch(request);
     }

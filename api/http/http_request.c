@@ -70,7 +70,9 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
                                    OUTCOME_OK};
     struct reply reply = page->write(&request, &loop->scratch);
     if (page->metrics) http_thread.metrics_bytes += loop->scratch.size;
-    if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
+    const struct capacity *capacity = loop->api->shared.capacity;
+    if (!capacity_has_bytes(capacity, loop->scratch.size) &&
+        !(page->vital && capacity_may_overdraw(capacity))) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, req, METRICS_PAGES, &(struct problem){.outcome = OUTCOME_OVERLOADED});
         return;

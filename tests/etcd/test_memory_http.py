@@ -1,0 +1,72 @@
+"""Responses that are built piece by piece, or that an overloaded node still sends, and waits with large bodies stay within the budget."""
+
+import base64
+import contextlib
+import json
+import socket
+
+import pytest
+
+from tests.etcd.servers import metric
+from tests.etcd.small_node import MIB, SmallNode
+from tests.support.node import readable, until
+
+
+@pytest.fixture
+def node(tmp_path):
+    with SmallNode(tmp_path / "node") as small:
+        yield small
+
+
+def unread(stack, port, request, body=""):
+    """Segments of the usual size keep the kernel from buffering megabytes, as it would on loopback."""
+    sock = stack.enter_context(socket.socket())
+    sock.settimeout(60)
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    sock.connect(("127.0.0.1", port))
+    sock.sendall(f"{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    return sock
+
+
+def status(sock):
+    return int(sock.recv(12)[9:])
+
+
+@pytest.mark.parametrize("message", [{"method": "tools/list"},
+                                     {"method": "tools/call", "params": {"name": "kv_get", "arguments": {"key": "a"}}}])
+def test_unread_mcp_batches(node, message):
+    node.request("PUT", "/v1/kv/a", "x" * 7000)
+    batch = json.dumps([{"jsonrpc": "2.0", "id": i} | message for i in range(100)])
+    with contextlib.ExitStack() as stack:
+        statuses = {status(sock) for sock in [unread(stack, node.port, "POST /mcp", batch) for _ in range(300)]}
+        assert statuses - {503} == {200} and metric(node, "http_bytes_in_flight") < 64 * MIB
+
+
+def test_unread_metrics(node):
+    for i in range(100):
+        node.request("PUT", f"/v1/queues/{i:0200}?max_len=5")
+    until(lambda: len(node.request("GET", "/metrics")[2]) > 400_000, "the queues are in the metrics", pause_s=0.1)
+    with contextlib.ExitStack() as stack:
+        assert any(status(unread(stack, node.port, "GET /metrics")) == 503 for _ in range(200))
+        assert node.request("GET", "/healthz")[0] == 200
+    until(lambda: node.request("GET", "/metrics")[0] == 200, "the memory is free again")
+
+
+@pytest.mark.parametrize("native", [False, True])
+def test_waits_with_large_bodies_leave_memory_for_writes(node, native):
+    with node.grpc() as client, contextlib.ExitStack() as stack:
+        client.put(b"e/0", b"x")
+        node.request("POST", "/v1/locks/l/acquire?ttl=10m")
+        value = base64.b64encode(bytes(700_000)).decode()
+        for count in range(1, 100):
+            if native:
+                sock = unread(stack, node.port, "POST /v1/locks/l/acquire?wait=10m", "{}" + " " * 900_000)
+            else:
+                body = json.dumps({"name": "ZQ==", "lease": str(client.grant()), "value": value})
+                sock = unread(stack, node.etcd_port, "POST /v3/election/campaign", body)
+            until(lambda: readable(sock) or metric(node, "waiters") + metric(node, "watches") / 2 == count, "it waits or fails")
+            if readable(sock):
+                break
+        assert count > 10 and status(sock) == 503
+        assert node.request("PUT", "/v1/kv/other", "x" * MIB)[0] == 201
