@@ -249,7 +249,6 @@ static void start(struct sim_node *sim)
         sim->run_at_ms = sim->busy_until_ms = sim_local_ms(sim);
         sim->lag_ms = 0;
         judge_node(sim);
-        judge_calls_held(sim);
     } else {
         sim_died(sim, (enum death)how);
     }
@@ -265,6 +264,7 @@ static void turn(struct sim_node *sim)
     if (how == DEATH_NONE) {
         if (!node_turn(sim->node)) sim_fail("%s stopped by itself", sim->name);
         judge_node(sim);
+        judge_calls_held(sim);
         sim->busy_until_ms = sim_local_ms(sim) + (draw(3) == 0);
         sim->lag_ms = 0;
     } else {
