@@ -1,6 +1,7 @@
 #include "api/call/encoder.h"
 
 #include "base/check.h"
+#include "base/json_field.h"
 
 /* --- the JSON objects that SSE and NDJSON share --- */
 
@@ -16,12 +17,9 @@ static struct json open_object(uint64_t revision, bool more, const char *type, s
 {
     struct json json = {out, false};
     json_open(&json, '{');
-    json_key(&json, "revision");
-    json_uint(&json, revision);
-    json_key(&json, "more");
-    json_bool(&json, more);
-    json_key(&json, "type");
-    json_text(&json, slice_text(type));
+    json_uint_field(&json, "revision", revision);
+    json_bool_field(&json, "more", more);
+    json_string_field(&json, "type", type);
     return json;
 }
 
@@ -51,10 +49,7 @@ static void ndjson_control(const char *type, uint64_t revision, bool resumable, 
                            struct buffer *out)
 {
     struct json json = open_object(revision, !resumable, type, out);
-    if (detail.size) {
-        json_key(&json, "detail");
-        json_text(&json, detail);
-    }
+    if (detail.size) json_text_field(&json, "detail", detail);
     close_object(&json, out);
 }
 
@@ -62,10 +57,8 @@ static void ndjson_keepalive(uint64_t revision, uint64_t expires_in_ms, uint64_t
                              struct buffer *out)
 {
     struct json json = open_object(revision, true, "keepalive", out);
-    json_key(&json, "expires_in_ms");
-    json_uint(&json, expires_in_ms);
-    json_key(&json, "elapsed_ms");
-    json_uint(&json, elapsed_ms);
+    json_uint_field(&json, "expires_in_ms", expires_in_ms);
+    json_uint_field(&json, "elapsed_ms", elapsed_ms);
     close_object(&json, out);
 }
 

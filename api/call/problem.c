@@ -1,5 +1,7 @@
 #include "api/call/problem.h"
 
+#include "base/json_field.h"
+
 #include <ctype.h>
 
 static const char *const actions[] = {
@@ -10,8 +12,7 @@ static const char *const actions[] = {
 
 static void add_methods(struct json *json, const char *allow)
 {
-    json_key(json, "allow");
-    json_open(json, '[');
+    json_open_field(json, "allow", '[');
     while (*allow) {
         size_t size = strcspn(allow, ", ");
         json_text(json, slice_of(allow, size));
@@ -23,23 +24,11 @@ static void add_methods(struct json *json, const char *allow)
 
 static void add_edge_facts(struct json *json, const struct problem *problem)
 {
-    if (problem->field.size) {
-        json_key(json, "field");
-        json_text(json, problem->field);
-    }
+    if (problem->field.size) json_text_field(json, "field", problem->field);
     if (problem->allow) add_methods(json, problem->allow);
-    if (problem->limit) {
-        json_key(json, "limit");
-        json_uint(json, problem->limit);
-    }
-    if (problem->has_byte_offset) {
-        json_key(json, "byte_offset");
-        json_uint(json, problem->byte_offset);
-    }
-    if (problem->warning.size) {
-        json_key(json, "warning");
-        json_text(json, problem->warning);
-    }
+    if (problem->limit) json_uint_field(json, "limit", problem->limit);
+    if (problem->has_byte_offset) json_uint_field(json, "byte_offset", problem->byte_offset);
+    if (problem->warning.size) json_text_field(json, "warning", problem->warning);
 }
 
 /* Many clients display only the detail, so it names the problem as well as the fix, in the style of the other
@@ -89,16 +78,12 @@ void problem_json(const struct problem *problem, struct buffer *out)
     buffer_add_text(out, facts->code);
     buffer_add_byte(out, '"');
     json.comma = true;
-    json_key(&json, "title");
-    json_text(&json, slice_text(facts->title));
-    json_key(&json, "status");
-    json_uint(&json, (uint64_t)facts->status);
-    json_key(&json, "code");
-    json_text(&json, slice_text(facts->code));
+    json_string_field(&json, "title", facts->title);
+    json_uint_field(&json, "status", (uint64_t)facts->status);
+    json_string_field(&json, "code", facts->code);
     json_key(&json, "detail");
     add_detail(&json, problem);
-    json_key(&json, "retryable");
-    json_bool(&json, facts->retryable);
+    json_bool_field(&json, "retryable", facts->retryable);
     if (problem->shape) record_json_members(problem->shape, problem->facts, &json);
     add_edge_facts(&json, problem);
     json_close(&json, '}');

@@ -1,6 +1,7 @@
 #include "api/call/result.h"
 
 #include "api/call/empty_put.h"
+#include "base/json_field.h"
 #include "coord/coord.h"
 
 bool call_is_truncated(const struct call *call)
@@ -26,8 +27,7 @@ static void write_truncated(const struct call *call, struct json *json)
         if (!is_empty(&field, call->response.result))
             record_json_members(&single, call->response.result, json);
     }
-    json_key(json, "response_truncated");
-    json_bool(json, true);
+    json_bool_field(json, "response_truncated", true);
 }
 
 void call_result_json(const struct call *call, struct buffer *out)
@@ -39,10 +39,7 @@ void call_result_json(const struct call *call, struct buffer *out)
     else if (call->response.shape)
         record_json_members(call->response.shape, call->response.result, &json);
     struct slice warning = call_warning(call);
-    if (warning.size) {
-        json_key(&json, "warning");
-        json_text(&json, warning);
-    }
+    if (warning.size) json_text_field(&json, "warning", warning);
     json_close(&json, '}');
     buffer_add_byte(out, '\n');
 }

@@ -3,6 +3,7 @@
 #include "api/http/console.h"
 #include "api/http/manual.h"
 #include "api/server/server.h"
+#include "base/json_field.h"
 
 #include <stdio.h>
 
@@ -17,31 +18,24 @@ static uint64_t turn_age_ms(const struct node_view *view, uint64_t now_ms)
 
 static void add_health(struct json *json, const struct node_view *view, uint64_t now_ms)
 {
-    json_key(json, "phase");
-    json_text(json, slice_text(phases[view->phase]));
-    json_key(json, "role");
-    json_text(json, slice_text(view->role ? view->role : "follower"));
+    json_string_field(json, "phase", phases[view->phase]);
+    json_string_field(json, "role", view->role ? view->role : "follower");
     json_key(json, "leader");
     if (view->leader[0])
         json_text(json, slice_text(view->leader));
     else
         json_write_null(json);
-    json_key(json, "ready");
-    json_bool(json, view->ready);
-    json_key(json, "storage_full");
-    json_bool(json, view->storage_full);
-    json_key(json, "turn_age_ms");
-    json_uint(json, turn_age_ms(view, now_ms));
+    json_bool_field(json, "ready", view->ready);
+    json_bool_field(json, "storage_full", view->storage_full);
+    json_uint_field(json, "turn_age_ms", turn_age_ms(view, now_ms));
 }
 
 static struct reply healthy(const struct page_request *request, struct buffer *body)
 {
     struct json json = {body, false};
     json_open(&json, '{');
-    json_key(&json, "status");
-    json_text(&json, SLICE("ok"));
-    json_key(&json, "node");
-    json_text(&json, slice_text(request->pages->api->node));
+    json_string_field(&json, "status", "ok");
+    json_string_field(&json, "node", request->pages->api->node);
     add_health(&json, request->view, request->now_ms);
     json_close(&json, '}');
     buffer_add_byte(body, '\n');
@@ -97,12 +91,9 @@ static struct reply write_version(struct page_request *request, struct buffer *b
         snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)request->view->cluster);
     struct json json = {body, false};
     json_open(&json, '{');
-    json_key(&json, "name");
-    json_text(&json, SLICE("coordd"));
-    json_key(&json, "version");
-    json_text(&json, SLICE(COORDD_VERSION));
-    json_key(&json, "node");
-    json_text(&json, slice_text(request->pages->api->node));
+    json_string_field(&json, "name", "coordd");
+    json_string_field(&json, "version", COORDD_VERSION);
+    json_string_field(&json, "node", request->pages->api->node);
     json_key(&json, "cluster_id");
     if (request->view->cluster)
         json_text(&json, slice_text(cluster));

@@ -4,6 +4,7 @@
 #include "api/call/body.h"
 #include "api/call/result.h"
 #include "base/base64.h"
+#include "base/json_field.h"
 #include "base/json_read.h"
 #include "coord/access/auth.h"
 #include "coord/wait_abort.h"
@@ -39,10 +40,8 @@ static struct json begin_response(const struct mcp_request *request, const char 
     struct json json = {out, false};
     json_open(&json, '{');
     json_string_field(&json, "jsonrpc", "2.0");
-    json_key(&json, "id");
-    json_raw(&json, slice_text(request->id[0] ? request->id : "null"));
-    json_key(&json, kind);
-    json_open(&json, '{');
+    json_raw_field(&json, "id", slice_text(request->id[0] ? request->id : "null"));
+    json_open_field(&json, kind, '{');
     return json;
 }
 
@@ -63,15 +62,13 @@ static void end_response(struct json *json)
 /* The tools depend on the caller's rights, which can change. */
 static void write_cache_hint(struct json *json)
 {
-    json_key(json, "ttlMs");
-    json_uint(json, 60000);
+    json_uint_field(json, "ttlMs", 60000);
     json_string_field(json, "cacheScope", "private");
 }
 
 static void write_versions(struct json *json, const char *key)
 {
-    json_key(json, key);
-    json_open(json, '[');
+    json_open_field(json, key, '[');
     json_text(json, SLICE(MODERN_VERSION));
     for (size_t i = 0; handshake_versions[i]; i++) json_text(json, slice_text(handshake_versions[i]));
     json_close(json, ']');
@@ -81,10 +78,8 @@ static struct json begin_error(const struct mcp_request *request, enum rpc_error
                                struct buffer *out)
 {
     struct json json = begin_response(request, "error", out);
-    json_key(&json, "code");
-    json_int(&json, code);
-    json_key(&json, "message");
-    json_text(&json, text);
+    json_int_field(&json, "code", code);
+    json_text_field(&json, "message", text);
     return json;
 }
 
@@ -149,11 +144,9 @@ static enum mcp_step fail(const struct message *message, int status, enum rpc_er
 {
     struct json json = begin_error(message->request, code, text, message->out);
     if (code == RPC_UNSUPPORTED_VERSION) {
-        json_key(&json, "data");
-        json_open(&json, '{');
+        json_open_field(&json, "data", '{');
         write_versions(&json, "supported");
-        json_key(&json, "requested");
-        json_text(&json, slice_of(requested_version.data, utf8_size(requested_version)));
+        json_text_field(&json, "requested", slice_of(requested_version.data, utf8_size(requested_version)));
         json_close(&json, '}');
     }
     end_response(&json);
@@ -186,18 +179,15 @@ static enum mcp_step introduce(const struct message *message)
     if (message->request->modern) {
         write_versions(&json, "supportedVersions");
         write_cache_hint(&json);
-        json_key(&json, "_meta");
-        json_raw(&json, SLICE("{\"io.modelcontextprotocol/serverInfo\":" SERVER_INFO "}"));
+        json_raw_field(&json, "_meta", SLICE("{\"io.modelcontextprotocol/serverInfo\":" SERVER_INFO "}"));
     } else {
         const char *version =
             handshake_version(string_in(message->params, "protocolVersion", message->arena));
         json_string_field(&json, "protocolVersion", version ? version : handshake_versions[0]);
         handle_create(message->request->new_session);
-        json_key(&json, "serverInfo");
-        json_raw(&json, SLICE(SERVER_INFO));
+        json_raw_field(&json, "serverInfo", SLICE(SERVER_INFO));
     }
-    json_key(&json, "capabilities");
-    json_raw(&json, SLICE("{\"tools\":{}}"));
+    json_raw_field(&json, "capabilities", SLICE("{\"tools\":{}}"));
     json_string_field(&json, "instructions", INSTRUCTIONS);
     end_response(&json);
     return MCP_RESPOND;

@@ -2,6 +2,7 @@
 #include "api/mcp/tool.h"
 
 #include "base/check.h"
+#include "base/json_field.h"
 
 bool tool_next_argument(const struct operation *operation, struct slice *rest, struct tool_argument *argument)
 {
@@ -69,14 +70,12 @@ static void write_type(const struct field *field, size_t choices, struct json *j
     if (field->type == FIELD_JSON) return;
     if (field->type == FIELD_TEXTS) {
         json_string_field(json, "type", "array");
-        json_key(json, "items");
-        json_raw(json, SLICE("{\"type\":\"string\"}"));
+        json_raw_field(json, "items", SLICE("{\"type\":\"string\"}"));
         return;
     }
     json_string_field(json, "type", boolean ? "boolean" : field->type == FIELD_UINT ? "integer" : "string");
     if (boolean || field->type != FIELD_CHOICE) return;
-    json_key(json, "enum");
-    json_open(json, '[');
+    json_open_field(json, "enum", '[');
     for (size_t i = 0; field->choices[i] && (!choices || i < choices); i++)
         json_text(json, slice_text(field->choices[i]));
     json_close(json, ']');
@@ -92,11 +91,9 @@ static void write_property(const struct operation *operation, const struct tool_
     if (field->type == FIELD_DURATION) buffer_add_text(&text, " Give a unit, as in 30s.");
     if (!strcmp(field->name, "wait")) buffer_printf(&text, " At most %ds.", TOOL_WAIT_MAX_MS / 1000);
     if (argument->initial.size) buffer_printf(&text, " Default: %.*s.", SLICE_ARGS(argument->initial));
-    json_key(json, field->name);
-    json_open(json, '{');
+    json_open_field(json, field->name, '{');
     write_type(field, override.choices, json);
-    json_key(json, "description");
-    json_text(json, buffer_slice(&text));
+    json_text_field(json, "description", buffer_slice(&text));
     json_close(json, '}');
     buffer_free(&text);
 }
@@ -104,8 +101,7 @@ static void write_property(const struct operation *operation, const struct tool_
 /* Describes an argument that is not a field of the operation. */
 static void write_extra(const char *name, const char *type, const char *description, struct json *json)
 {
-    json_key(json, name);
-    json_open(json, '{');
+    json_open_field(json, name, '{');
     json_string_field(json, "type", type);
     json_string_field(json, "description", description);
     json_close(json, '}');
@@ -116,8 +112,7 @@ static void write_schema(const struct operation *operation, struct json *json)
     struct tool_argument argument;
     json_open(json, '{');
     json_string_field(json, "type", "object");
-    json_key(json, "properties");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &argument);)
         write_property(operation, &argument, json);
@@ -131,14 +126,12 @@ static void write_schema(const struct operation *operation, struct json *json)
     if (tool_has_max_bytes(operation))
         write_extra("max_bytes", "integer", "Size limit of the result. Default: 20000.", json);
     json_close(json, '}');
-    json_key(json, "required");
-    json_open(json, '[');
+    json_open_field(json, "required", '[');
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &argument);)
         if (argument.required) json_text(json, slice_text(argument.field->name));
     json_close(json, ']');
-    json_key(json, "additionalProperties");
-    json_bool(json, false);
+    json_bool_field(json, "additionalProperties", false);
     json_close(json, '}');
 }
 
@@ -146,13 +139,12 @@ static void write_tool(const struct operation *operation, struct json *json)
 {
     char name[64];
     json_open(json, '{');
-    json_key(json, "name");
-    json_text(json, name_of(operation, name));
+    json_text_field(json, "name", name_of(operation, name));
     json_string_field(json, "description", operation->tool->description);
     json_key(json, "inputSchema");
     write_schema(operation, json);
-    json_key(json, "annotations");
-    json_raw(json, operation->kind == OPERATION_QUERY
+    json_raw_field(json, "annotations",
+                   operation->kind == OPERATION_QUERY
                        ? SLICE("{\"readOnlyHint\":true,\"openWorldHint\":false}")
                        : SLICE("{\"openWorldHint\":false}"));
     json_close(json, '}');

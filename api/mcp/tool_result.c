@@ -3,6 +3,7 @@
 
 #include "api/call/result.h"
 #include "api/mcp/handle.h"
+#include "base/json_field.h"
 #include "base/json_read.h"
 
 /* It is not in the table of outcomes, because no operation responds with it. */
@@ -41,29 +42,19 @@ static void write_result(struct slice advice, struct slice document, bool replay
     struct buffer result = {0};
     struct json fields = {&result, false};
     json_open(&fields, '{');
-    if (advice.size) {
-        json_key(&fields, "next");
-        json_text(&fields, advice);
-    }
-    if (replayed) {
-        json_key(&fields, "replayed");
-        json_bool(&fields, true);
-    }
+    if (advice.size) json_text_field(&fields, "next", advice);
+    if (replayed) json_bool_field(&fields, "replayed", true);
     if (json_inside(document).size) json_raw(&fields, json_inside(document));
     json_close(&fields, '}');
 
-    json_key(json, "content");
-    json_open(json, '[');
+    json_open_field(json, "content", '[');
     json_open(json, '{');
     json_string_field(json, "type", "text");
-    json_key(json, "text");
-    json_text(json, buffer_slice(&result));
+    json_text_field(json, "text", buffer_slice(&result));
     json_close(json, '}');
     json_close(json, ']');
-    json_key(json, "structuredContent");
-    json_raw(json, buffer_slice(&result));
-    json_key(json, "isError");
-    json_bool(json, failed);
+    json_raw_field(json, "structuredContent", buffer_slice(&result));
+    json_bool_field(json, "isError", failed);
     buffer_free(&result);
 }
 

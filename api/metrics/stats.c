@@ -1,6 +1,6 @@
 #include "api/metrics/stats.h"
 
-#include "base/json.h"
+#include "base/json_field.h"
 #include "base/memory.h"
 
 #include <pthread.h>
@@ -172,12 +172,6 @@ static uint64_t percentile_us(const uint64_t *slots, uint64_t count, uint64_t pe
     return us < most_us ? us : most_us;
 }
 
-static void add_number(struct json *json, const char *key, uint64_t number)
-{
-    json_key(json, key);
-    json_uint(json, number);
-}
-
 static void add_operation(size_t row, const uint64_t *values, uint64_t passed_ms, struct json *json)
 {
     const uint64_t *slots = values + COLUMN_SLOTS, *outcomes = values + COLUMN_OUTCOMES;
@@ -188,25 +182,23 @@ static void add_operation(size_t row, const uint64_t *values, uint64_t passed_ms
     if (!count) return;
     hundredths = count * 100000 / (passed_ms ? passed_ms : 1);
     json_open(json, '{');
-    json_key(json, "operation");
-    json_text(json, slice_text(metrics_row_name(row)));
-    add_number(json, "count", count);
+    json_string_field(json, "operation", metrics_row_name(row));
+    json_uint_field(json, "count", count);
     json_key(json, "rate");
     buffer_printf(json->out, "%llu.%02llu", (unsigned long long)(hundredths / 100),
                   (unsigned long long)(hundredths % 100));
     json->comma = true;
-    json_key(json, "errors");
-    json_open(json, '{');
+    json_open_field(json, "errors", '{');
     for (size_t i = 0; i < problem_outcome_count(); i++)
         if (outcomes[i] && problem_outcome_at(i)->status >= 400)
-            add_number(json, problem_outcome_at(i)->code, outcomes[i]);
+            json_uint_field(json, problem_outcome_at(i)->code, outcomes[i]);
     json_close(json, '}');
-    add_number(json, "min_us", least_us);
-    add_number(json, "mean_us", values[COLUMN_DURATION] / count);
-    add_number(json, "p50_us", percentile_us(slots, count, 50, most_us));
-    add_number(json, "p95_us", percentile_us(slots, count, 95, most_us));
-    add_number(json, "p99_us", percentile_us(slots, count, 99, most_us));
-    add_number(json, "max_us", most_us);
+    json_uint_field(json, "min_us", least_us);
+    json_uint_field(json, "mean_us", values[COLUMN_DURATION] / count);
+    json_uint_field(json, "p50_us", percentile_us(slots, count, 50, most_us));
+    json_uint_field(json, "p95_us", percentile_us(slots, count, 95, most_us));
+    json_uint_field(json, "p99_us", percentile_us(slots, count, 99, most_us));
+    json_uint_field(json, "max_us", most_us);
     json_close(json, '}');
 }
 
@@ -215,17 +207,14 @@ void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct b
     struct json json = {out, false};
     uint64_t *values = memory_new(stats->rows * stats->width * sizeof *values);
     json_open(&json, '{');
-    json_key(&json, "node");
-    json_text(&json, slice_text(node));
+    json_string_field(&json, "node", node);
     for (size_t w = 0; w < METRICS_WINDOWS; w++) {
         pthread_mutex_lock(&stats->mutex);
         uint64_t passed_ms = compute_window(stats, w, now_ms, values);
         pthread_mutex_unlock(&stats->mutex);
-        json_key(&json, windows[w].name);
-        json_open(&json, '{');
-        add_number(&json, "passed_ms", passed_ms);
-        json_key(&json, "operations");
-        json_open(&json, '[');
+        json_open_field(&json, windows[w].name, '{');
+        json_uint_field(&json, "passed_ms", passed_ms);
+        json_open_field(&json, "operations", '[');
         for (size_t row = 0; row < stats->rows; row++)
             add_operation(row, values + row * stats->width, passed_ms, &json);
         json_close(&json, ']');

@@ -4,6 +4,7 @@
 #include "api/http/plain.h"
 #include "api/http/query.h"
 #include "api/openapi/openapi_schema.h"
+#include "base/json_field.h"
 #include "coord/operation_errors.h"
 
 #include <stdio.h>
@@ -20,18 +21,17 @@ static bool is_own(const struct operation *operation, const struct operation *ma
     return codes_contain(operation->outcomes, code) || (many && codes_contain(many->outcomes, code));
 }
 
-static void status_key(struct json *json, const char *prefix, int status)
+static void open_status(struct json *json, const char *prefix, int status)
 {
     char key[24];
     snprintf(key, sizeof key, "%s%d", prefix, status);
-    json_key(json, key);
+    json_open_field(json, key, '{');
 }
 
 static void header(struct json *json, bool present, const char *name)
 {
     if (!present) return;
-    json_key(json, name);
-    json_open(json, '{');
+    json_open_field(json, name, '{');
     schema_ref(json, "headers", name);
     json_close(json, '}');
 }
@@ -50,8 +50,7 @@ static void success_headers(struct json *json, const struct route *route)
 {
     const struct operation *operation = route->operation;
     bool listed_expires = route->listed && record_field(route->listed->record, SLICE("expires_in_ms"));
-    json_key(json, "headers");
-    json_open(json, '{');
+    json_open_field(json, "headers", '{');
     header(json, true, "Coord-Node");
     header(json, operation->kind != OPERATION_STREAM, "Coord-Revision");
     header(json, route->tagged, "ETag");
@@ -88,16 +87,14 @@ static void result_schema(struct json *json, const struct route *route)
     }
     schema_title(json, operation->name, "response");
     json_string_field(json, "type", "object");
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     for (const struct route *each = route; each; each = each->array) {
         json_open(json, '{');
         schema_output_reference(json, each->operation->result);
         json_close(json, '}');
     }
     json_close(json, ']');
-    json_key(json, "properties");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
     distinct_properties(json, operation->result, many->result);
     distinct_properties(json, many->result, operation->result);
     json_close(json, '}');
@@ -107,10 +104,8 @@ static void text_content(struct json *json, const char *type, struct slice examp
 {
     bool binary = strcmp(type, "application/octet-stream") == 0;
     bool any_json = strcmp(type, "application/json") == 0;
-    json_key(json, type);
-    json_open(json, '{');
-    json_key(json, "schema");
-    json_open(json, '{');
+    json_open_field(json, type, '{');
+    json_open_field(json, "schema", '{');
     if (!any_json) json_string_field(json, "type", "string");
     if (binary) json_string_field(json, "format", "binary");
     json_close(json, '}');
@@ -123,20 +118,17 @@ static void success_content(struct json *json, const struct route *route, struct
     const struct operation *operation = route->operation;
     bool raw = (operation->flags & OPERATION_RAW) && operation->kind == OPERATION_QUERY;
     bool is_text = example.size && example.data[0] == '"';
-    json_key(json, "content");
-    json_open(json, '{');
+    json_open_field(json, "content", '{');
     if (raw)
         text_content(json, operation_raw_type(operation),
                      is_text || operation->type ? example : (struct slice){0});
     if (operation->kind == OPERATION_STREAM) {
         text_content(json, "text/event-stream", example);
-        json_key(json, "application/x-ndjson");
-        json_raw(json, SLICE("{\"schema\":{\"$ref\":\"#/components/schemas/event\"}}"));
+        json_raw_field(json, "application/x-ndjson",
+                       SLICE("{\"schema\":{\"$ref\":\"#/components/schemas/event\"}}"));
     } else if (!operation->type) {
-        json_key(json, "application/json");
-        json_open(json, '{');
-        json_key(json, "schema");
-        json_open(json, '{');
+        json_open_field(json, "application/json", '{');
+        json_open_field(json, "schema", '{');
         result_schema(json, route);
         json_close(json, '}');
         if (!is_text) example_field(json, example);
@@ -148,8 +140,7 @@ static void success_content(struct json *json, const struct route *route, struct
 static void success(struct json *json, const struct route *route, int status, const struct example *example)
 {
     bool stream = route->operation->kind == OPERATION_STREAM;
-    status_key(json, "", status);
-    json_open(json, '{');
+    open_status(json, "", status);
     json_string_field(json, "description",
                       stream          ? "A stream of events."
                       : status == 201 ? "Created."
@@ -169,10 +160,9 @@ static void successes(struct json *json, const struct route *route, const struct
     if (created) success(json, route, 201, example);
     if (nothing) success(json, route, 204, example);
     bool waits = operation->kind == OPERATION_QUERY && operation->watch;
-    if (query_takes_wait(operation) || (waits && !(operation->flags & OPERATION_CONDITION))) {
-        json_key(json, "304");
-        json_raw(json, SLICE("{\"description\":\"Nothing changed before the wait timed out.\"}"));
-    }
+    if (query_takes_wait(operation) || (waits && !(operation->flags & OPERATION_CONDITION)))
+        json_raw_field(json, "304",
+                       SLICE("{\"description\":\"Nothing changed before the wait timed out.\"}"));
 }
 
 /* --- errors --- */
@@ -187,12 +177,9 @@ static void error_content(struct json *json, const struct route *route)
 {
     char name[SCHEMA_NAME_SIZE] = "problem";
     if (route && has_error_fields(route)) schema_name(name, route->operation->name, "error");
-    json_key(json, "content");
-    json_open(json, '{');
-    json_key(json, "application/problem+json");
-    json_open(json, '{');
-    json_key(json, "schema");
-    json_open(json, '{');
+    json_open_field(json, "content", '{');
+    json_open_field(json, "application/problem+json", '{');
+    json_open_field(json, "schema", '{');
     schema_ref(json, "schemas", name);
     json_close(json, '}');
     json_close(json, '}');
@@ -208,12 +195,10 @@ static void error_response(struct json *json, const struct route *route, int sta
         if (possible[i] && facts->status == status)
             buffer_printf(&text, "%s- `%s`: %s", text.size ? "\n" : "", facts->code, facts->title);
     }
-    json_key(json, "description");
-    json_text(json, buffer_slice(&text));
+    json_text_field(json, "description", buffer_slice(&text));
     buffer_free(&text);
     if (status == 401 || status == 429 || status == 503) {
-        json_key(json, "headers");
-        json_open(json, '{');
+        json_open_field(json, "headers", '{');
         header(json, true, status == 401 ? "WWW-Authenticate" : "Retry-After");
         json_close(json, '}');
     }
@@ -251,16 +236,14 @@ static void errors_of(struct json *json, const struct route *route)
         char shared[24];
         if (!all.statuses[status]) continue;
         snprintf(shared, sizeof shared, "error_%d", status);
-        status_key(json, "", status);
-        json_open(json, '{');
+        open_status(json, "", status);
         if (own.statuses[status])
             error_response(json, route, status, all.outcomes);
         else
             schema_ref(json, "responses", shared);
         json_close(json, '}');
     }
-    json_key(json, "default");
-    json_open(json, '{');
+    json_open_field(json, "default", '{');
     json_string_field(json, "description", "Any other error.");
     error_content(json, route);
     json_close(json, '}');
@@ -271,8 +254,7 @@ void response_own_errors(struct json *json, const struct operation *operation, c
     struct errors own = {0};
     errors_add(&own, operation->outcomes);
     if (many) errors_add(&own, many->outcomes);
-    json_key(json, "x-errors");
-    json_open(json, '[');
+    json_open_field(json, "x-errors", '[');
     for (size_t i = 0; i < problem_outcome_count(); i++)
         if (own.outcomes[i] && problem_outcome_at(i)->status >= 400)
             json_text(json, slice_text(problem_outcome_at(i)->code));
@@ -282,14 +264,12 @@ void response_own_errors(struct json *json, const struct operation *operation, c
 void response_fields(struct json *json, const struct route *route, const struct example *example)
 {
     const struct operation *operation = route->operation;
-    json_key(json, "responses");
-    json_open(json, '{');
+    json_open_field(json, "responses", '{');
     successes(json, route, example);
     errors_of(json, route);
     json_close(json, '}');
     response_own_errors(json, operation, array_operation(route));
-    json_key(json, "x-error-groups");
-    json_open(json, '[');
+    json_open_field(json, "x-error-groups", '[');
     for (const struct error_group *group = error_groups; group->name; group++)
         if (group->applies(operation)) json_text(json, slice_text(group->name));
     json_close(json, ']');
@@ -307,8 +287,7 @@ static void error_fields(struct json *json, const struct record *refusal)
     if (!refusal) return;
     json_open(json, '{');
     json_string_field(json, "type", "object");
-    json_key(json, "properties");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
     schema_output_properties(json, refusal);
     json_close(json, '}');
     json_close(json, '}');
@@ -316,28 +295,23 @@ static void error_fields(struct json *json, const struct record *refusal)
 
 static void problem_schema(struct json *json)
 {
-    json_key(json, "problem");
-    json_open(json, '{');
+    json_open_field(json, "problem", '{');
     base_fields(json, "problem");
-    json_key(json, "properties");
-    json_open(json, '{');
-    json_key(json, "code");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
+    json_open_field(json, "code", '{');
     json_string_field(json, "type", "string");
     json_string_field(json, "description", "The stable error code, which programs should check.");
-    json_key(json, "enum");
-    json_open(json, '[');
+    json_open_field(json, "enum", '[');
     for (size_t i = 0; i < problem_outcome_count(); i++)
         if (problem_outcome_at(i)->status >= 400) json_text(json, slice_text(problem_outcome_at(i)->code));
     json_close(json, ']');
     json_close(json, '}');
     base_fields(json, "problem_properties");
     json_close(json, '}');
-    json_key(json, "x-codes");
-    json_open(json, '{');
+    json_open_field(json, "x-codes", '{');
     for (size_t i = 0; i < problem_outcome_count(); i++) {
         const struct outcome_facts *facts = problem_outcome_at(i);
-        if (facts->status >= 400) schema_uint(json, facts->code, (uint64_t)facts->status);
+        if (facts->status >= 400) json_uint_field(json, facts->code, (uint64_t)facts->status);
     }
     json_close(json, '}');
     json_close(json, '}');
@@ -351,10 +325,8 @@ void response_error_schemas(struct json *json, const struct routes *routes)
         const struct operation *operation = route->operation, *many = array_operation(route);
         char name[SCHEMA_NAME_SIZE];
         if (!operation->path || !has_error_fields(route)) continue;
-        json_key(json, schema_name(name, operation->name, "error"));
-        json_open(json, '{');
-        json_key(json, "allOf");
-        json_open(json, '[');
+        json_open_field(json, schema_name(name, operation->name, "error"), '{');
+        json_open_field(json, "allOf", '[');
         json_raw(json, SLICE("{\"$ref\":\"#/components/schemas/problem\"}"));
         error_fields(json, operation->refusal);
         if (many && many->refusal != operation->refusal) error_fields(json, many->refusal);
@@ -366,27 +338,22 @@ void response_error_schemas(struct json *json, const struct routes *routes)
 void response_components(struct json *json)
 {
     struct errors common = {0};
-    json_key(json, "x-error-groups");
-    json_open(json, '{');
+    json_open_field(json, "x-error-groups", '{');
     for (const struct error_group *group = error_groups; group->name; group++) {
         errors_add(&common, group->codes);
-        json_key(json, group->name);
-        json_open(json, '{');
+        json_open_field(json, group->name, '{');
         json_string_field(json, "description", group->about);
-        json_key(json, "codes");
-        json_open(json, '[');
+        json_open_field(json, "codes", '[');
         for (struct slice rest = slice_text(group->codes); rest.size;)
             json_text(json, slice_take_until(&rest, ' '));
         json_close(json, ']');
         json_close(json, '}');
     }
     json_close(json, '}');
-    json_key(json, "responses");
-    json_open(json, '{');
+    json_open_field(json, "responses", '{');
     for (int status = 400; status < STATUS_END; status++) {
         if (!common.statuses[status]) continue;
-        status_key(json, "error_", status);
-        json_open(json, '{');
+        open_status(json, "error_", status);
         error_response(json, NULL, status, common.outcomes);
         json_close(json, '}');
     }

@@ -3,21 +3,15 @@
 
 #include "api/openapi/openapi_files.h"
 #include "api/openapi/openapi_response.h"
+#include "base/json_field.h"
 
 #include <stdio.h>
 
 static const uint64_t uint_max = ((uint64_t)1 << 53) - 1;
 
-void schema_uint(struct json *json, const char *key, uint64_t value)
-{
-    json_key(json, key);
-    json_uint(json, value);
-}
-
 void schema_true(struct json *json, const char *key, bool value)
 {
-    json_key(json, key);
-    json_bool(json, value);
+    json_bool_field(json, key, value);
 }
 
 void schema_ref(struct json *json, const char *kind, const char *name)
@@ -50,7 +44,7 @@ void schema_operation_facts(struct json *json, const struct operation *operation
         json_string_field(json, "x-may", may_verb(operation->may));
         json_string_field(json, "x-on", operation->on);
     }
-    if (operation->level) schema_uint(json, "x-level", operation->level);
+    if (operation->level) json_uint_field(json, "x-level", operation->level);
 }
 
 static void type_member(struct json *json, const char *type, bool null)
@@ -60,8 +54,7 @@ static void type_member(struct json *json, const char *type, bool null)
         json_string_field(json, "type", type);
         return;
     }
-    json_key(json, "type");
-    json_open(json, '[');
+    json_open_field(json, "type", '[');
     json_text(json, slice_text(type));
     json_text(json, SLICE("null"));
     json_close(json, ']');
@@ -71,36 +64,30 @@ static void type_member(struct json *json, const char *type, bool null)
 
 static void choices(struct json *json, const struct field *field, bool null)
 {
-    json_key(json, "enum");
-    json_open(json, '[');
+    json_open_field(json, "enum", '[');
     for (size_t i = 0; field->choices[i]; i++) json_text(json, slice_text(field->choices[i]));
     if (null) json_raw(json, SLICE("null"));
     json_close(json, ']');
 }
 
-static void signed_member(struct json *json, const char *key, int64_t value)
-{
-    json_key(json, key);
-    json_int(json, value);
-}
-
 static void bounds(struct json *json, const struct field *field)
 {
     if (field->flags & FIELD_SIGNED) {
-        signed_member(json, "minimum", FIELD_SIGNED_MIN);
-        signed_member(json, "maximum", FIELD_SIGNED_MAX);
+        json_int_field(json, "minimum", FIELD_SIGNED_MIN);
+        json_int_field(json, "maximum", FIELD_SIGNED_MAX);
         return;
     }
-    schema_uint(json, "minimum", field->min);
+    json_uint_field(json, "minimum", field->min);
     uint64_t max = field->type == FIELD_TIME ? FIELD_TIME_MAX : uint_max;
-    schema_uint(json, "maximum", field->max ? field->max : max);
+    json_uint_field(json, "maximum", field->max ? field->max : max);
 }
 
 static void text_schema(struct json *json, const struct field *field, bool null)
 {
     type_member(json, "string", null);
-    if (field->type == FIELD_NAME || field->min) schema_uint(json, "minLength", field->min ? field->min : 1);
-    schema_uint(json, "maxLength", field->max ? field->max : 255);
+    if (field->type == FIELD_NAME || field->min)
+        json_uint_field(json, "minLength", field->min ? field->min : 1);
+    json_uint_field(json, "maxLength", field->max ? field->max : 255);
 }
 
 /* What lower levels do not know stands by itself: who relies on the rest finds it as it was. */
@@ -109,8 +96,7 @@ static void duration_schema(struct json *json, const struct field *field)
     struct field first = *field, rest = *field;
     if (field->max_first) first.max = field->max_first;
     rest.min = field->max_first + 1;
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     json_raw(json, SLICE("{\"type\":\"string\",\"pattern\":\"^[0-9Pp]\"}"));
     for (const struct field *each = &first; each; each = each == &first && field->max_first ? &rest : NULL) {
         json_open(json, '{');
@@ -123,8 +109,7 @@ static void duration_schema(struct json *json, const struct field *field)
 
 static void time_schema(struct json *json, const struct field *field)
 {
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     json_raw(json, SLICE("{\"type\":\"string\",\"format\":\"date-time\"}"));
     json_open(json, '{');
     type_member(json, "integer", false);
@@ -136,11 +121,10 @@ static void time_schema(struct json *json, const struct field *field)
 
 static void bytes_schema(struct json *json, const struct field *field, bool input)
 {
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     json_open(json, '{');
     json_string_field(json, "type", "string");
-    if (input) schema_uint(json, "maxLength", field->max ? field->max : 255);
+    if (input) json_uint_field(json, "maxLength", field->max ? field->max : 255);
     json_close(json, '}');
     json_raw(json,
              SLICE("{\"type\":\"object\",\"required\":[\"base64\"],\"additionalProperties\":false,"
@@ -152,10 +136,9 @@ static void bytes_schema(struct json *json, const struct field *field, bool inpu
 static void items_schema(struct json *json, const struct field *field, bool input)
 {
     json_string_field(json, "type", "array");
-    if (input && (field->flags & FIELD_REQUIRED)) schema_uint(json, "minItems", 1);
-    if (input) schema_uint(json, "maxItems", field->max ? field->max : 1000);
-    json_key(json, "items");
-    json_open(json, '{');
+    if (input && (field->flags & FIELD_REQUIRED)) json_uint_field(json, "minItems", 1);
+    if (input) json_uint_field(json, "maxItems", field->max ? field->max : 1000);
+    json_open_field(json, "items", '{');
     if (field->type == FIELD_OPERATIONS) {
         schema_ref(json, "schemas", "operation");
     } else if (field->type == FIELD_RESULTS) {
@@ -177,9 +160,9 @@ static void initial_member(struct json *json, const struct field *field)
     if (field->type == FIELD_CHOICE)
         json_string_field(json, "default", field->choices[field->initial - 1]);
     else if (field->flags & FIELD_SIGNED)
-        signed_member(json, "default", (int64_t)field->initial);
+        json_int_field(json, "default", (int64_t)field->initial);
     else
-        schema_uint(json, "default", field->initial);
+        json_uint_field(json, "default", field->initial);
 }
 
 /* Members of the schema of an argument. */
@@ -215,7 +198,7 @@ void schema_input(struct json *json, const struct field *field)
     case FIELD_ZONE:
         json_string_field(json, "type", "string");
         json_string_field(json, "format", field->type == FIELD_CRON ? "cron" : "time-zone");
-        schema_uint(json, "maxLength", 255);
+        json_uint_field(json, "maxLength", 255);
         if (field->type == FIELD_ZONE && !(field->flags & FIELD_CHANGES))
             json_string_field(json, "default", "UTC");
         break;
@@ -246,7 +229,7 @@ void schema_url_input(struct json *json, const struct field *field)
         return;
     }
     json_string_field(json, "type", "string");
-    if (field->type == FIELD_BYTES) schema_uint(json, "maxLength", field->max ? field->max : 255);
+    if (field->type == FIELD_BYTES) json_uint_field(json, "maxLength", field->max ? field->max : 255);
     json_string_field(json, "x-type", field->type == FIELD_BYTES ? "bytes" : "json");
 }
 
@@ -290,8 +273,7 @@ static void output_schema(struct json *json, const struct field *field)
         bytes_schema(json, field, false);
         break;
     case FIELD_RECORD:
-        json_key(json, "oneOf");
-        json_open(json, '[');
+        json_open_field(json, "oneOf", '[');
         json_open(json, '{');
         schema_output_reference(json, field->record);
         json_close(json, '}');
@@ -326,8 +308,7 @@ void schema_about(struct json *json, const struct field *field)
 static void required_members(struct json *json, const struct record *record, const struct route *route,
                              const char *also)
 {
-    json_key(json, "required");
-    json_open(json, '[');
+    json_open_field(json, "required", '[');
     if (also) json_text(json, slice_text(also));
     for (size_t i = 0; i < record->field_count; i++)
         if (schema_is_input(route, &record->fields[i]) && record_requires(record, &record->fields[i]))
@@ -354,8 +335,7 @@ static void input_or_null(struct json *json, const struct field *field)
     schema_input(&(struct json){&text, false}, field);
     struct slice schema = buffer_slice(&text);
     bool flat = slice_starts_with(schema, several);
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     if (!flat) json_open(json, '{');
     json_raw(json, flat ? slice_of(schema.data + several.size, schema.size - several.size - 1) : schema);
     if (!flat) json_close(json, '}');
@@ -370,8 +350,7 @@ static void input_properties(struct json *json, const struct record *record, con
         const struct field *field = &record->fields[i];
         if (!schema_is_input(route, field)) continue;
         struct field shown = schema_field(record, field);
-        json_key(json, field->name);
-        json_open(json, '{');
+        json_open_field(json, field->name, '{');
         input_or_null(json, &shown);
         schema_about(json, field);
         json_close(json, '}');
@@ -384,8 +363,7 @@ void schema_input_object(struct json *json, const struct record *record, const s
     schema_true(json, "additionalProperties", false);
     schema_title(json, route ? route->operation->name : record->name, route ? "request" : "input");
     required_members(json, record, route, NULL);
-    json_key(json, "properties");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
     input_properties(json, record, route);
     json_close(json, '}');
 }
@@ -399,8 +377,7 @@ static void one_operation(struct json *json, const struct operation *operation)
 {
     char name[64];
     operation_name(operation, name, sizeof name);
-    json_key(json, name);
-    json_open(json, '{');
+    json_open_field(json, name, '{');
     if (operation->about) json_string_field(json, "description", operation->about);
     json_string_field(json, "type", "object");
     schema_true(json, "additionalProperties", false);
@@ -411,15 +388,12 @@ static void one_operation(struct json *json, const struct operation *operation)
         response_own_errors(json, operation, NULL);
     }
     if (operation->result) {
-        json_key(json, "x-result");
-        json_open(json, '{');
+        json_open_field(json, "x-result", '{');
         schema_output_reference(json, operation->result);
         json_close(json, '}');
     }
-    json_key(json, "properties");
-    json_open(json, '{');
-    json_key(json, "op");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
+    json_open_field(json, "op", '{');
     json_string_field(json, "type", "string");
     json_string_field(json, "const", operation->name);
     json_close(json, '}');
@@ -430,11 +404,9 @@ static void one_operation(struct json *json, const struct operation *operation)
 
 static void discriminator(struct json *json, const struct primitive *const *all)
 {
-    json_key(json, "discriminator");
-    json_open(json, '{');
+    json_open_field(json, "discriminator", '{');
     json_string_field(json, "propertyName", "op");
-    json_key(json, "mapping");
-    json_open(json, '{');
+    json_open_field(json, "mapping", '{');
     for (; *all; all++)
         for (size_t i = 0; i < (*all)->operation_count; i++) {
             const struct operation *operation = &(*all)->operations[i];
@@ -449,11 +421,9 @@ static void discriminator(struct json *json, const struct primitive *const *all)
 
 void schema_operations(struct json *json, const struct primitive *const *all)
 {
-    json_key(json, "operation");
-    json_open(json, '{');
+    json_open_field(json, "operation", '{');
     discriminator(json, all);
-    json_key(json, "oneOf");
-    json_open(json, '[');
+    json_open_field(json, "oneOf", '[');
     for (const struct primitive *const *one = all; *one; one++)
         for (size_t i = 0; i < (*one)->operation_count; i++) {
             char name[64];
@@ -480,8 +450,7 @@ void schema_output_properties(struct json *json, const struct record *record)
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
         if (field->flags & FIELD_HIDDEN) continue;
-        json_key(json, field->name);
-        json_open(json, '{');
+        json_open_field(json, field->name, '{');
         output_schema(json, field);
         schema_about(json, field);
         json_close(json, '}');
@@ -490,24 +459,20 @@ void schema_output_properties(struct json *json, const struct record *record)
 
 void schema_output_object(struct json *json, const struct record *record, bool answer)
 {
-    json_key(json, record->name);
-    json_open(json, '{');
+    json_open_field(json, record->name, '{');
     json_string_field(json, "type", "object");
-    json_key(json, "required");
-    json_open(json, '[');
+    json_open_field(json, "required", '[');
     for (size_t i = 0; i < record->field_count; i++)
         if (!(record->fields[i].flags & (FIELD_HIDDEN | FIELD_CAPS | FIELD_ON_REQUEST)))
             json_text(json, slice_text(record->fields[i].name));
     json_close(json, ']');
-    json_key(json, "properties");
-    json_open(json, '{');
+    json_open_field(json, "properties", '{');
     schema_output_properties(json, record);
-    if (answer) {
-        json_key(json, "warning");
-        json_raw(json,
-                 SLICE("{\"type\":\"string\",\"description\":\"Describes input that was accepted but is "
-                       "probably a mistake.\"}"));
-    }
+    if (answer)
+        json_raw_field(
+            json, "warning",
+            SLICE("{\"type\":\"string\",\"description\":\"Describes input that was accepted but is "
+                  "probably a mistake.\"}"));
     json_close(json, '}');
     json_close(json, '}');
 }

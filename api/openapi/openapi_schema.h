@@ -7,7 +7,6 @@
 #include "base/json.h"
 
 /* These add a key and its value to the JSON object that is being written. */
-void schema_uint(struct json *json, const char *key, uint64_t value);
 void schema_true(struct json *json, const char *key, bool value);
 void schema_ref(struct json *json, const char *kind, const char *name); /* a "$ref" to a component */
 enum { SCHEMA_NAME_SIZE = 96 };

@@ -2,6 +2,7 @@
 #include "coord/codec/record_field.h"
 
 #include "base/base64.h"
+#include "base/json_field.h"
 #include "coord/codec/fraction.h"
 #include "coord/operation.h"
 #include "coord/calendar/zone.h"
@@ -39,29 +40,22 @@ static void json_result(const struct operation_result *result, struct json *json
 {
     const struct outcome_facts *facts = outcome_facts(result->outcome);
     json_open(json, '{');
-    json_key(json, "op");
-    json_text(json, slice_text(result->operation->name));
-    json_key(json, "status");
-    json_uint(json, (uint64_t)facts->status);
-    json_key(json, "code");
-    json_text(json, slice_text(facts->code));
+    json_string_field(json, "op", result->operation->name);
+    json_uint_field(json, "status", (uint64_t)facts->status);
+    json_string_field(json, "code", facts->code);
     json_key(json, "result");
     if (result->shape)
         record_json(result->shape, result->data, json);
     else
         json_write_null(json);
-    if (result->detail.size) {
-        json_key(json, "detail");
-        json_text(json, result->detail);
-    }
+    if (result->detail.size) json_text_field(json, "detail", result->detail);
     json_close(json, '}');
 }
 
 static void json_operation(const struct operation_item *item, struct json *json)
 {
     json_open(json, '{');
-    json_key(json, "op");
-    json_text(json, slice_text(item->operation->name));
+    json_string_field(json, "op", item->operation->name);
     record_json_members(item->operation->args, item->args, json);
     json_close(json, '}');
 }
@@ -86,8 +80,7 @@ static void json_base64(struct slice bytes, struct json *json)
     struct buffer text = {0};
     base64_encode(bytes, &text);
     json_open(json, '{');
-    json_key(json, "base64");
-    json_text(json, buffer_slice(&text));
+    json_text_field(json, "base64", buffer_slice(&text));
     json_close(json, '}');
     buffer_free(&text);
 }

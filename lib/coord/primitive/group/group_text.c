@@ -3,6 +3,7 @@
  *
  * One address that is none would have the program refuse all of them: such a member is left out, by its name.
  */
+#include "base/json_field.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
@@ -188,12 +189,6 @@ void group_nginx(struct apply *apply, const void *arguments)
 
 /* --- Prometheus --- */
 
-static void write_label(struct json *json, const char *name, struct slice value)
-{
-    json_key(json, name);
-    json_text(json, value);
-}
-
 /* One that is left out has no target, and says why. */
 static void write_target(struct json *json, const struct group *group, const struct member *member,
                          const char *left_out)
@@ -201,17 +196,15 @@ static void write_target(struct json *json, const struct group *group, const str
     if (!left_out && !is_address(member->address)) left_out = "its address is not HOST:PORT";
     uint64_t shown = member_shown(member, group->apply->time_ms);
     json_open(json, '{');
-    json_key(json, "targets");
-    json_open(json, '[');
+    json_open_field(json, "targets", '[');
     if (!left_out) json_text(json, member->address);
     json_close(json, ']');
-    json_key(json, "labels");
-    json_open(json, '{');
-    write_label(json, "__meta_coordd_group", group->name);
-    write_label(json, "__meta_coordd_member", member->id);
-    write_label(json, "__meta_coordd_zone", member->zone);
-    write_label(json, "__meta_coordd_state", slice_text(member_shown_choices[shown - 1]));
-    if (left_out) write_label(json, "__meta_coordd_left_out", slice_text(left_out));
+    json_open_field(json, "labels", '{');
+    json_text_field(json, "__meta_coordd_group", group->name);
+    json_text_field(json, "__meta_coordd_member", member->id);
+    json_text_field(json, "__meta_coordd_zone", member->zone);
+    json_string_field(json, "__meta_coordd_state", member_shown_choices[shown - 1]);
+    if (left_out) json_string_field(json, "__meta_coordd_left_out", left_out);
     json_close(json, '}');
     json_close(json, '}');
 }
