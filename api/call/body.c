@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/json_read.h"
 #include "coord/codec/number_text.h"
+#include "coord/codec/record_field.h"
 #include "coord/operation.h"
 
 static bool refuse_json(struct argument *argument, size_t offset, struct slice detail)
@@ -213,8 +214,7 @@ static bool set_each(struct argument *argument, const struct field *field, struc
 
 static bool has_lease(const struct argument *argument, const struct field *field)
 {
-    struct list leases;
-    memcpy(&leases, (const char *)argument->setting.data + field->offset, sizeof leases);
+    struct list leases = list_at(field, argument->setting.data);
     for (size_t i = 0; i < leases.count; i++)
         if (((const uint64_t *)leases.items)[i]) return true;
     return false;
@@ -283,11 +283,10 @@ static const struct field *shown_as(const struct record *record, struct slice na
 static bool repeats(const struct argument *argument, const struct field *field, struct slice value)
 {
     const struct record *record = argument->setting.record;
-    struct slice text;
     if (!field || value.data[0] != STRING || !(argument->setting.given >> (field - record->fields) & 1) ||
         (field->type != FIELD_NAME && field->type != FIELD_BYTES))
         return false;
-    memcpy(&text, (const char *)argument->setting.data + field->offset, sizeof text);
+    struct slice text = slice_at(field, argument->setting.data);
     return slice_equal(text, json_unquote(value, argument->setting.arena));
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/json_read.h"
+#include "coord/codec/record_field.h"
 
 /* The first field whose records have tokens: holders of a lock, the leader of an election. */
 static const struct field *holders_of(const struct record *result)
@@ -107,10 +108,8 @@ static void write_named(const struct operation *operation, const void *result, s
         write_line(operation->result, result, names, out);
         return;
     }
-    struct list list;
-    memcpy(&list, (const char *)result + field->offset, sizeof list);
-    for (size_t i = 0; i < list.count; i++)
-        write_line(field->record, (const char *)list.items + i * field->record->size, names, out);
+    struct list list = list_at(field, result);
+    for (size_t i = 0; i < list.count; i++) write_line(field->record, item_at(field, list, i), names, out);
 }
 
 /* --- tokens --- */
@@ -120,22 +119,15 @@ static void add_named_text(const struct record *record, const void *data, const 
 {
     const struct field *field = record_field(record, slice_text(name));
     if (!field || (field->type != FIELD_TEXT && field->type != FIELD_NAME)) return;
-    struct slice text;
-    memcpy(&text, (const char *)data + field->offset, sizeof text);
+    struct slice text = slice_at(field, data);
     buffer_add_byte(out, ' ');
     buffer_add_slice(out, text.size ? text : SLICE("-"));
 }
 
 static const void *first_holder(const struct field *field, const void *result)
 {
-    const char *place = (const char *)result + field->offset;
-    const void *holder;
-    struct list list;
-    if (field->type == FIELD_RECORD) {
-        memcpy(&holder, place, sizeof holder);
-        return holder;
-    }
-    memcpy(&list, place, sizeof list);
+    if (field->type == FIELD_RECORD) return pointer_at(field, result);
+    struct list list = list_at(field, result);
     return list.count ? list.items : NULL;
 }
 

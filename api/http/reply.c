@@ -4,24 +4,15 @@
 #include "api/call/result.h"
 #include "api/http/plain.h"
 #include "coord/access/access.h"
+#include "coord/codec/record_field.h"
 #include "coord/object/object.h"
 #include "coord/codec/time_text.h"
-
-static uint64_t number_at(const struct field *field, const void *data)
-{
-    uint64_t number;
-    memcpy(&number, (const char *)data + field->offset, sizeof number);
-    return number;
-}
 
 /* --- which form --- */
 
 static struct slice take_until(struct slice *from, char end)
 {
-    const uint8_t *at = from->size ? memchr(from->data, end, from->size) : NULL;
-    struct slice taken = slice_of(from->data, at ? (size_t)(at - from->data) : from->size);
-    *from = slice_skip(*from, taken.size + (at != NULL));
-    return text_trim(taken);
+    return text_trim(slice_take_until(from, end));
 }
 
 /* "q=0.5" among the parameters, in thousandths. */
@@ -89,10 +80,8 @@ static void write_success(const struct call *call, enum reply_form form, struct 
                   : form == REPLY_RAW ? operation_raw_type(call->request.operation)
                                       : "application/json";
     if (form == REPLY_RAW && call->response.shape) {
-        struct slice value;
         const struct field *field = record_field(call->response.shape, SLICE("value"));
-        memcpy(&value, (const char *)call->response.result + field->offset, sizeof value);
-        buffer_add_slice(body, value);
+        buffer_add_slice(body, slice_at(field, call->response.result));
         return;
     }
     if (form == REPLY_PLAIN && call->response.shape &&
@@ -113,16 +102,14 @@ static bool is_printable(struct slice text)
 
 static void set_id(const struct field *field, const void *data, struct reply *reply)
 {
-    struct slice id;
-    memcpy(&id, (const char *)data + field->offset, sizeof id);
+    struct slice id = slice_at(field, data);
     if (is_printable(id)) reply->id = id;
 }
 
 /* Of the first of several: what a shell that takes one at a time needs. */
 static void set_first_headers(const struct route *route, const struct call *call, struct reply *reply)
 {
-    struct list list;
-    memcpy(&list, (const char *)call->response.result + route->listed->offset, sizeof list);
+    struct list list = list_at(route->listed, call->response.result);
     if (!list.count) return;
     const struct field *expires = record_field(route->listed->record, SLICE("expires_in_ms"));
     if (route->listed_id) set_id(route->listed_id, list.items, reply);
@@ -131,18 +118,13 @@ static void set_first_headers(const struct route *route, const struct call *call
     reply->has_expires = reply->expires_in_ms != RECORD_UNKNOWN;
 }
 
-/* A name has no control characters; it may have spaces, and letters of any language. */
-static void set_cursor(const struct field *field, const void *data, struct reply *reply)
-{
-    memcpy(&reply->cursor, (const char *)data + field->offset, sizeof reply->cursor);
-}
-
 static void set_result_headers(const struct route *route, const struct call *call, struct reply *reply)
 {
     if (call->response.shape != route->operation->result || !call->response.result) return;
     if (route->id) set_id(route->id, call->response.result, reply);
     if (route->listed) set_first_headers(route, call, reply);
-    if (route->cursor) set_cursor(route->cursor, call->response.result, reply);
+    /* A name has no control characters; it may have spaces, and letters of any language. */
+    if (route->cursor) reply->cursor = slice_at(route->cursor, call->response.result);
     if (route->token) reply->token = number_at(route->token, call->response.result);
     if (route->lease) reply->lease = number_at(route->lease, call->response.result);
     if (route->revision) reply->revision = number_at(route->revision, call->response.result);
@@ -184,13 +166,11 @@ static bool names_who_asks(const struct call *call, const struct field *field)
     const struct field *who = field->type == FIELD_RECORD ? &field->record->fields[0] : NULL;
     const struct field *given =
         who ? record_field(call->request.operation->args, slice_text(who->name)) : NULL;
-    const char *holder;
-    struct slice name, asked;
     if (!given || who->type != FIELD_TEXT || given->type != FIELD_TEXT) return false;
-    memcpy(&holder, (const char *)call->response.result + field->offset, sizeof holder);
+    const char *holder = pointer_at(field, call->response.result);
     if (!holder) return false;
-    memcpy(&name, holder + who->offset, sizeof name);
-    memcpy(&asked, (const char *)call->request.args + given->offset, sizeof asked);
+    struct slice name = slice_at(who, holder);
+    struct slice asked = slice_at(given, call->request.args);
     return name.size && slice_equal(name, asked);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "coord/access/access_later.h"
+#include "coord/codec/record_field.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/lease/lease.h"
@@ -133,12 +134,10 @@ static bool is_stale(struct apply *apply, const struct operation *check, const s
                    ->status >= 400;
     for (size_t f = 0; f < shape->field_count; f++) {
         const struct field *field = &shape->fields[f];
-        struct list list;
         if (field->type != FIELD_LIST) continue;
-        memcpy(&list, (const char *)data + field->offset, sizeof list);
+        struct list list = list_at(field, data);
         for (size_t i = 0; i < list.count; i++)
-            if (is_stale(apply, check, field->record, (char *)list.items + i * field->record->size))
-                return true;
+            if (is_stale(apply, check, field->record, item_at(field, list, i))) return true;
     }
     return false;
 }
@@ -169,11 +168,10 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
 {
     const struct record *shape = granted->shape;
     struct lease_row row;
-    struct list results;
     if (!shape) return false;
     for (size_t f = 0; f < shape->field_count; f++) {
         if (shape->fields[f].type != FIELD_RESULTS) continue;
-        memcpy(&results, (const char *)granted->data + shape->fields[f].offset, sizeof results);
+        struct list results = list_at(&shape->fields[f], granted->data);
         if (any_has_ended(apply, results, for_retry)) return true;
     }
     if (!is_grant(granted)) return false;

@@ -3,6 +3,7 @@
 #include "base/blake2b.h"
 #include "base/hash.h"
 #include "coord/access/access.h"
+#include "coord/codec/record_field.h"
 #include "coord/event.h"
 #include "coord/level.h"
 #include "coord/journal/journal.h"
@@ -73,10 +74,8 @@ static bool rate_limit_allows(struct audit *audit)
 
 static struct list list_of(const struct record *record, const void *data, const char *name)
 {
-    struct list list = {0};
     const struct field *field = record_field(record, slice_text(name));
-    if (field) memcpy(&list, (const char *)data + field->offset, sizeof list);
-    return list;
+    return field ? list_at(field, data) : (struct list){0};
 }
 
 static void log_action(struct audit *audit, struct call *call, const struct operation_item *item,
@@ -86,9 +85,7 @@ static void log_action(struct audit *audit, struct call *call, const struct oper
 static void log_txn_actions(struct audit *audit, struct call *call, const struct operation_item *txn,
                             const struct record *shape, const void *result)
 {
-    bool succeeded;
-    memcpy(&succeeded, (const char *)result + record_field(shape, SLICE("succeeded"))->offset,
-           sizeof succeeded);
+    bool succeeded = bool_at(record_field(shape, SLICE("succeeded")), result);
     struct list branch = list_of(txn->operation->args, txn->args, succeeded ? "then" : "else");
     struct list results = list_of(shape, result, "results");
     const struct operation_item *items = branch.items;

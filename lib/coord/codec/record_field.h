@@ -1,4 +1,4 @@
-/* Accessors for the struct member that a field describes, shared by record.c and record_json.c. */
+/* Accessors for the struct member that a field describes. */
 #ifndef COORDD_COORD_CODEC_RECORD_FIELD_H
 #define COORDD_COORD_CODEC_RECORD_FIELD_H
 
