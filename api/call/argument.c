@@ -83,7 +83,7 @@ const struct field *argument_field(struct argument *argument, struct slice name)
     return field;
 }
 
-static void add_warning(struct argument *argument, const char *name, struct slice text)
+void argument_warn_of(struct argument *argument, const char *name, struct slice text)
 {
     enum { WARNING_MAX = 400 };
     struct slice *warning = &argument->problem->warning, path = argument_path(argument, slice_text(name));
@@ -93,25 +93,21 @@ static void add_warning(struct argument *argument, const char *name, struct slic
         warning_join(arena, *warning, arena_printf(arena, "%.*s: %.*s", SLICE_ARGS(path), SLICE_ARGS(text)));
 }
 
-void argument_warn_of(struct argument *argument, const char *name, struct slice text)
-{
-    add_warning(argument, name, text);
-}
-
 void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms)
 {
     unsigned long long number = bare_ms;
     if (duration_suggests_seconds(bare_ms, max_ms))
-        add_warning(argument, name,
-                    arena_printf(argument->setting.arena, "%llu was read as %llu ms; write %llus for seconds",
-                                 number, number, number));
+        argument_warn_of(argument, name,
+                         arena_printf(argument->setting.arena,
+                                      "%llu was read as %llu ms; write %llus for seconds", number, number,
+                                      number));
 }
 
 /* Who writes so few may have meant a span from now. */
 static void warn_of_1970(struct argument *argument, const char *name, uint64_t number)
 {
     if (number && number < 1000000000)
-        add_warning(
+        argument_warn_of(
             argument, name,
             arena_printf(argument->setting.arena,
                          "%llu was read as a time in 1970; write a timestamp such as 2026-12-24T08:00:00Z",
@@ -126,7 +122,7 @@ bool argument_text(struct argument *argument, const struct field *field, struct 
     if (field->type == FIELD_TIME)
         warn_of_1970(argument, field->name, duration_bare_ms(number_plain(text, arena)));
     const char *warning = field->type == FIELD_CRON ? cron_warning(text_collapse_spaces(text, arena)) : NULL;
-    if (warning) add_warning(argument, field->name, slice_text(warning));
+    if (warning) argument_warn_of(argument, field->name, slice_text(warning));
     return setting_text(&argument->setting, field, text) || argument_refuse_complaint(argument, field);
 }
 
@@ -181,7 +177,7 @@ static void warn_of_omissions(struct argument *argument)
     const struct record *record = argument->setting.record;
     for (size_t i = 0; i < record->field_count; i++)
         if ((record->fields[i].flags & FIELD_EXPECTED) && !(argument->setting.given >> i & 1))
-            add_warning(
+            argument_warn_of(
                 argument, record->fields[i].name,
                 SLICE("missing or null, so it was read as empty; send an empty string if you mean that"));
 }
@@ -195,17 +191,19 @@ static void warn_of_lost_update(struct argument *argument)
         return;
     if (!record_field(argument->shown, SLICE("revision"))) {
         /* Only a group member has no revision. */
-        add_warning(argument, "token",
-                    SLICE("does not show whether the member has changed, so this request overwrites any "
-                          "changes since you read it; to update a member, send its token and all current "
-                          "details instead of a saved response"));
+        argument_warn_of(
+            argument, "token",
+            SLICE("does not show whether the member has changed, so this request overwrites any "
+                  "changes since you read it; to update a member, send its token and all current "
+                  "details instead of a saved response"));
         return;
     }
-    add_warning(argument, "revision",
-                arena_printf(argument->setting.arena,
-                             "not checked, so this request overwrites any changes since that revision; %s",
-                             condition ? "to prevent that, send it as if_match"
-                                       : "send only the settings that you change, with PATCH"));
+    argument_warn_of(
+        argument, "revision",
+        arena_printf(argument->setting.arena,
+                     "not checked, so this request overwrites any changes since that revision; %s",
+                     condition ? "to prevent that, send it as if_match"
+                               : "send only the settings that you change, with PATCH"));
 }
 
 bool argument_done(struct argument *argument)

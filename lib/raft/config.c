@@ -72,14 +72,9 @@ const struct placed_config *raft_placed_now(const struct raft *raft)
     return ring_at(&raft->configs, raft->configs.count - 1);
 }
 
-const struct raft_config *raft_config_now(const struct raft *raft)
-{
-    return &raft_placed_now(raft)->config;
-}
-
 const struct raft_config *raft_config_in_force(const struct raft *raft)
 {
-    return raft_config_now(raft);
+    return &raft_placed_now(raft)->config;
 }
 
 const struct raft_config *raft_config_at(const struct raft *raft, uint64_t index)
@@ -91,7 +86,7 @@ const struct raft_config *raft_config_at(const struct raft *raft, uint64_t index
 
 bool raft_is_voter(const struct raft *raft, uint64_t node)
 {
-    const struct raft_member *member = raft_config_member(raft_config_now(raft), node);
+    const struct raft_member *member = raft_config_member(raft_config_in_force(raft), node);
     return member && member->membership == RAFT_VOTER;
 }
 
@@ -114,7 +109,7 @@ size_t raft_config_quorum(const struct raft_config *config)
 
 size_t raft_quorum(const struct raft *raft)
 {
-    return raft_config_quorum(raft_config_now(raft));
+    return raft_config_quorum(raft_config_in_force(raft));
 }
 
 /* Who is removed gets the log on for a while: it is to hear of it, and to stand no more. */
@@ -130,7 +125,7 @@ static void keep_leaving(struct raft *raft, const struct peer *peer)
 
 void raft_follow_config(struct raft *raft)
 {
-    const struct raft_config *config = raft_config_now(raft);
+    const struct raft_config *config = raft_config_in_force(raft);
     struct peer before[RAFT_MEMBERS_MAX];
     size_t before_count = raft->peer_count;
     memcpy(before, raft->peers, sizeof before);

@@ -89,7 +89,6 @@ void raft_forget_rounds(struct raft *raft);
 
 /* config.c */
 const struct placed_config *raft_placed_now(const struct raft *raft);
-const struct raft_config *raft_config_now(const struct raft *raft);
 bool raft_is_voter(const struct raft *raft, uint64_t node);
 bool raft_may_stand(const struct raft *raft);
 size_t raft_quorum(const struct raft *raft);

@@ -83,7 +83,7 @@ static enum raft_refusal consider(const struct raft *raft, const struct raft_con
     const struct raft_member *before, *after;
     enum raft_refusal why = may_change(raft);
     if (why != RAFT_ACCEPTED) return why;
-    if (!is_well_formed(next) || !difference(raft_config_now(raft), next, &before, &after))
+    if (!is_well_formed(next) || !difference(raft_config_in_force(raft), next, &before, &after))
         return RAFT_INVALID_CHANGE;
     bool voted = before && before->membership == RAFT_VOTER;
     bool votes = after && after->membership == RAFT_VOTER;
@@ -110,7 +110,7 @@ uint64_t raft_change(struct raft *raft, const struct raft_config *next, enum raf
 uint64_t raft_learner_ready(const struct raft *raft)
 {
     if (may_change(raft) != RAFT_ACCEPTED) return 0;
-    struct raft_config next = *raft_config_now(raft);
+    struct raft_config next = *raft_config_in_force(raft);
     for (size_t i = 0; i < next.member_count; i++) {
         struct raft_member *member = &next.members[i];
         if (member->membership != RAFT_LEARNER) continue;

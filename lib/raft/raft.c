@@ -295,7 +295,7 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *peers)
             .node = peer->id,
             .match = peer->match,
             .next = peer->next,
-            .membership = raft_config_member(raft_config_now(raft), peer->id)->membership,
+            .membership = raft_config_member(raft_config_in_force(raft), peer->id)->membership,
             .state = lost                            ? RAFT_PEER_NEEDS_SNAPSHOT
                      : peer->state == PEER_REPLICATE ? RAFT_PEER_REPLICATE
                                                      : RAFT_PEER_PROBE,
@@ -385,7 +385,7 @@ void raft_check(const struct raft *raft)
     CHECK(raft->round_confirmed <= raft->round_sent && raft->round_sent <= raft->round);
     CHECK(raft->role == RAFT_LEADER || (!raft->round_sent && !raft->transfer_until_ms));
     for (size_t i = 0; i < raft->peer_count; i++)
-        CHECK(raft_config_member(raft_config_now(raft), raft->peers[i].id)
+        CHECK(raft_config_member(raft_config_in_force(raft), raft->peers[i].id)
                   ? !raft->peers[i].leaves_at_ms
                   : raft->peers[i].leaves_at_ms && raft->role == RAFT_LEADER && !raft->peers[i].votes);
     if (raft->role != RAFT_LEADER) return;

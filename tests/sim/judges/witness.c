@@ -233,7 +233,7 @@ static void check_elected(const struct sim_node *sim, const struct raft *raft)
     struct watched *watch = watched_by(sim);
     uint64_t known = judge_last(), term = raft->hard.term;
     elected = sim->id;
-    if (!quorum(raft_config_now(raft), voted_for, term))
+    if (!quorum(raft_config_in_force(raft), voted_for, term))
         sim_fail("%s leads in term %llu without the votes of a quorum", sim->name, (unsigned long long)term);
     if (known > watch->base && term_of(known) < term && !watch->blocked &&
         kept_chain(watch, known) != place_of(known)->committed)
@@ -292,7 +292,7 @@ static void check_changes(const struct sim_node *sim, const struct raft *raft)
         sim_fail("%s: %zu changes of the members at once", sim->name, open);
     if (raft_placed_now(raft)->index > raft->noop && raft->hard.commit < raft->noop)
         sim_fail("%s changes the members before an entry of its own term is committed", sim->name);
-    if (raft_placed_now(raft)->index <= raft->hard.commit && !votes(raft_config_now(raft), sim->id))
+    if (raft_placed_now(raft)->index <= raft->hard.commit && !votes(raft_config_in_force(raft), sim->id))
         sim_fail("%s was removed and leads", sim->name);
 }
 
