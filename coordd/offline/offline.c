@@ -1,7 +1,6 @@
 #include "coordd/offline/offline.h"
 
 #include "coord/level.h"
-#include "coordd/process/clock.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -12,8 +11,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-enum { CLOCK_SLACK_MS = 60000 };
 
 /* Turns an abort into exit code 1. The code in base/check.h has already printed the cause. */
 static void on_fatal(int number)
@@ -87,17 +84,6 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
              "%s belongs to user %u, who could not use files created by root; run this command as that user",
              data_dir, *user);
     return false;
-}
-
-void offline_print_notes(const struct state *state, uint64_t last, unsigned user)
-{
-    struct state_mark mark = state_mark(state);
-    if (user) printf("The new files belong to user %u, who owns the directory.\n", user);
-    if (mark.applied - last == NEW_CLUSTER_GAP || mark.time_ms > wallclock_ms() + CLOCK_SLACK_MS)
-        fputs(
-            "warning: the clock of this machine is behind the data. New fencing tokens are derived from the "
-            "time, so if the clock is wrong, correct it and repeat this command before any client connects\n",
-            stderr);
 }
 
 void offline_end(struct datadir *directory, struct datadir_contents *contents)

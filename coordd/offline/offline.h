@@ -24,9 +24,10 @@ bool offline_supports_level(uint64_t level, const char *source, char error[OFFLI
  * data_dir does not exist yet, and stores that owner in *user. Otherwise *user is unchanged. Returns false
  * on failure, with the cause in `error`. */
 bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLINE_ERROR]);
-/* Prints notes about the new cluster: who owns its files, and a warning if the clock, which determines its
- * first revision, may be wrong. `last` is the index of the last entry taken over from the old cluster. */
-void offline_print_notes(const struct state *state, uint64_t last, unsigned user);
+/* Prints notes about the new cluster: who owns its files, which writes it lacks, its access control, and a
+ * warning if the clock, which determines its first revision, may be wrong. `last` is the index of the last
+ * entry taken over from the old cluster. */
+void offline_print_notes(struct state *state, uint64_t last, unsigned user);
 /* Closes the state, the log and the directory, as far as they are open. `directory` may be NULL. */
 void offline_end(struct datadir *directory, struct datadir_contents *contents);
 

@@ -3,8 +3,6 @@
 #include "coord/level.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
-#include "coordd/offline/access_report.h"
-#include "coordd/offline/loss_report.h"
 #include "coordd/offline/survivor.h"
 #include "storage/disk.h"
 
@@ -46,8 +44,6 @@ static void report(const struct recover *recover, const char *data_dir)
            (unsigned long long)state_mark(recover->contents.state).applied,
            result->self.address[0] ? result->self.address : "HOST:7401");
     offline_print_notes(recover->contents.state, result->last, recover->user);
-    loss_report(recover->contents.state, result->last);
-    access_report(state_rows(recover->contents.state));
 }
 
 /* Returns true if the node has stopped because its state diverged from that of the other nodes. */

@@ -4,8 +4,6 @@
  * verified. */
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
-#include "coordd/offline/access_report.h"
-#include "coordd/offline/loss_report.h"
 #include "coordd/offline/offline.h"
 #include "storage/backup.h"
 
@@ -123,8 +121,6 @@ static void report(const struct restore *restore, const char *data_dir)
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
     offline_print_notes(restore->contents.state, restore->last, restore->user);
-    loss_report(restore->contents.state, restore->last);
-    access_report(state_rows(restore->contents.state));
 }
 
 static bool run(struct restore *restore, const struct config *config)
