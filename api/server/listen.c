@@ -2,6 +2,7 @@
 #include "api/server/server_internal.h"
 
 #include "base/check.h"
+#include "base/failure.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,10 +134,8 @@ static bool listen_on_port(struct api *api, const char *listen, struct listener 
     }
     int saved_errno = errno;
     freeaddrinfo(all);
-    if (!done || !port) {
-        snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
-        return false;
-    }
+    if (!done || !port)
+        return FAILURE(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
     buffer_printf(&kind.port->listens, "%s%.*s:%u", kind.secure ? "https://" : "",
                   (int)(strrchr(listen, ':') - listen), listen, port);
     return true;
@@ -190,13 +189,12 @@ static bool listen_on_file(struct port *port, const char *path, unsigned mode, c
     struct api *api = port->api;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct stat file;
-    if (*path != '/' || strlen(path) >= PATH_BYTES) {
-        snprintf(error, error_size,
-                 *path == '/' ? "listen address unix:%s: the path of a socket must have at most %d bytes"
-                              : "listen address unix:%s: the path must be absolute, starting with /",
-                 path, PATH_BYTES - 1);
-        return false;
-    }
+    if (*path != '/' || strlen(path) >= PATH_BYTES)
+        return FAILURE(error, error_size,
+                       *path == '/'
+                           ? "listen address unix:%s: the path of a socket must have at most %d bytes"
+                           : "listen address unix:%s: the path must be absolute, starting with /",
+                       path, PATH_BYTES - 1);
     memcpy(address.sun_path, path, strlen(path));
     int fd = bind_file(&address, mode ? mode : SOCKET_MODE);
     if (fd < 0) {
@@ -233,11 +231,9 @@ void listen_remove_files(struct api *api)
 static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen,
                       struct port *port, char *error, size_t error_size)
 {
-    if (api->loops[0].listener_count == API_LISTENERS_MAX) {
-        snprintf(error, error_size, "cannot listen on %s: at most %d listen addresses are allowed", listen,
-                 API_LISTENERS_MAX);
-        return false;
-    }
+    if (api->loops[0].listener_count == API_LISTENERS_MAX)
+        return FAILURE(error, error_size, "cannot listen on %s: at most %d listen addresses are allowed",
+                       listen, API_LISTENERS_MAX);
     if (port->listens.size) buffer_add_byte(&port->listens, ',');
     if (strncmp(listen, "unix:", 5) == 0 && port->front_end->unix_sockets)
         return listen_on_file(port, listen + 5, settings->socket_mode, error, error_size);
@@ -246,8 +242,7 @@ static bool listen_on(struct api *api, const struct api_settings *settings, cons
     if (strncmp(listen, "https://", 8) != 0)
         return listen_on_port(api, listen + (plain ? 7 : 0), kind, error, error_size);
     if (kind.secure) return listen_on_port(api, listen + 8, kind, error, error_size);
-    snprintf(error, error_size, "listen address %s needs --tls-cert and --tls-key", listen);
-    return false;
+    return FAILURE(error, error_size, "listen address %s needs --tls-cert and --tls-key", listen);
 }
 
 /* The socket never listens, so that no client can connect to it. */

@@ -1,9 +1,9 @@
 #include "coordd/config/config_check.h"
 
+#include "base/failure.h"
 #include "base/slice.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 bool check_ports(const char *addresses, uint64_t min_port, char *why, size_t why_size)
@@ -15,9 +15,8 @@ bool check_ports(const char *addresses, uint64_t min_port, char *why, size_t why
         if (!digits || colon + 1 + digits != addresses + size) continue;
         unsigned long long port = digits > 9 ? UINT64_MAX : strtoull(colon + 1, NULL, 10);
         if (port >= min_port && port <= 65535) continue;
-        snprintf(why, why_size, "the port in '%.*s' must be from %llu to 65535", (int)size, addresses,
-                 (unsigned long long)min_port);
-        return false;
+        return FAILURE(why, why_size, "the port in '%.*s' must be from %llu to 65535", (int)size, addresses,
+                       (unsigned long long)min_port);
     }
     return true;
 }

@@ -1,5 +1,6 @@
 #include "coordd/config/config_file.h"
 
+#include "base/failure.h"
 #include "base/json.h"
 #include "base/buffer.h"
 
@@ -26,8 +27,7 @@ static bool parse_error(struct parser *parser, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
-    snprintf(parser->error, parser->error_size, "%s:%u: %s", parser->path, parser->number, why);
-    return false;
+    return FAILURE(parser->error, parser->error_size, "%s:%u: %s", parser->path, parser->number, why);
 }
 
 static bool is_blank(uint8_t byte)
@@ -118,10 +118,9 @@ static struct slice next_line(struct slice *text, uint8_t end)
 
 static bool parse_lines(struct parser *parser, struct slice text)
 {
-    if (slice_starts_with(text, SLICE("\xff\xfe")) || slice_starts_with(text, SLICE("\xfe\xff"))) {
-        snprintf(parser->error, parser->error_size, "--config %s is UTF-16: save it as UTF-8", parser->path);
-        return false;
-    }
+    if (slice_starts_with(text, SLICE("\xff\xfe")) || slice_starts_with(text, SLICE("\xfe\xff")))
+        return FAILURE(parser->error, parser->error_size, "--config %s is UTF-16: save it as UTF-8",
+                       parser->path);
     text = utf8_skip_bom(text);
     /* A machine crash can leave zero bytes at the end of a file. */
     while (text.size && !text.data[text.size - 1]) text.size--;

@@ -1,6 +1,7 @@
 #include "coordd/credentials/certificates.h"
 
 #include "base/check.h"
+#include "base/failure.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 
@@ -66,11 +67,9 @@ static bool use_certificates(SSL_CTX *context, const struct certificate_files *f
                              STACK_OF(X509) * certificates, EVP_PKEY *key, char *error, size_t error_size)
 {
     X509 *own = take_certificate_of(certificates, key);
-    if (!own) {
-        snprintf(error, error_size, "%s %s does not match any certificate in %s %s", files->key.option,
-                 files->key.path, files->cert.option, files->cert.path);
-        return false;
-    }
+    if (!own)
+        return FAILURE(error, error_size, "%s %s does not match any certificate in %s %s", files->key.option,
+                       files->key.path, files->cert.option, files->cert.path);
     bool used = SSL_CTX_use_certificate(context, own) == 1 && SSL_CTX_use_PrivateKey(context, key) == 1 &&
                 add_chain(context, own, certificates);
     if (!used) {
@@ -137,10 +136,8 @@ static bool check_dates(SSL_CTX *context, SSL_CTX *previous, struct certificate_
                         size_t error_size)
 {
     const X509 *own = SSL_CTX_get0_certificate(context);
-    if (previous && has_expired(own) && !has_expired(SSL_CTX_get0_certificate(previous))) {
-        snprintf(error, error_size, "%s %s has expired", file.option, file.path);
-        return false;
-    }
+    if (previous && has_expired(own) && !has_expired(SSL_CTX_get0_certificate(previous)))
+        return FAILURE(error, error_size, "%s %s has expired", file.option, file.path);
     if (is_not_valid_yet(own))
         LOG(WARN, "the certificate is not valid yet", {"file", file.path},
             {"do", "check its start date and the clocks; TLS handshakes fail until that date"});

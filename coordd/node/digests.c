@@ -8,6 +8,7 @@
  * contain such nodes. */
 #include "coordd/node/digests.h"
 
+#include "base/failure.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coordd/process/log.h"
@@ -56,8 +57,7 @@ bool digests_allow(const struct node *node, char *error, size_t error_size)
     int64_t size = file < 0 ? 0 : disk_size(file);
     if (size > 0) disk_read(file, 0, text, (size_t)(size < ADVICE_MAX ? size : ADVICE_MAX - 1));
     if (file >= 0) disk_close(file);
-    snprintf(error, error_size, "%s: %s", path, text);
-    return false;
+    return FAILURE(error, error_size, "%s: %s", path, text);
 }
 
 _Noreturn static void exit_diverged(const struct node *node, uint64_t index)

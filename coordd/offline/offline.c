@@ -1,5 +1,6 @@
 #include "coordd/offline/offline.h"
 
+#include "base/failure.h"
 #include "coord/level.h"
 
 #include <errno.h>
@@ -45,11 +46,11 @@ int offline_failed(const char *command, const char *error)
 bool offline_supports_level(uint64_t level, const char *source, char error[OFFLINE_ERROR])
 {
     if (level <= LEVEL_NEWEST) return true;
-    snprintf(error, OFFLINE_ERROR,
-             "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
-             "the version that the cluster ran",
-             source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
-    return false;
+    return FAILURE(
+        error, OFFLINE_ERROR,
+        "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
+        "the version that the cluster ran",
+        source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
 }
 
 static bool find_owner(const char *data_dir, struct stat *owner)
@@ -80,10 +81,10 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
     if (geteuid() != 0 || !find_owner(data_dir, &owner) || owner.st_uid == 0) return true;
     *user = owner.st_uid;
     if (change_owner(&owner)) return true;
-    snprintf(error, OFFLINE_ERROR,
-             "%s belongs to user %u, who could not use files created by root; run this command as that user",
-             data_dir, *user);
-    return false;
+    return FAILURE(
+        error, OFFLINE_ERROR,
+        "%s belongs to user %u, who could not use files created by root; run this command as that user",
+        data_dir, *user);
 }
 
 void offline_end(struct datadir *directory, struct datadir_contents *contents)

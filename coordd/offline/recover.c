@@ -1,5 +1,6 @@
 /* coordd recover: turns a node whose cluster has permanently lost its quorum into a new single-node
  * cluster with all the data of that node. */
+#include "base/failure.h"
 #include "coord/level.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
@@ -67,12 +68,10 @@ static bool run(struct recover *recover, const struct config *config)
     if (!offline_become_owner(config->data_dir, &recover->user, error)) return false;
     recover->directory = datadir_take(config->data_dir, error, OFFLINE_ERROR);
     if (!recover->directory || has_diverged(recover, config->data_dir)) return false;
-    if (datadir_fresh(recover->directory)) {
-        snprintf(error, OFFLINE_ERROR,
-                 "%s holds no data of a node; set --data-dir to the directory of the surviving node",
-                 config->data_dir);
-        return false;
-    }
+    if (datadir_fresh(recover->directory))
+        return FAILURE(error, OFFLINE_ERROR,
+                       "%s holds no data of a node; set --data-dir to the directory of the surviving node",
+                       config->data_dir);
     struct arena found = {0};
     bool good = datadir_open(recover->directory, &settings, &found, contents, error, OFFLINE_ERROR) &&
                 offline_supports_level(level_of(state_rows(contents->state)), config->data_dir, error) &&

@@ -2,6 +2,7 @@
  *
  * The file is read twice, so that nothing is created in the directory until the whole backup has been
  * verified. */
+#include "base/failure.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/offline.h"
@@ -63,12 +64,11 @@ static bool read_file(struct restore *restore, struct backup_reader *reader)
 static bool check(struct restore *restore)
 {
     struct stat info;
-    if (stat(restore->file, &info) == 0 && !S_ISREG(info.st_mode)) {
-        snprintf(restore->error, sizeof restore->error,
-                 "%s is not a regular file; restore reads the backup twice, so write it to a file first",
-                 restore->file);
-        return false;
-    }
+    if (stat(restore->file, &info) == 0 && !S_ISREG(info.st_mode))
+        return FAILURE(
+            restore->error, sizeof restore->error,
+            "%s is not a regular file; restore reads the backup twice, so write it to a file first",
+            restore->file);
     struct backup_reader *reader = backup_reader_new(NULL, NULL);
     bool good = read_file(restore, reader) &&
                 offline_supports_level(backup_head(reader)->level, restore->file, restore->error);

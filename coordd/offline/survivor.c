@@ -3,6 +3,7 @@
  * them. The old state and the log stay untouched until a single log record replaces both. */
 #include "coordd/offline/survivor.h"
 
+#include "base/failure.h"
 #include "coord/coord.h"
 #include "coordd/process/clock.h"
 #include "storage/state_view.h"
@@ -18,10 +19,10 @@ struct survivor {
 
 static bool fail_no_space(struct survivor *survivor)
 {
-    snprintf(survivor->error, OFFLINE_ERROR,
-             "the disk is full, or the process is out of address space (ulimit -v); free enough space for a "
-             "second copy of the state and try again; nothing was changed");
-    return false;
+    return FAILURE(
+        survivor->error, OFFLINE_ERROR,
+        "the disk is full, or the process is out of address space (ulimit -v); free enough space for a "
+        "second copy of the state and try again; nothing was changed");
 }
 
 static bool commit_if_due(struct survivor *survivor)
@@ -53,13 +54,12 @@ static bool apply_entry(struct survivor *survivor, const struct raft_entry *entr
     struct command command;
     struct apply apply;
     if (entry->kind == RAFT_COMMAND) {
-        if (!command_decode(entry->payload, &survivor->arena, &command)) {
-            snprintf(survivor->error, OFFLINE_ERROR,
-                     "log entry %llu has a command that this version (%s) does not support; install the "
-                     "version that the cluster ran",
-                     (unsigned long long)entry->index, COORDD_VERSION);
-            return false;
-        }
+        if (!command_decode(entry->payload, &survivor->arena, &command))
+            return FAILURE(
+                survivor->error, OFFLINE_ERROR,
+                "log entry %llu has a command that this version (%s) does not support; install the "
+                "version that the cluster ran",
+                (unsigned long long)entry->index, COORDD_VERSION);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &survivor->arena, entry->index, entry->term, time_ms);
         coord_apply(&apply, &command);

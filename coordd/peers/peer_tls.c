@@ -1,6 +1,7 @@
 #include "coordd/peers/peer_tls.h"
 
 #include "api/call/certificate.h"
+#include "base/failure.h"
 #include "coordd/credentials/certificates.h"
 #include "coordd/process/log.h"
 
@@ -12,10 +13,9 @@ bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, cons
                    char *error, size_t error_size)
 {
     *tls = (struct peer_tls){0};
-    if (!cert || !key || !ca) {
-        snprintf(error, error_size, "peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
-        return false;
-    }
+    if (!cert || !key || !ca)
+        return FAILURE(error, error_size,
+                       "peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
     const struct certificate_files files = {{"--peer-cert", cert}, {"--peer-key", key}, {"--peer-ca", ca}};
     tls->server = certificates_read(TLS1_3_VERSION, &files, previous, error, error_size);
     if (!tls->server) return false;
@@ -38,11 +38,11 @@ bool peer_tls_has_both_usages(const struct peer_tls *tls, const char *cert, char
     X509 *own = SSL_CTX_get0_certificate(tls->server);
     bool client = certificate_allows(own, X509_PURPOSE_SSL_CLIENT);
     if (client && certificate_allows(own, X509_PURPOSE_SSL_SERVER)) return true;
-    snprintf(error, error_size,
-             "--peer-cert %s does not allow %s; a node both opens and accepts connections, so issue it with "
-             "extendedKeyUsage=serverAuth,clientAuth and keyUsage=digitalSignature",
-             cert, client ? "serverAuth" : "clientAuth");
-    return false;
+    return FAILURE(
+        error, error_size,
+        "--peer-cert %s does not allow %s; a node both opens and accepts connections, so issue it with "
+        "extendedKeyUsage=serverAuth,clientAuth and keyUsage=digitalSignature",
+        cert, client ? "serverAuth" : "clientAuth");
 }
 
 static bool has_name(X509 *certificate, const char *name)

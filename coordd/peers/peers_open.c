@@ -2,6 +2,8 @@
  * is found here, and said in one line. */
 #include "coordd/peers/peers_internal.h"
 
+#include "base/failure.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -46,8 +48,8 @@ static bool bind_port(struct peers *peers, const struct peer_addresses *found, c
         peers->port = port_of(&bound);
         return true;
     }
-    snprintf(error, error_size, "cannot listen on --peer-listen %s: %s", peers->listen, strerror(errno));
-    return false;
+    return FAILURE(error, error_size, "cannot listen on --peer-listen %s: %s", peers->listen,
+                   strerror(errno));
 }
 
 static void find(const char *address, struct peer_addresses *found)
@@ -79,10 +81,8 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
 {
     struct peer_addresses found;
     find(peers->listen, &found);
-    if (!found.count) {
-        snprintf(error, error_size, "cannot resolve --peer-listen %s: %s", peers->listen, found.error);
-        return false;
-    }
+    if (!found.count)
+        return FAILURE(error, error_size, "cannot resolve --peer-listen %s: %s", peers->listen, found.error);
     if (!is_loopback(&found.list[0]) && !peers->keys.secrets.count && !peers_tls(peers)) {
         snprintf(error, error_size,
                  "--peer-listen %s is reachable from other machines, so it needs authentication: give all "

@@ -1,5 +1,6 @@
 /* coordd backup: downloads a backup from the first node that provides one, and verifies it while writing
  * it to a temporary file. The file gets its final name only once it is complete, valid and durable. */
+#include "base/failure.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
@@ -61,9 +62,8 @@ struct backup {
 static bool fail_write(struct backup *backup, const char *action)
 {
     backup->write_failed = true;
-    snprintf(backup->error, sizeof backup->error, "%s cannot be %s: %s", backup->path, action,
-             strerror(errno));
-    return false;
+    return FAILURE(backup->error, sizeof backup->error, "%s cannot be %s: %s", backup->path, action,
+                   strerror(errno));
 }
 
 static bool is_stdout(const struct backup *backup)
@@ -110,9 +110,8 @@ static bool find_target(struct backup *backup)
                fail_write(backup, "written");
     }
     if (errno != ENOENT) return fail_write(backup, "written");
-    snprintf(backup->error, sizeof backup->error,
-             "%s is a broken symbolic link; specify the path of the file itself", backup->path);
-    return false;
+    return FAILURE(backup->error, sizeof backup->error,
+                   "%s is a broken symbolic link; specify the path of the file itself", backup->path);
 }
 
 static bool open_file(struct backup *backup)
@@ -120,19 +119,16 @@ static bool open_file(struct backup *backup)
     struct stat info;
     backup->file = STDOUT_FILENO;
     if (is_stdout(backup)) return true;
-    if (stat(backup->path, &info) == 0 && !S_ISREG(info.st_mode)) {
-        snprintf(backup->error, sizeof backup->error,
-                 "%s is not a regular file; specify a file, or - for standard output", backup->path);
-        return false;
-    }
+    if (stat(backup->path, &info) == 0 && !S_ISREG(info.st_mode))
+        return FAILURE(backup->error, sizeof backup->error,
+                       "%s is not a regular file; specify a file, or - for standard output", backup->path);
     if (!find_target(backup)) return false;
     snprintf(backup->part, sizeof backup->part, "%s.part", backup->target);
     if (open_part(backup)) return true;
     backup->part[0] = 0;
     if (errno != EWOULDBLOCK) return fail_write(backup, "written");
-    snprintf(backup->error, sizeof backup->error, "%s is being written by another coordd backup",
-             backup->path);
-    return false;
+    return FAILURE(backup->error, sizeof backup->error, "%s is being written by another coordd backup",
+                   backup->path);
 }
 
 static bool write_all(int file, const char *data, size_t size)

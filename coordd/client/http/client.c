@@ -1,5 +1,6 @@
 #include "coordd/client/http/client.h"
 
+#include "base/failure.h"
 #include "base/memory.h"
 #include "coord/codec/time_text.h"
 #include "coordd/client/http/credentials.h"
@@ -67,14 +68,12 @@ static bool open_credentials(const struct client *client, char *error, size_t er
     struct cluster *cluster = client->cluster;
     const struct endpoint *unencrypted = endpoints_find_unencrypted(&client->endpoints);
     if (!credentials_read_token(cluster, error, error_size)) return false;
-    if (unencrypted && cluster->token.size && (cluster->ca || cluster->cert)) {
-        snprintf(
+    if (unencrypted && cluster->token.size && (cluster->ca || cluster->cert))
+        return FAILURE(
             error, error_size,
             "%s is set, but the access token would be sent to %s without TLS; use https://, or remove %s",
             cluster->ca ? "--ca" : "--cert", unencrypted->name,
             cluster->ca ? "--ca and COORDD_CA" : "--cert and COORDD_CERT");
-        return false;
-    }
     return !client->endpoints.any_tls || credentials_open(cluster, error, error_size);
 }
 

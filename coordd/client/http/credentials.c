@@ -1,6 +1,7 @@
 #include "coordd/client/http/credentials.h"
 
 #include "base/check.h"
+#include "base/failure.h"
 #include "coordd/credentials/certificates.h"
 #include "coordd/client/http/pipes.h"
 
@@ -39,10 +40,8 @@ static bool read_token_variable(struct secret *token, char *error, size_t error_
     if (!text || !*text) return true;
     token->size = strcspn(text, " \t\r\n");
     if (!token->size || token->size > BEARER_TOKEN_MAX ||
-        text[token->size + strspn(text + token->size, " \t\r\n")]) {
-        snprintf(error, error_size, "%s must contain one access token and nothing else", variable);
-        return false;
-    }
+        text[token->size + strspn(text + token->size, " \t\r\n")])
+        return FAILURE(error, error_size, "%s must contain one access token and nothing else", variable);
     memcpy(token->bytes, text, token->size);
     return true;
 }
@@ -150,10 +149,8 @@ static bool read_identity(const struct cluster *cluster, char *error, size_t err
 
 bool credentials_open(const struct cluster *cluster, char *error, size_t error_size)
 {
-    if (cluster->key && !cluster->cert) {
-        snprintf(error, error_size, "--key is set without --cert; specify the client certificate too");
-        return false;
-    }
+    if (cluster->key && !cluster->cert)
+        return FAILURE(error, error_size, "--key is set without --cert; specify the client certificate too");
     if (!loaded.open)
         loaded.open = (!cluster->ca || read_ca(cluster, error, error_size)) &&
                       (!cluster->cert || read_identity(cluster, error, error_size));

@@ -1,5 +1,6 @@
 #include "coordd/client/http/endpoints.h"
 
+#include "base/failure.h"
 #include "base/memory.h"
 
 #include <arpa/inet.h>
@@ -58,12 +59,10 @@ bool endpoints_parse(struct endpoints *endpoints, const struct cluster *cluster,
         size_t size = strcspn(list, SEPARATORS);
         while (size > 1 && list[size - 1] == '/' && list[size - 2] != ':') size--;
         const char *text = copy_text(&endpoints->arena, "", list, size);
-        if (!parse_one(&endpoints->arena, endpoint, text, tls_by_default)) {
-            snprintf(error, error_size,
-                     "invalid endpoint %s; use http://HOST:PORT, https://HOST:PORT or unix:/PATH",
-                     endpoint->name);
-            return false;
-        }
+        if (!parse_one(&endpoints->arena, endpoint, text, tls_by_default))
+            return FAILURE(error, error_size,
+                           "invalid endpoint %s; use http://HOST:PORT, https://HOST:PORT or unix:/PATH",
+                           endpoint->name);
         endpoints->any_tls |= endpoint->tls;
     }
     if (!endpoints->count)

@@ -1,5 +1,6 @@
 #include "coordd/client/http/pipes.h"
 
+#include "base/failure.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -62,8 +63,7 @@ bool pipe_keep(const char *option, const char *path, char *error, size_t error_s
         return true;
     }
     if (to >= 0) close(to);
-    snprintf(error, error_size, "cannot read %s %s: %s", option, path, strerror(failure));
-    return false;
+    return FAILURE(error, error_size, "cannot read %s %s: %s", option, path, strerror(failure));
 }
 
 const char *pipe_path(const char *path)

@@ -4,13 +4,12 @@
  * that other members relay. Only an address that a member advertises itself goes into the configuration. */
 #include "coordd/node/cluster/addresses.h"
 
+#include "base/failure.h"
 #include "base/json_read.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
-
-#include <stdio.h>
 
 enum { BROADCAST_MS = 1000 };
 
@@ -49,18 +48,15 @@ static bool parse(struct raft_config *config, const char *text)
 static bool read_flags(struct node *node, char *error, size_t error_size)
 {
     const struct node_settings *settings = &node->settings;
-    if (settings->join && (!strchr(settings->join, ':') || strlen(settings->join) >= RAFT_ADDRESS_SIZE)) {
-        snprintf(error, error_size, "--join must be HOST:PORT of a member's peer port, not '%s'",
-                 settings->join);
-        return false;
-    }
+    if (settings->join && (!strchr(settings->join, ':') || strlen(settings->join) >= RAFT_ADDRESS_SIZE))
+        return FAILURE(error, error_size, "--join must be HOST:PORT of a member's peer port, not '%s'",
+                       settings->join);
     if (!settings->initial_cluster || parse(&node->cluster.addresses.named, settings->initial_cluster))
         return true;
-    snprintf(error, error_size,
-             "--initial-cluster must be NAME=HOST:PORT,... with at most %d members, whose names and "
-             "addresses are unique, not '%s'",
-             RAFT_VOTERS_MAX, settings->initial_cluster);
-    return false;
+    return FAILURE(error, error_size,
+                   "--initial-cluster must be NAME=HOST:PORT,... with at most %d members, whose names and "
+                   "addresses are unique, not '%s'",
+                   RAFT_VOTERS_MAX, settings->initial_cluster);
 }
 
 bool addresses_read(struct node *node, char *error, size_t error_size)
