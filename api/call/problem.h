@@ -2,9 +2,12 @@
 #ifndef COORDD_API_CALL_PROBLEM_H
 #define COORDD_API_CALL_PROBLEM_H
 
-#include "api/metrics/outcomes.h"
 #include "base/buffer.h"
 #include "coord/codec/record.h"
+#include "coord/outcome_table.h"
+
+#define problem_facts outcome_facts
+#define problem_outcome_position outcome_position
 
 struct problem {
     enum outcome outcome;

@@ -19,7 +19,7 @@ struct metrics *metrics_new(void)
     metrics->operation_count = metrics_operation_count() + 2;
     metrics->operations = memory_new(metrics->operation_count * sizeof *metrics->operations);
     for (size_t i = 0; i < metrics->operation_count; i++)
-        metrics->operations[i].by_outcome = memory_new(problem_outcome_count() * sizeof(metric));
+        metrics->operations[i].by_outcome = memory_new(outcome_count * sizeof(metric));
     return metrics;
 }
 
@@ -53,7 +53,7 @@ void metrics_request(struct metrics *metrics, const struct operation *requested,
     uint64_t duration_us = duration_ns / 1000;
     size_t bucket = 0;
     while (bucket < METRICS_BUCKETS - 1 && duration_us > bounds_us[bucket]) bucket++;
-    metric_add(&operation->by_outcome[problem_outcome_position(outcome)], 1);
+    metric_add(&operation->by_outcome[outcome_position(outcome)], 1);
     metric_add(&operation->by_duration[bucket], 1);
     metric_add(&operation->duration_us, duration_us);
     metric_add(&operation->by_slot[slot_of(duration_us)], 1);
@@ -97,11 +97,11 @@ static void requests(const struct exposition *exposition)
     struct buffer *out = exposition->out;
     figure_head(out, "requests_total", "counter", "Completed requests, by operation and outcome code.");
     for (size_t row = 0; row < exposition->all[0]->operation_count; row++)
-        for (size_t position = 0; position < problem_outcome_count(); position++) {
+        for (size_t position = 0; position < outcome_count; position++) {
             uint64_t sum = outcome_sum(exposition, row, position);
             if (!sum) continue;
             buffer_printf(out, "coordd_requests_total{operation=\"%s\",code=\"%s\"} %llu\n",
-                          metrics_row_name(row), problem_outcome_at(position)->code, (unsigned long long)sum);
+                          metrics_row_name(row), outcome_table[position].code, (unsigned long long)sum);
         }
 }
 

@@ -4,9 +4,9 @@
 #define COORDD_API_METRICS_H
 
 #include "api/metrics/node_view.h"
-#include "api/metrics/outcomes.h"
 #include "coord/access/metrics_access.h"
 #include "coord/operation.h"
+#include "coord/outcome_table.h"
 
 #include <stdatomic.h>
 
@@ -31,7 +31,7 @@ typedef _Atomic uint64_t metric;
 
 /* The metrics of the requests for one operation. */
 struct operation_metrics {
-    metric *by_outcome;                  /* indexed by problem_outcome_position */
+    metric *by_outcome;                  /* indexed by outcome_position */
     metric by_duration[METRICS_BUCKETS]; /* the count of each bucket, not cumulative */
     metric duration_us;                  /* the sum of all durations */
     metric by_slot[METRICS_SLOTS];       /* finer buckets for percentiles; see metrics_slot_us */

@@ -120,7 +120,7 @@ struct stats *stats_new(struct metrics *const *all, size_t count, uint64_t now_m
     *stats = (struct stats){.all = all,
                             .count = count,
                             .rows = metrics_operation_count(),
-                            .width = COLUMN_OUTCOMES + problem_outcome_count()};
+                            .width = COLUMN_OUTCOMES + outcome_count};
     pthread_mutex_init(&stats->mutex, NULL);
     for (size_t w = 0; w < METRICS_WINDOWS; w++) take_snapshot(stats, w, now_ms);
     return stats;
@@ -189,9 +189,9 @@ static void add_operation(size_t row, const uint64_t *values, uint64_t passed_ms
                   (unsigned long long)(hundredths % 100));
     json->comma = true;
     json_open_field(json, "errors", '{');
-    for (size_t i = 0; i < problem_outcome_count(); i++)
-        if (outcomes[i] && problem_outcome_at(i)->status >= 400)
-            json_uint_field(json, problem_outcome_at(i)->code, outcomes[i]);
+    for (size_t i = 0; i < outcome_count; i++)
+        if (outcomes[i] && outcome_table[i].status >= 400)
+            json_uint_field(json, outcome_table[i].code, outcomes[i]);
     json_close(json, '}');
     json_uint_field(json, "min_us", least_us);
     json_uint_field(json, "mean_us", values[COLUMN_DURATION] / count);

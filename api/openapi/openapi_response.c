@@ -190,8 +190,8 @@ static void error_content(struct json *json, const struct route *route)
 static void error_response(struct json *json, const struct route *route, int status, const bool *possible)
 {
     struct buffer text = {0};
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
-        const struct outcome_facts *facts = problem_outcome_at(i);
+    for (size_t i = 0; i < outcome_count; i++) {
+        const struct outcome_facts *facts = &outcome_table[i];
         if (possible[i] && facts->status == status)
             buffer_printf(&text, "%s- `%s`: %s", text.size ? "\n" : "", facts->code, facts->title);
     }
@@ -214,8 +214,8 @@ static void errors_add(struct errors *errors, const char *codes)
 {
     for (struct slice rest = slice_text(codes ? codes : ""); rest.size;) {
         struct slice code = slice_take_until(&rest, ' ');
-        for (size_t i = 0; code.size && i < problem_outcome_count(); i++) {
-            const struct outcome_facts *facts = problem_outcome_at(i);
+        for (size_t i = 0; code.size && i < outcome_count; i++) {
+            const struct outcome_facts *facts = &outcome_table[i];
             if (facts->code[0] != (char)code.data[0] || !slice_is(code, facts->code)) continue;
             errors->outcomes[i] = errors->statuses[facts->status] = true;
             break;
@@ -255,9 +255,9 @@ void response_own_errors(struct json *json, const struct operation *operation, c
     errors_add(&own, operation->outcomes);
     if (many) errors_add(&own, many->outcomes);
     json_open_field(json, "x-errors", '[');
-    for (size_t i = 0; i < problem_outcome_count(); i++)
-        if (own.outcomes[i] && problem_outcome_at(i)->status >= 400)
-            json_text(json, slice_text(problem_outcome_at(i)->code));
+    for (size_t i = 0; i < outcome_count; i++)
+        if (own.outcomes[i] && outcome_table[i].status >= 400)
+            json_text(json, slice_text(outcome_table[i].code));
     json_close(json, ']');
 }
 
@@ -302,15 +302,15 @@ static void problem_schema(struct json *json)
     json_string_field(json, "type", "string");
     json_string_field(json, "description", "The stable error code, which programs should check.");
     json_open_field(json, "enum", '[');
-    for (size_t i = 0; i < problem_outcome_count(); i++)
-        if (problem_outcome_at(i)->status >= 400) json_text(json, slice_text(problem_outcome_at(i)->code));
+    for (size_t i = 0; i < outcome_count; i++)
+        if (outcome_table[i].status >= 400) json_text(json, slice_text(outcome_table[i].code));
     json_close(json, ']');
     json_close(json, '}');
     base_fields(json, "problem_properties");
     json_close(json, '}');
     json_open_field(json, "x-codes", '{');
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
-        const struct outcome_facts *facts = problem_outcome_at(i);
+    for (size_t i = 0; i < outcome_count; i++) {
+        const struct outcome_facts *facts = &outcome_table[i];
         if (facts->status >= 400) json_uint_field(json, facts->code, (uint64_t)facts->status);
     }
     json_close(json, '}');

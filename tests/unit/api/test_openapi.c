@@ -127,8 +127,8 @@ static void refusals_show_their_facts(void **state)
     json_t *codes = at(document, "components|schemas|problem|properties|code|enum");
     json_t *statuses = at(document, "components|schemas|problem|x-codes");
     size_t errors = 0;
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
-        const struct outcome_facts *facts = problem_outcome_at(i);
+    for (size_t i = 0; i < outcome_count; i++) {
+        const struct outcome_facts *facts = &outcome_table[i];
         if (facts->status < 400) continue;
         assert_string_equal(json_string_value(json_array_get(codes, errors++)), facts->code);
         assert_int_equal(json_integer_value(at(statuses, facts->code)), facts->status);

@@ -30,9 +30,9 @@ static void problems_have_the_members_of_rfc_9457(void **state)
 static void default_details_are_plain_text(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
+    for (size_t i = 0; i < outcome_count; i++) {
         struct buffer out = {0};
-        problem_json(&(struct problem){.outcome = problem_outcome_at(i)->outcome}, &out);
+        problem_json(&(struct problem){.outcome = outcome_table[i].outcome}, &out);
         buffer_add_byte(&out, 0);
         const char *text = (const char *)out.data;
         assert_false(strchr(text, '`') || strstr(text, "](") || strstr(text, "detail describes"));
@@ -78,10 +78,10 @@ static void problems_carry_facts_of_the_edge(void **state)
 static void every_outcome_has_its_place(void **state)
 {
     (void)state;
-    assert_true(problem_outcome_count() > 30);
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
-        const struct outcome_facts *facts = problem_outcome_at(i);
-        assert_int_equal(problem_outcome_position(facts->outcome), i);
+    assert_true(outcome_count > 30);
+    for (size_t i = 0; i < outcome_count; i++) {
+        const struct outcome_facts *facts = &outcome_table[i];
+        assert_int_equal(outcome_position(facts->outcome), i);
         assert_ptr_equal(problem_facts(facts->outcome), facts);
         assert_string_equal(outcome_facts(facts->outcome)->code, facts->code);
         assert_int_equal(outcome_facts(facts->outcome)->status, facts->status);
@@ -91,14 +91,14 @@ static void every_outcome_has_its_place(void **state)
 static void every_problem_is_json(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
+    for (size_t i = 0; i < outcome_count; i++) {
         struct buffer out = {0};
-        problem_json(&(struct problem){.outcome = problem_outcome_at(i)->outcome}, &out);
+        problem_json(&(struct problem){.outcome = outcome_table[i].outcome}, &out);
         assert_int_equal(out.data[out.size - 1], '\n');
         json_t *root = json_loadb((char *)out.data, out.size, JSON_REJECT_DUPLICATES, NULL);
         assert_non_null(root);
-        assert_int_equal(json_integer_value(json_object_get(root, "status")), problem_outcome_at(i)->status);
-        assert_string_equal(json_string_value(json_object_get(root, "code")), problem_outcome_at(i)->code);
+        assert_int_equal(json_integer_value(json_object_get(root, "status")), outcome_table[i].status);
+        assert_string_equal(json_string_value(json_object_get(root, "code")), outcome_table[i].code);
         json_decref(root);
         buffer_free(&out);
     }
@@ -207,15 +207,15 @@ static void refusals_are_problems_in_every_form(void **state)
 static void retry_after_rides_with_429_and_503(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
+    for (size_t i = 0; i < outcome_count; i++) {
         struct buffer out = {0};
-        int status = problem_outcome_at(i)->status;
-        struct problem problem = {.outcome = problem_outcome_at(i)->outcome};
+        int status = outcome_table[i].status;
+        struct problem problem = {.outcome = outcome_table[i].outcome};
         struct reply reply = reply_to_problem(&problem, &out);
         assert_int_equal(reply.retry_s, status == 429 || status == 503);
         problem.retry_s = 7;
         assert_int_equal(reply_to_problem(&problem, &out).retry_s, status == 429 || status == 503 ? 7 : 0);
-        assert_int_equal(reply.close, problem_outcome_at(i)->outcome == OUTCOME_SHUTTING_DOWN);
+        assert_int_equal(reply.close, outcome_table[i].outcome == OUTCOME_SHUTTING_DOWN);
         buffer_free(&out);
     }
 }

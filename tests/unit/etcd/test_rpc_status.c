@@ -12,8 +12,8 @@ static void test_every_error_has_a_status_that_names_it(void **state)
 {
     struct arena arena = {0};
     (void)state;
-    for (size_t i = 0; i < problem_outcome_count(); i++) {
-        const struct outcome_facts *facts = problem_outcome_at(i);
+    for (size_t i = 0; i < outcome_count; i++) {
+        const struct outcome_facts *facts = &outcome_table[i];
         struct rpc_status status = rpc_status_of(facts->outcome, SLICE("why"), &arena);
         assert_int_not_equal(status.code, RPC_OK);
         assert_true(slice_starts_with(status.message, SLICE("etcdserver: ")) ||
