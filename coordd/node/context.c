@@ -4,7 +4,6 @@
 #include "coord/wall_time.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
 

@@ -24,7 +24,6 @@
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/time/wall_clocks.h"
 #include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 #include "raft/message.h"
 
 static void dispatch_raft(struct node *node, const struct peer_frame *frame, struct slice body)

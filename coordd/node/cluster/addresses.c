@@ -8,8 +8,6 @@
 #include "base/json_read.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 enum { BROADCAST_MS = 1000 };
 

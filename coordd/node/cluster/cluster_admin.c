@@ -13,7 +13,6 @@
 #include "coordd/node/context.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
 #include <stdlib.h>

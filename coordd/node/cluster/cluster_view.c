@@ -2,7 +2,6 @@
 #include "coordd/node/cluster/cluster_view.h"
 
 #include "coord/level.h"
-#include "coord/primitive/cluster.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"

@@ -46,8 +46,6 @@
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 #include <unistd.h>
 

@@ -9,8 +9,6 @@
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 /* --- unreachable voters --- */
 

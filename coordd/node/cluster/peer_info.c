@@ -3,7 +3,6 @@
 
 #include "coord/level.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
 #include <stdio.h>

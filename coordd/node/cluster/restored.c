@@ -3,8 +3,6 @@
 #include "base/memory.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
-#include "coordd/peers/peers.h"
 
 #include <stdio.h>
 

@@ -9,7 +9,6 @@
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"
 #include "storage/snapshot.h"
-#include "storage/state_copy.h"
 
 enum {
     CHECK_MS = 1000,

@@ -12,9 +12,7 @@
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
-#include "coordd/node/wire.h"
 #include "coordd/watch/watch.h"
-#include "storage/snapshot.h"
 
 #include <errno.h>
 

@@ -3,7 +3,6 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
 
 enum {
     REQUEST_HEARTBEATS = 2, /* The pause between two requests for a copy. */

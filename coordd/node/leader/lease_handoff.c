@@ -12,7 +12,6 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/deferred_work.h"
-#include "coordd/node/wire.h"
 
 /* The transfer waits for these frames, so their number is limited. Leases that do not fit restart with
  * their full TTL. */

@@ -4,7 +4,6 @@
 
 #include "coord/access/access.h"
 #include "coord/level.h"
-#include "coord/journal/journal.h"
 #include "coordd/node/context.h"
 #include "coordd/node/propose.h"
 #include "coordd/node/request/proposals.h"

@@ -30,7 +30,6 @@
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/session.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
 #include <stdlib.h>

@@ -22,7 +22,6 @@
 #include "coordd/node/request/renewals.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
-#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
 

@@ -10,7 +10,6 @@
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 

@@ -16,7 +16,6 @@
 
 #include "coordd/process/clock.h"
 #include "coordd/node/context.h"
-#include "coordd/node/request/follower_streams.h"
 #include "coordd/watch/watch.h"
 
 enum {
@@ -41,14 +40,15 @@ bool session_follows(uint64_t nonce, uint64_t session)
 /* The TTL counts from the first request, because the leader cannot open the session any earlier. */
 bool session_begin_request(struct node *node)
 {
+    struct session *session = &node->request.session;
     uint64_t last = lease_session_of(node->rows, node->identity.node);
-    if (node->request.session.requested_ms &&
-        node->now_ms < node->request.session.requested_ms + 5 * (uint64_t)node->settings.heartbeat_ms)
+    if (session->requested_ms &&
+        node->now_ms < session->requested_ms + 5 * (uint64_t)node->settings.heartbeat_ms)
         return false;
-    bool first = !node->request.session.nonce || !session_follows(node->request.session.nonce, last);
-    if (first) node->request.session.nonce = nonce_after(last);
-    if (first) node->request.session.until_ms = node->now_ms + SESSION_TTL_MS;
-    node->request.session.requested_ms = node->now_ms;
+    bool first = !session->nonce || !session_follows(session->nonce, last);
+    if (first) session->nonce = nonce_after(last);
+    if (first) session->until_ms = node->now_ms + SESSION_TTL_MS;
+    session->requested_ms = node->now_ms;
     return true;
 }
 
@@ -74,11 +74,11 @@ void session_end(struct node *node)
 
 bool session_is_late(const struct node *node)
 {
-    if (node->request.session.id || !node->request.session.requested_ms) return false;
+    const struct session *session = &node->request.session;
+    if (session->id || !session->requested_ms) return false;
     uint64_t last = lease_session_of(node->rows, node->identity.node),
-             since_ms = node->request.session.until_ms - SESSION_TTL_MS;
-    return session_follows(node->request.session.nonce, last) &&
-           node->now_ms >= since_ms + node_hold_ms(node);
+             since_ms = session->until_ms - SESSION_TTL_MS;
+    return session_follows(session->nonce, last) && node->now_ms >= since_ms + node_hold_ms(node);
 }
 
 void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
@@ -90,17 +90,18 @@ void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
 /* The node ends the streams first. The API threads end them a little later if the node has not done so. */
 void session_publish(struct node *node)
 {
-    uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_NOTIFY_MS : 0;
+    struct session *session = &node->request.session;
+    uint64_t until_ms = session->id ? session->until_ms - NODE_NOTIFY_MS : 0;
     uint64_t held_until_ms = until_ms ? until_ms + NOTIFY_MS : 0;
     /* The save may have taken long, so now_ms would be too early. */
     bool is_valid = node->saved_ms < until_ms;
     /* The session may have been opened long ago, so it is renewed immediately. */
-    if (node->request.session.id != node->request.session.published) node->request.session.renewed_ms = 0;
-    node->request.session.published = node->request.session.id;
+    if (session->id != session->published) session->renewed_ms = 0;
+    session->published = session->id;
     /* Delay the request for the next session, so that the clients of the ended streams are notified
      * first. */
-    if (watches_session(node->watches, is_valid ? node->request.session.id : 0, until_ms))
-        node->request.session.requested_ms = node->saved_ms;
+    if (watches_session(node->watches, is_valid ? session->id : 0, until_ms))
+        session->requested_ms = node->saved_ms;
     if (node->view.held_until_ms == held_until_ms) return;
     node->view.held_until_ms = held_until_ms;
     mailbox_show(node->settings.mailbox, &node->view);

@@ -18,7 +18,6 @@
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
-#include "coordd/node/wire.h"
 
 enum {
     WRONG_MS = 1000,
