@@ -263,7 +263,7 @@ static bool set_value(struct argument *argument, const struct field *field, stru
     return set_scalar(argument, field, value);
 }
 
-static bool set_member(struct argument *argument, const struct field *field, struct slice value)
+bool body_parse_value(struct slice value, struct argument *argument, const struct field *field)
 {
     if (is_null(value))
         return setting_null(&argument->setting, field) || argument_refuse_complaint(argument, field);
@@ -336,7 +336,7 @@ static bool set_shown(struct argument *argument, const struct field *field, stru
     uint64_t number;
     if (!argument_field(argument, slice_text(field->name))) return false;
     if (value.data[0] == STRING || !number_from_text(value, &number))
-        return set_member(argument, field, value);
+        return body_parse_value(value, argument, field);
     /* a number of milliseconds is meant so */
     return setting_uint(&argument->setting, field, number) || argument_refuse_complaint(argument, field);
 }
@@ -369,7 +369,7 @@ static bool set_members(struct argument *argument, struct slice object)
         if (taken == TAKEN_REFUSED) return false;
         if (taken == TAKEN) continue;
         const struct field *field = argument_field(argument, name);
-        if (!field || !set_member(argument, field, value)) return false;
+        if (!field || !body_parse_value(value, argument, field)) return false;
     }
     return true;
 }
@@ -441,9 +441,4 @@ bool body_parse_array(struct slice body, struct argument *argument, const struct
 {
     return check(body, argument) && argument_field(argument, slice_text(list->name)) &&
            set_array(argument, list, without_mark(body));
-}
-
-bool body_parse_value(struct slice value, struct argument *argument, const struct field *field)
-{
-    return set_member(argument, field, value);
 }

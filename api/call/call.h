@@ -102,6 +102,8 @@ void client_connection_open(struct client_connection *connection, struct dispatc
 /* Closes the remaining exchanges and releases the connection's quota. The caller frees their memory. */
 void client_connection_close(struct client_connection *connection);
 
+/* Returns the caller's number in quota.h, or 0 if no quota applies. `caller` may be NULL. */
+uint64_t client_of(const struct client_connection *connection, const struct caller *caller);
 /* Counts an error response against the client's address. Returns true if the address gets so many errors that
  * the protocol should delay this one. */
 bool client_connection_count_error(struct client_connection *connection, bool unauthenticated);

@@ -1,5 +1,4 @@
 /* Connections and exchanges, and the quotas and slots that they use. */
-#include "api/call/client.h"
 
 #include "api/call/call_internal.h"
 

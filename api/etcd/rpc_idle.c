@@ -7,7 +7,6 @@
  * credential needs no separate check. */
 #include "api/etcd/rpc_internal.h"
 
-#include "api/call/client.h"
 #include "coord/access/auth.h"
 
 enum { FIRST_CHECK_MS = 1000, CHECK_INTERVAL_MS = 5000 };

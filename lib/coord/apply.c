@@ -34,10 +34,7 @@ void apply_answer(struct apply *apply, enum outcome outcome, const struct record
 void apply_answer_detail(struct apply *apply, enum outcome outcome, const struct record *shape,
                          const void *data, struct slice detail)
 {
-    add_answer(
-        apply,
-        (struct answer){
-            .to_index = apply->index, .outcome = outcome, .shape = shape, .data = data, .detail = detail});
+    apply_answer_again(apply, outcome, shape, data, detail, false);
 }
 
 void apply_answer_again(struct apply *apply, enum outcome outcome, const struct record *shape,

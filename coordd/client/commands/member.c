@@ -53,8 +53,7 @@ static void add_path(struct buffer *target, const struct member *member)
 /* An older node does not know the parameter, and a newer one rejects it until the cluster has level 5. */
 static bool may_lack_health_parameter(const struct response *response)
 {
-    const char *code = json_string_value(json_object_get(response->json, "code"));
-    return response->status == 400 || (code && strcmp(code, "cluster_level") == 0);
+    return response->status == 400 || strcmp(response_string(response, "code"), "cluster_level") == 0;
 }
 
 /* A member whose check has not passed joins as unhealthy, so that it is not eligible even briefly. */
