@@ -46,7 +46,7 @@ def count(test):
     passed = test.get("status") == "run"
     found = cases(output)
     if passed and not any(found.values()):
-        found["passed"] = 1
+        found["skipped" if SCRIPT_SKIP.search(output) else "passed"] = 1
     if not passed and not found["failed"]:
         found["failed"] = 1
     return found

@@ -81,3 +81,10 @@ def test_the_files_that_run_sh_selects_for_tsan_exist():
     lists = re.findall(r"(api|process)\\\.\(([\w|]+)\)", (TOP / "tests/run.sh").read_text())
     files = [TOP / "tests" / folder / f"test_{name}.py" for folder, names in lists for name in names.split("|")]
     assert files and [file for file in files if not file.exists()] == []
+
+
+def test_neither_the_environment_nor_a_successful_exit_hides_a_skip(project):
+    add_pytest(project, "case", "def test_a(): pass\ndef test_b(): pytest.skip('no tool')")
+    project.append("build/cluster.a.sh", "echo SKIPPED: no history")
+    status, output = project.run("FORCE_COLOR=1 PYTEST_ADDOPTS='-k test_a' bash .ci/run")
+    assert status == 1 and output.endswith(" 2 failed\n"), output
