@@ -65,7 +65,7 @@ static void add_detail(struct json *json, const struct problem *problem)
     else
         add_default_detail(&text, problem_facts(problem->outcome));
     if (shows_token_of_holder(problem)) buffer_add_text(&text, DETAIL_TOKEN_OF_HOLDER);
-    json_text(json, buffer_slice(&text));
+    json_text_field(json, "detail", buffer_slice(&text));
     buffer_free(&text);
 }
 
@@ -81,7 +81,6 @@ void problem_json(const struct problem *problem, struct buffer *out)
     json_string_field(&json, "title", facts->title);
     json_uint_field(&json, "status", (uint64_t)facts->status);
     json_string_field(&json, "code", facts->code);
-    json_key(&json, "detail");
     add_detail(&json, problem);
     json_bool_field(&json, "retryable", facts->retryable);
     if (problem->shape) record_json_members(problem->shape, problem->facts, &json);

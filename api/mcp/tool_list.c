@@ -110,7 +110,7 @@ static void write_extra(const char *name, const char *type, const char *descript
 static void write_schema(const struct operation *operation, struct json *json)
 {
     struct tool_argument argument;
-    json_open(json, '{');
+    json_open_field(json, "inputSchema", '{');
     json_string_field(json, "type", "object");
     json_open_field(json, "properties", '{');
     for (struct slice rest = slice_text(operation->tool->arguments);
@@ -141,7 +141,6 @@ static void write_tool(const struct operation *operation, struct json *json)
     json_open(json, '{');
     json_text_field(json, "name", name_of(operation, name));
     json_string_field(json, "description", operation->tool->description);
-    json_key(json, "inputSchema");
     write_schema(operation, json);
     json_raw_field(json, "annotations",
                    operation->kind == OPERATION_QUERY

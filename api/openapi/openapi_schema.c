@@ -368,15 +368,10 @@ void schema_input_object(struct json *json, const struct record *record, const s
     json_close(json, '}');
 }
 
-static void operation_name(const struct operation *operation, char *name, size_t size)
-{
-    snprintf(name, size, "op.%s", operation->name);
-}
-
 static void one_operation(struct json *json, const struct operation *operation)
 {
     char name[64];
-    operation_name(operation, name, sizeof name);
+    snprintf(name, sizeof name, "op.%s", operation->name);
     json_open_field(json, name, '{');
     if (operation->about) json_string_field(json, "description", operation->about);
     json_string_field(json, "type", "object");
@@ -428,7 +423,7 @@ void schema_operations(struct json *json, const struct primitive *const *all)
         for (size_t i = 0; i < (*one)->operation_count; i++) {
             char name[64];
             if (!operation_in_txn(&(*one)->operations[i])) continue;
-            operation_name(&(*one)->operations[i], name, sizeof name);
+            snprintf(name, sizeof name, "op.%s", (*one)->operations[i].name);
             json_open(json, '{');
             schema_ref(json, "schemas", name);
             json_close(json, '}');

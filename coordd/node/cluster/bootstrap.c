@@ -343,9 +343,8 @@ static void reject_calls(struct node *node, struct call_chain calls)
 {
     struct buffer text = {0};
     describe_wait(node, &text);
-    CHAIN_EACH (call, &calls, link) {
+    CHAIN_EACH (call, &calls, link)
         pending_refuse(node->pending, call, OUTCOME_STARTING, (const char *)text.data);
-    }
     pending_deliver(node->pending);
     buffer_free(&text);
 }

@@ -20,7 +20,7 @@ enum {
     IDLE_TIMEOUT_MS = 60000 /* After this long without a chunk, the sender is assumed to have stopped. */
 };
 
-static void discard(struct node *node)
+void snapshot_receiver_close(struct node *node)
 {
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
     if (receiver->incoming) snapshot_intake_end(receiver->incoming);
@@ -62,17 +62,17 @@ static void store_chunk(struct node *node, const struct wire_chunk *chunk)
         const struct snapshot_place *place = snapshot_intake_place(receiver->incoming);
         receiver->complete = place->index == receiver->index && place->term == receiver->log_term;
         receiver->next_chunk = chunk->number + 1;
-        if (!receiver->complete) discard(node);
+        if (!receiver->complete) snapshot_receiver_close(node);
         break;
     }
     case INTAKE_BAD:
         LOG_FACT(WARN, "received an invalid snapshot chunk: restarting the transfer");
-        discard(node);
+        snapshot_receiver_close(node);
         reply(node, WIRE_BAD);
         break;
     case INTAKE_NO_SPACE:
         LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; restarting the transfer");
-        discard(node);
+        snapshot_receiver_close(node);
         reply(node, WIRE_BAD);
         break;
     }
@@ -86,14 +86,14 @@ void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire
     bool late = receiver->incoming && chunk->term == receiver->term && chunk->index < receiver->index;
     if (node->status.role == RAFT_LEADER || chunk->term < node->status.term || receiver->complete || late)
         return;
-    if (!same) discard(node);
+    if (!same) snapshot_receiver_close(node);
     receiver->last_chunk_ms = node->now_ms;
     receiver->leader = from;
     receiver->term = chunk->term;
     receiver->index = chunk->index;
     receiver->log_term = chunk->log_term;
     if (raft_has(node->raft, chunk->index, chunk->log_term)) {
-        discard(node);
+        snapshot_receiver_close(node);
         reply(node, WIRE_HAS);
     } else if (chunk->number != receiver->next_chunk) {
         reply(node, WIRE_TAKING); /* The reply names the chunk that is expected instead. */
@@ -119,7 +119,7 @@ void snapshot_receiver_install(struct node *node)
     if (!receiver->complete) return;
     struct snapshot_place place = *snapshot_intake_place(receiver->incoming);
     if (node->status.role == RAFT_LEADER || raft_has(node->raft, place.index, place.term)) {
-        discard(node);
+        snapshot_receiver_close(node);
         return;
     }
     if (!raft_is_saved(node->raft) || state_committing(node->contents.state)) return;
@@ -151,10 +151,5 @@ void snapshot_receiver_tick(struct node *node)
     const struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
     if (receiver->incoming && !receiver->complete &&
         node->now_ms >= receiver->last_chunk_ms + IDLE_TIMEOUT_MS)
-        discard(node);
-}
-
-void snapshot_receiver_close(struct node *node)
-{
-    discard(node);
+        snapshot_receiver_close(node);
 }

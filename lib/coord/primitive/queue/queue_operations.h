@@ -63,7 +63,7 @@ void queue_redrive(struct apply *apply, const void *args);
 extern const struct record queue_view_record, queue_list_args_record, queue_list_record, task_get_record,
     task_view_record, task_list_args_record, task_list_record, worker_list_args_record, worker_list_record;
 /* Returns a struct of queue_view_record. The queue must have been saved. */
-const void *queue_shown(struct queue *queue);
+struct queue_view *queue_shown(struct queue *queue);
 extern const struct record queue_get_record, queue_item_record;
 const void *queue_item(struct apply *apply, struct slice name); /* Returns the queue as lists show it. */
 /* Returns how long the queue's oldest task in this state has been in it, or 0 if there is none. */

@@ -224,7 +224,7 @@ const void *queue_item(struct apply *apply, struct slice name)
     return view;
 }
 
-static struct queue_view *view_of(struct queue *queue)
+struct queue_view *queue_shown(struct queue *queue)
 {
     struct queue_view *view = arena_alloc(queue->apply->arena, sizeof *view);
     *view = figures_of(queue);
@@ -232,11 +232,6 @@ static struct queue_view *view_of(struct queue *queue)
     view->shown_config = &view->config;
     view->rates = rates_of(queue);
     return view;
-}
-
-const void *queue_shown(struct queue *queue)
-{
-    return view_of(queue);
 }
 
 struct get_args {
@@ -255,7 +250,7 @@ void queue_get(struct apply *apply, const void *arguments)
     const struct get_args *args = arguments;
     struct queue queue;
     if (!queue_require(&queue, apply, args->queue)) return;
-    struct queue_view *view = view_of(&queue);
+    struct queue_view *view = queue_shown(&queue);
     if (args->minutes) view->minutes = minutes_of(&queue);
     apply_answer(apply, OUTCOME_OK, &queue_view_record, view);
 }
