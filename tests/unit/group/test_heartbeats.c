@@ -1,6 +1,6 @@
 // links: api lib support
 /* The leader's memory of heartbeats: suspicion and its end, gaps, phi, health. Rosters, reports, leadership:
- * test_beats_roster.c. The group's ttl is 15 s
+ * test_heartbeats_roster.c. The group's ttl is 15 s
  * unless a test sets another: silence for 10.5 s makes suspect. */
 #include "tests/unit/group/heartbeats_test.h"
 
