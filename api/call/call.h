@@ -43,7 +43,7 @@ struct protocol {
      * the node has no capacity for that size, send_error follows instead of send_response. */
     size_t (*encode_response)(struct exchange *exchange, const struct call *call);
     /* Sends what encode_response has just encoded. The call is freed afterwards. To keep the file of a backup
-     * open, set call->file_size to 0. */
+     * open, set call->response.file_size to 0. */
     void (*send_response)(struct exchange *exchange, struct call *call);
     /* Sends an error in place of the node's response. */
     void (*send_error)(struct exchange *exchange, const struct problem *problem);
@@ -147,7 +147,7 @@ static inline bool call_allows_page(const struct call *call)
     return call->request.page && call->response.outcome == OUTCOME_OK;
 }
 
-/* Sets call->caller. If access control is on, it also saves what the audit log needs to report a denial. */
+/* Sets call->request.caller. With access control, it also saves what the audit log needs to report a denial. */
 void call_identify(struct exchange *exchange, struct call *call, const struct request_info *info);
 
 /* Completes a call whose arguments are set: it adds the wait time, the audit details and any new secret. Then
@@ -156,7 +156,7 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
 bool call_prepare(struct exchange *exchange, struct call *call, const struct request_info *info,
                   struct problem *problem);
 
-/* Queues the call for the node and starts its deadline. A stream needs call->form. The request's outcome and
+/* Queues the call for the node and starts its deadline. A stream needs call->request.form. The outcome and
  * duration are counted in the metrics of its operation. */
 void call_submit(struct exchange *exchange, struct call *call);
 
