@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/json_read.h"
 #include "coord/codec/number_text.h"
+#include "coord/codec/record_field.h"
 #include "coord/operation.h"
 
 static bool refuse_json(struct argument *argument, size_t offset, struct slice detail)
@@ -213,8 +214,7 @@ static bool set_each(struct argument *argument, const struct field *field, struc
 
 static bool has_lease(const struct argument *argument, const struct field *field)
 {
-    struct list leases;
-    memcpy(&leases, (const char *)argument->setting.data + field->offset, sizeof leases);
+    struct list leases = list_at(field, argument->setting.data);
     for (size_t i = 0; i < leases.count; i++)
         if (((const uint64_t *)leases.items)[i]) return true;
     return false;
@@ -263,7 +263,7 @@ static bool set_value(struct argument *argument, const struct field *field, stru
     return set_scalar(argument, field, value);
 }
 
-static bool set_member(struct argument *argument, const struct field *field, struct slice value)
+bool body_parse_value(struct slice value, struct argument *argument, const struct field *field)
 {
     if (is_null(value))
         return setting_null(&argument->setting, field) || argument_refuse_complaint(argument, field);
@@ -283,11 +283,10 @@ static const struct field *shown_as(const struct record *record, struct slice na
 static bool repeats(const struct argument *argument, const struct field *field, struct slice value)
 {
     const struct record *record = argument->setting.record;
-    struct slice text;
     if (!field || value.data[0] != STRING || !(argument->setting.given >> (field - record->fields) & 1) ||
         (field->type != FIELD_NAME && field->type != FIELD_BYTES))
         return false;
-    memcpy(&text, (const char *)argument->setting.data + field->offset, sizeof text);
+    struct slice text = slice_at(field, argument->setting.data);
     return slice_equal(text, json_unquote(value, argument->setting.arena));
 }
 
@@ -337,7 +336,7 @@ static bool set_shown(struct argument *argument, const struct field *field, stru
     uint64_t number;
     if (!argument_field(argument, slice_text(field->name))) return false;
     if (value.data[0] == STRING || !number_from_text(value, &number))
-        return set_member(argument, field, value);
+        return body_parse_value(value, argument, field);
     /* a number of milliseconds is meant so */
     return setting_uint(&argument->setting, field, number) || argument_refuse_complaint(argument, field);
 }
@@ -370,7 +369,7 @@ static bool set_members(struct argument *argument, struct slice object)
         if (taken == TAKEN_REFUSED) return false;
         if (taken == TAKEN) continue;
         const struct field *field = argument_field(argument, name);
-        if (!field || !set_member(argument, field, value)) return false;
+        if (!field || !body_parse_value(value, argument, field)) return false;
     }
     return true;
 }
@@ -442,9 +441,4 @@ bool body_parse_array(struct slice body, struct argument *argument, const struct
 {
     return check(body, argument) && argument_field(argument, slice_text(list->name)) &&
            set_array(argument, list, without_mark(body));
-}
-
-bool body_parse_value(struct slice value, struct argument *argument, const struct field *field)
-{
-    return set_member(argument, field, value);
 }

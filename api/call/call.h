@@ -43,7 +43,7 @@ struct protocol {
      * the node has no capacity for that size, send_error follows instead of send_response. */
     size_t (*encode_response)(struct exchange *exchange, const struct call *call);
     /* Sends what encode_response has just encoded. The call is freed afterwards. To keep the file of a backup
-     * open, set call->file_size to 0. */
+     * open, set call->response.file_size to 0. */
     void (*send_response)(struct exchange *exchange, struct call *call);
     /* Sends an error in place of the node's response. */
     void (*send_error)(struct exchange *exchange, const struct problem *problem);
@@ -102,6 +102,8 @@ void client_connection_open(struct client_connection *connection, struct dispatc
 /* Closes the remaining exchanges and releases the connection's quota. The caller frees their memory. */
 void client_connection_close(struct client_connection *connection);
 
+/* Returns the caller's number in quota.h, or 0 if no quota applies. `caller` may be NULL. */
+uint64_t client_of(const struct client_connection *connection, const struct caller *caller);
 /* Counts an error response against the client's address. Returns true if the address gets so many errors that
  * the protocol should delay this one. */
 bool client_connection_count_error(struct client_connection *connection, bool unauthenticated);
@@ -145,7 +147,7 @@ static inline bool call_allows_page(const struct call *call)
     return call->request.page && call->response.outcome == OUTCOME_OK;
 }
 
-/* Sets call->caller. If access control is on, it also saves what the audit log needs to report a denial. */
+/* Sets call->request.caller. With access control, it also saves what the audit log needs to report a denial. */
 void call_identify(struct exchange *exchange, struct call *call, const struct request_info *info);
 
 /* Completes a call whose arguments are set: it adds the wait time, the audit details and any new secret. Then
@@ -154,7 +156,7 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
 bool call_prepare(struct exchange *exchange, struct call *call, const struct request_info *info,
                   struct problem *problem);
 
-/* Queues the call for the node and starts its deadline. A stream needs call->form. The request's outcome and
+/* Queues the call for the node and starts its deadline. A stream needs call->request.form. The outcome and
  * duration are counted in the metrics of its operation. */
 void call_submit(struct exchange *exchange, struct call *call);
 

@@ -168,6 +168,9 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
             check_access(rpc, contender);
         else
             win(rpc, contender);
+    } else if (!contender->predecessor_created &&
+               !capacity_may_keep(rpc_dispatcher(rpc)->shared->capacity, contender->value.size)) {
+        rpc_fail(rpc, RPC_UNAVAILABLE, "coordd: too many large values are waiting on this node; retry later");
     } else {
         set_predecessor(rpc, contender, predecessor);
         watch_deletion(rpc, contender->key, revision, &contender->watches[0]);

@@ -1,7 +1,7 @@
 #include "coordd/offline/offline.h"
 
+#include "base/failure.h"
 #include "coord/level.h"
-#include "coordd/process/clock.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -12,8 +12,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-enum { CLOCK_SLACK_MS = 60000 };
 
 /* Turns an abort into exit code 1. The code in base/check.h has already printed the cause. */
 static void on_fatal(int number)
@@ -48,11 +46,11 @@ int offline_failed(const char *command, const char *error)
 bool offline_supports_level(uint64_t level, const char *source, char error[OFFLINE_ERROR])
 {
     if (level <= LEVEL_NEWEST) return true;
-    snprintf(error, OFFLINE_ERROR,
-             "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
-             "the version that the cluster ran",
-             source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
-    return false;
+    return FAILURE(
+        error, OFFLINE_ERROR,
+        "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
+        "the version that the cluster ran",
+        source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
 }
 
 static bool find_owner(const char *data_dir, struct stat *owner)
@@ -83,21 +81,10 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
     if (geteuid() != 0 || !find_owner(data_dir, &owner) || owner.st_uid == 0) return true;
     *user = owner.st_uid;
     if (change_owner(&owner)) return true;
-    snprintf(error, OFFLINE_ERROR,
-             "%s belongs to user %u, who could not use files created by root; run this command as that user",
-             data_dir, *user);
-    return false;
-}
-
-void offline_print_notes(const struct state *state, uint64_t last, unsigned user)
-{
-    struct state_mark mark = state_mark(state);
-    if (user) printf("The new files belong to user %u, who owns the directory.\n", user);
-    if (mark.applied - last == NEW_CLUSTER_GAP || mark.time_ms > wallclock_ms() + CLOCK_SLACK_MS)
-        fputs(
-            "warning: the clock of this machine is behind the data. New fencing tokens are derived from the "
-            "time, so if the clock is wrong, correct it and repeat this command before any client connects\n",
-            stderr);
+    return FAILURE(
+        error, OFFLINE_ERROR,
+        "%s belongs to user %u, who could not use files created by root; run this command as that user",
+        data_dir, *user);
 }
 
 void offline_end(struct datadir *directory, struct datadir_contents *contents)

@@ -1,10 +1,9 @@
 /* coordd recover: turns a node whose cluster has permanently lost its quorum into a new single-node
  * cluster with all the data of that node. */
+#include "base/failure.h"
 #include "coord/level.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
-#include "coordd/offline/access_report.h"
-#include "coordd/offline/loss_report.h"
 #include "coordd/offline/survivor.h"
 #include "storage/disk.h"
 
@@ -46,8 +45,6 @@ static void report(const struct recover *recover, const char *data_dir)
            (unsigned long long)state_mark(recover->contents.state).applied,
            result->self.address[0] ? result->self.address : "HOST:7401");
     offline_print_notes(recover->contents.state, result->last, recover->user);
-    loss_report(recover->contents.state, result->last);
-    access_report(state_rows(recover->contents.state));
 }
 
 /* Returns true if the node has stopped because its state diverged from that of the other nodes. */
@@ -71,12 +68,10 @@ static bool run(struct recover *recover, const struct config *config)
     if (!offline_become_owner(config->data_dir, &recover->user, error)) return false;
     recover->directory = datadir_take(config->data_dir, error, OFFLINE_ERROR);
     if (!recover->directory || has_diverged(recover, config->data_dir)) return false;
-    if (datadir_fresh(recover->directory)) {
-        snprintf(error, OFFLINE_ERROR,
-                 "%s holds no data of a node; set --data-dir to the directory of the surviving node",
-                 config->data_dir);
-        return false;
-    }
+    if (datadir_fresh(recover->directory))
+        return FAILURE(error, OFFLINE_ERROR,
+                       "%s holds no data of a node; set --data-dir to the directory of the surviving node",
+                       config->data_dir);
     struct arena found = {0};
     bool good = datadir_open(recover->directory, &settings, &found, contents, error, OFFLINE_ERROR) &&
                 offline_supports_level(level_of(state_rows(contents->state)), config->data_dir, error) &&
