@@ -1,6 +1,7 @@
 #include "coord/history/event_row.h"
 
 #include "base/check.h"
+#include "coord/event_cursor.h"
 #include "coord/history/dropped.h"
 #include "coord/store/key.h"
 
@@ -170,15 +171,24 @@ static void drop_events(struct apply *apply, const struct event_row *row, struct
     }
 }
 
+/* An entry leaves the history with its first part, so the paths of all its parts count as dropped. */
+static void note_entry(struct rows *rows, uint64_t index, struct dropped *dropped)
+{
+    struct event_cursor cursor;
+    event_cursor_open(&cursor, rows, (struct event_place){.revision = index});
+    while (event_cursor_next(&cursor)) dropped_add(dropped, cursor.event.path, index, cursor.event.time_ms);
+}
+
 void event_block_drop(struct apply *apply, const struct event_block *block, struct dropped *dropped)
 {
     struct event_block copy = *block;
     struct event_row row;
     struct key key;
     copy.last.events = arena_copy(apply->arena, block->last.events);
+    if (dropped && !copy.last.in_block && !copy.last.part) note_entry(apply->rows, copy.first_index, dropped);
     rows_delete(apply->rows, set_key(&key, copy.first_index, copy.last.part, copy.last.in_block));
     struct slice rest = first_entry(&copy, &row);
     do {
-        drop_events(apply, &row, dropped);
+        drop_events(apply, &row, row.in_block ? dropped : NULL);
     } while (next_entry(&rest, &row));
 }

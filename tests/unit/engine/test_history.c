@@ -215,6 +215,23 @@ static void nothing_is_known_of_what_an_older_level_dropped(void **state)
     assert_false(history_is_complete(world->rows, SLICE("/kv/"), true, floor - 1));
 }
 
+/* Watchers skip the remaining parts too. */
+static void an_entry_is_dropped_with_its_first_part(void **state)
+{
+    static const struct slice guard[2];
+    struct coord_world *world = *state;
+    struct apply apply;
+    shorten_history(world->rows);
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    for (int i = 0; i < 10; i++)
+        event_add(&apply, &kv_primitive, KV_GUARDED, i < 9 ? SLICE("/a") : SLICE("/z"), guard, MIB);
+    events_keep(&apply);
+    fill(world, 58);
+    assert_int_equal(events_floor(world->rows), apply.index);
+    assert_false(history_is_complete(world->rows, SLICE("/z"), false, apply.index - 1));
+    assert_true(history_is_complete(world->rows, SLICE("/m"), false, apply.index - 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +243,7 @@ int main(void)
         COORD_TEST(the_lowest_limit_overrides_everything_until_it_expires),
         COORD_TEST(the_summary_misses_no_dropped_path),
         COORD_TEST(quiet_paths_stay_complete_between_busy_ones),
+        COORD_TEST(an_entry_is_dropped_with_its_first_part),
         COORD_TEST(nothing_is_known_of_what_an_older_level_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
