@@ -144,4 +144,4 @@ def test_a_watcher_sees_all_of_a_large_deletion_through_a_follower(cluster):
         assert (done["deleted"], done["more"]) == (TOO_MANY, False)
         events = watch.events(TOO_MANY)
     assert [event["path"].encode() for event in events] == [b"/kv/" + key for key in keys]
-    assert events[0]["revision"] < events[-1]["revision"] <= done["revision"]
+    assert done["first_revision"] < events[0]["revision"] < events[-1]["revision"] <= done["revision"]

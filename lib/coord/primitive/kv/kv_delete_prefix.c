@@ -34,6 +34,8 @@ static const struct field delete_prefix_result_fields[] = {
         .level = 5,
         .about =
             "The deleted keys in byte order. Present only if the request set `prev` and keys were deleted."),
+    FIELD(5, UINT, kv_delete_prefix_result, first_revision, "first_revision", .flags = FIELD_NULL, .level = 6,
+          .about = "Revision at which the deletion began. All deleted keys existed just before it."),
 };
 const struct record kv_delete_prefix_result_record =
     RECORD("kv_delete_prefix_result", kv_delete_prefix_result, delete_prefix_result_fields);
@@ -174,6 +176,6 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
     apply->kv.deleted_by_prefix += result->deleted;
     kv_delete_all(apply, found, result->deleted);
-    result->revision = apply->index;
+    result->first_revision = result->revision = apply->index;
     apply_answer(apply, OUTCOME_OK, &kv_delete_prefix_result_record, result);
 }

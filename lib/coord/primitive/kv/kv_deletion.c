@@ -174,7 +174,8 @@ static void take_step(struct apply *apply, struct slice tag)
         return;
     }
     struct kv_delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct kv_delete_prefix_result){.deleted = deletion.deleted, .revision = apply->index};
+    *result = (struct kv_delete_prefix_result){
+        .deleted = deletion.deleted, .revision = apply->index, .first_revision = deletion.request};
     apply_answer_to(apply, deletion.request, OUTCOME_OK, &kv_delete_prefix_result_record, result);
 }
 

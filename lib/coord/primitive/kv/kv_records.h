@@ -77,7 +77,7 @@ struct kv_delete_prefix_args {
     bool bulk; /* The client cannot set a limit and repeat, so KV_BULK_DELETE_MAX applies. */
 };
 struct kv_delete_prefix_result {
-    uint64_t deleted, revision;
+    uint64_t deleted, revision, first_revision;
     bool more;
     struct list prev; /* struct kv_item */
 };
