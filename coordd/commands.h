@@ -15,25 +15,25 @@ extern const struct subcommand commands[];
 /* Runs a command and returns its exit code. */
 int command_run(const struct subcommand *command, int argc, char **argv);
 
-int lock_command(int argc, char **argv); /* client/lock.c; most commands have a file of their name */
+int lock_command(int argc, char **argv); /* client/commands/lock.c; most commands have a file of their name */
 int elect_command(int argc, char **argv);
 int once_command(int argc, char **argv);
 int work_command(int argc, char **argv);
 int member_command(int argc, char **argv);
-int get_command(int argc, char **argv); /* client/keys.c */
+int get_command(int argc, char **argv); /* client/commands/keys.c */
 int put_command(int argc, char **argv);
 int delete_command(int argc, char **argv);
 int list_command(int argc, char **argv);
 int export_command(int argc, char **argv);
 int import_command(int argc, char **argv);
 int watch_command(int argc, char **argv);
-int locks_command(int argc, char **argv); /* client/lists.c */
+int locks_command(int argc, char **argv); /* client/commands/lists.c */
 int elections_command(int argc, char **argv);
 int queues_command(int argc, char **argv);
 int groups_command(int argc, char **argv);
 int call_command(int argc, char **argv);
 int status_command(int argc, char **argv);
-int events_command(int argc, char **argv); /* client/journal.c */
+int events_command(int argc, char **argv); /* client/commands/journal.c */
 int top_command(int argc, char **argv);
 int health_command(int argc, char **argv);
 int backup_command(int argc, char **argv);

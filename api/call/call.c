@@ -66,7 +66,7 @@ static void reveal_secret(struct call *call)
     const struct field *field = secret_field(call->request.operation->result);
     struct slice advice = SLICE("an earlier request with this Idempotency-Key succeeded, but coordd does not "
                                 "store its secret; rotate the token with a new key to get one");
-    if (!field || problem_facts(call->response.outcome)->status >= 300) return;
+    if (!field || outcome_facts(call->response.outcome)->status >= 300) return;
     if (!call->response.replayed) {
         memcpy((char *)call->response.result + field->offset, &call->request.secret,
                sizeof call->request.secret);
@@ -342,7 +342,7 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
     /* The node may have got NOTICE_GONE before it opened the stream, so stream_detach repeats the notice. */
     if (call->stream) stream_detach(call->stream);
     if (!call->request.read_only && call_may_grant(call->request.operation) &&
-        problem_facts(call->response.outcome)->status < 300) {
+        outcome_facts(call->response.outcome)->status < 300) {
         metric_add(&dispatcher->metrics->undelivered, 1);
         notify_node(dispatcher,
                     &(struct notice){.kind = NOTICE_UNDELIVERED, .number = call->number, .call = call});

@@ -63,7 +63,7 @@ static void add_detail(struct json *json, const struct problem *problem)
     if (problem->detail.size)
         buffer_add_slice(&text, problem->detail);
     else
-        add_default_detail(&text, problem_facts(problem->outcome));
+        add_default_detail(&text, outcome_facts(problem->outcome));
     if (shows_token_of_holder(problem)) buffer_add_text(&text, DETAIL_TOKEN_OF_HOLDER);
     json_text_field(json, "detail", buffer_slice(&text));
     buffer_free(&text);
@@ -71,7 +71,7 @@ static void add_detail(struct json *json, const struct problem *problem)
 
 void problem_json(const struct problem *problem, struct buffer *out)
 {
-    const struct outcome_facts *facts = problem_facts(problem->outcome);
+    const struct outcome_facts *facts = outcome_facts(problem->outcome);
     struct json json = {out, false};
     json_open(&json, '{');
     buffer_add_text(out, "\"type\":\"urn:coordd:");

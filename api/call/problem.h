@@ -6,9 +6,6 @@
 #include "coord/codec/record.h"
 #include "coord/outcome_table.h"
 
-#define problem_facts outcome_facts
-#define problem_outcome_position outcome_position
-
 struct problem {
     enum outcome outcome;
     struct slice detail;        /* a sentence; by default the outcome's title and action */

@@ -155,7 +155,7 @@ int gateway_write_problem(const struct problem *problem, struct buffer *out)
 {
     if (problem->outcome == OUTCOME_BODY_TOO_LARGE)
         return gateway_write_error(ETCD_REQUEST_TOO_LARGE, false, out);
-    const struct outcome_facts *facts = problem_facts(problem->outcome);
+    const struct outcome_facts *facts = outcome_facts(problem->outcome);
     struct rpc_status status = {RPC_INVALID_ARGUMENT,
                                 problem->detail.size ? problem->detail : slice_text(facts->title)};
     for (enum rpc_code code = RPC_NOT_FOUND; code < RPC_CODES; code++)

@@ -1,5 +1,5 @@
 /* The conventions of etcd's JSON gateway: its paths, its request bodies and its error responses.
- * api/http/http_etcd_gateway.c connects them to h2o. */
+ * gateway_transport.c connects them to h2o. */
 #ifndef COORDD_API_ETCD_GATEWAY_H
 #define COORDD_API_ETCD_GATEWAY_H
 

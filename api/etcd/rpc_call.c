@@ -103,7 +103,7 @@ void rpc_free_calls(struct rpc *rpc)
 
 static bool may_have_taken_effect(enum outcome outcome)
 {
-    return problem_facts(outcome)->status < 400 || outcome == OUTCOME_OUTCOME_UNKNOWN;
+    return outcome_facts(outcome)->status < 400 || outcome == OUTCOME_OUTCOME_UNKNOWN;
 }
 
 static void complete(struct rpc_call *call, const struct call *response)
@@ -336,7 +336,7 @@ void rpc_fail_call(struct rpc *rpc, const struct call *call)
                                                "revoked; the request may have been applied"));
     else if (unauthenticated && rpc->admission.connection->certificate_expired)
         rpc_finish(rpc, certificate_expired(rpc));
-    else if (rpc->commands && problem_facts(call->response.outcome)->retryable)
+    else if (rpc->commands && outcome_facts(call->response.outcome)->retryable)
         rpc_finish(rpc, ETCD_TIMED_OUT);
     else if (unauthenticated && anonymous)
         rpc_finish(rpc, ETCD_USER_EMPTY);

@@ -69,7 +69,7 @@ static enum rpc_code code_of(const struct outcome_facts *facts)
 
 struct rpc_status rpc_status_of(enum outcome outcome, struct slice detail, struct arena *arena)
 {
-    const struct outcome_facts *facts = problem_facts(outcome);
+    const struct outcome_facts *facts = outcome_facts(outcome);
     struct rpc_status status = etcd_error_of(outcome);
     if (status.code != RPC_OK) return status;
     if (!detail.size) detail = slice_text(facts->title);

@@ -76,7 +76,7 @@ static void refuse(struct watch_rpc *state, struct slice reason)
 static void handle_failure(struct watch_rpc *state, const struct call *call)
 {
     const struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
-    const struct outcome_facts *facts = problem_facts(call->response.outcome);
+    const struct outcome_facts *facts = outcome_facts(call->response.outcome);
     struct slice detail = call->response.detail.size ? call->response.detail : slice_text(facts->title);
     bool full =
         call->response.outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;

@@ -167,7 +167,7 @@ static void send_response(struct exchange *exchange, struct call *call)
                    slice_text(call->request.page->path), (struct slice){0});
     else if (call->response.file_size)
         file_send(loop, request->req, call);
-    else if (http_thread.reply.status == 401 || problem_facts(call->response.outcome)->status == 403)
+    else if (http_thread.reply.status == 401 || outcome_facts(call->response.outcome)->status == 403)
         send_refusal(loop, request->req, &http_thread.reply, buffer_slice(&loop->scratch));
     else
         send_reply(loop, request->req, &http_thread.reply, buffer_slice(&loop->scratch));

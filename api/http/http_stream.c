@@ -70,7 +70,7 @@ static bool is_event_source(const h2o_req_t *req)
 /* Open streams also end with an event when there is no leader, so every SSE client understands that one. */
 bool wants_error_event(const h2o_req_t *req, enum outcome outcome)
 {
-    return problem_facts(outcome)->retryable &&
+    return outcome_facts(outcome)->retryable &&
            (is_event_source(req) || (outcome == OUTCOME_NO_LEADER && accepts_only_events(req)));
 }
 
@@ -78,7 +78,7 @@ struct reply reply_with_error_event(struct loop *loop, enum outcome outcome, str
 {
     struct reply reply = stream_reply(STREAM_SSE);
     reply.close = outcome == OUTCOME_SHUTTING_DOWN;
-    if (!detail.size) detail = slice_text(problem_facts(outcome)->title);
+    if (!detail.size) detail = slice_text(outcome_facts(outcome)->title);
     buffer_add_text(&loop->scratch, "retry: 1000\n");
     stream_control("end", loop_view(loop)->applied, false, detail, STREAM_SSE, &loop->scratch);
     return reply;

@@ -148,7 +148,7 @@ static uint64_t retry_s(const struct problem *problem, int status)
 
 struct reply reply_to_problem(const struct problem *problem, struct buffer *body)
 {
-    int status = problem_facts(problem->outcome)->status;
+    int status = outcome_facts(problem->outcome)->status;
     problem_json(problem, body);
     return (struct reply){
         .status = status,
@@ -178,7 +178,7 @@ static bool names_who_asks(const struct call *call, const struct field *field)
 static struct slice detail_of(const struct call *call)
 {
     const struct operation *operation = call->request.operation;
-    bool held = problem_facts(call->response.outcome)->status == 423 && call->response.result &&
+    bool held = outcome_facts(call->response.outcome)->status == 423 && call->response.result &&
                 call->response.shape == operation->refusal;
     if (!held || call->response.detail.size || !record_field(operation->args, SLICE("on_conflict")))
         return call->response.detail;
@@ -196,7 +196,7 @@ static struct slice detail_of(const struct call *call)
 struct reply reply_to_call(const struct route *route, const struct call *call, enum reply_form form,
                            struct buffer *body)
 {
-    struct reply reply = {.status = problem_facts(call->response.outcome)->status};
+    struct reply reply = {.status = outcome_facts(call->response.outcome)->status};
     if (reply.status < 400) {
         write_success(call, form, &reply, body);
     } else {

@@ -86,7 +86,7 @@ static struct json begin_error(const struct mcp_request *request, enum rpc_error
 void mcp_write_problem(const struct mcp_request *request, const struct problem *problem, struct buffer *out)
 {
     if (!request->id[0]) return;
-    struct slice title = slice_text(problem_facts(problem->outcome)->title);
+    struct slice title = slice_text(outcome_facts(problem->outcome)->title);
     struct json json =
         request->tool ? begin_result(request, out) : begin_error(request, RPC_INTERNAL_ERROR, title, out);
     if (request->tool) tool_write_problem(problem, &json);
@@ -113,7 +113,7 @@ static bool write_tools(const struct mcp_request *request, const struct auth_me 
 bool mcp_write_response(const struct mcp_request *request, const struct call *call, struct problem *problem,
                         struct buffer *out)
 {
-    if (problem_facts(call->response.outcome)->status < 400) {
+    if (outcome_facts(call->response.outcome)->status < 400) {
         if (!request->id[0]) return true;
         if (!request->tool) return write_tools(request, call->response.result, problem, out);
         struct json json = begin_result(request, out);

@@ -95,7 +95,7 @@ static void advise_error(enum outcome outcome, struct slice document, struct are
     else if (outcome == OUTCOME_RETRY_IN_FLIGHT)
         advise(advice, "This call did nothing, because an earlier call with its key is still waiting. If you "
                        "made that call, repeat this one in a few seconds. Otherwise " USE_NEW_KEY);
-    else if (problem_facts(outcome)->retryable)
+    else if (outcome_facts(outcome)->retryable)
         advise(advice, "This error is temporary. Repeat the call in a few seconds. If a lock or claim of "
                        "yours ends before you can renew it, stop that work.");
 }

@@ -4,7 +4,7 @@
  * a JWT expires without an entry. The node therefore searches, a few waits in each turn, after rights have
  * changed or a waiter's JWT has expired. It ends a wait with the same wait.cancel command as at its deadline.
  *
- * Until the call has its response, call->outcome and call->detail keep the denial that the search found. */
+ * Until the call has its response, call->response keeps the denial that the search found. */
 #ifndef COORDD_NODE_REQUEST_DENIED_WAITS_H
 #define COORDD_NODE_REQUEST_DENIED_WAITS_H
 

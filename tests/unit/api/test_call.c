@@ -228,8 +228,7 @@ static void calls_of_one_connection_finish_in_any_order(void **state)
     node_respond(0, OUTCOME_NO_LEADER);
     node_respond(1, OUTCOME_OK);
     assert_true(world.rpcs[0].outcome == OUTCOME_NO_LEADER && world.rpcs[1].outcome == OUTCOME_OK);
-    assert_int_equal(metrics_of(world.metrics, take)->by_outcome[problem_outcome_position(OUTCOME_CREATED)],
-                     1);
+    assert_int_equal(metrics_of(world.metrics, take)->by_outcome[outcome_position(OUTCOME_CREATED)], 1);
 }
 
 static void an_abandoned_call_stops_waiting_and_the_others_continue(void **state)

@@ -82,7 +82,7 @@ static void every_outcome_has_its_place(void **state)
     for (size_t i = 0; i < outcome_count; i++) {
         const struct outcome_facts *facts = &outcome_table[i];
         assert_int_equal(outcome_position(facts->outcome), i);
-        assert_ptr_equal(problem_facts(facts->outcome), facts);
+        assert_ptr_equal(outcome_facts(facts->outcome), facts);
         assert_string_equal(outcome_facts(facts->outcome)->code, facts->code);
         assert_int_equal(outcome_facts(facts->outcome)->status, facts->status);
     }
