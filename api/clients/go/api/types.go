@@ -63,6 +63,7 @@ type BarrierGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -80,6 +81,7 @@ type BarrierListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -128,6 +130,7 @@ type BreakerGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -138,6 +141,7 @@ type BreakerListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -291,6 +295,7 @@ type CommitGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -301,6 +306,7 @@ type CommitListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -343,6 +349,7 @@ type CounterGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -353,6 +360,7 @@ type CounterListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -413,6 +421,7 @@ type ElectionCheckArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -432,6 +441,7 @@ type ElectionGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -489,6 +499,7 @@ type ElectionListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -619,6 +630,7 @@ type GroupBroadcastsArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -676,6 +688,7 @@ type GroupGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -734,6 +747,7 @@ type GroupGetMemberArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -945,6 +959,7 @@ type GroupListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -967,6 +982,7 @@ type GroupMembersArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1151,6 +1167,7 @@ type GroupShardsArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1196,6 +1213,7 @@ type GuardGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1215,6 +1233,7 @@ type GuardListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1328,6 +1347,7 @@ type JournalListArgs struct {
 	Limit       *int64         `json:"limit,omitempty"`
 	Cursor      string         `json:"cursor,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 }
@@ -1395,19 +1415,22 @@ type KvItem struct {
 }
 
 type KvDeletePrefixResult struct {
-	Deleted  int64    `json:"deleted"`
-	More     bool     `json:"more"`
-	Revision int64    `json:"revision"`
-	Prev     []KvItem `json:"prev,omitempty"`
-	Warning  string   `json:"warning,omitempty"`
+	Deleted       int64    `json:"deleted"`
+	More          bool     `json:"more"`
+	Revision      int64    `json:"revision"`
+	Prev          []KvItem `json:"prev,omitempty"`
+	FirstRevision *int64   `json:"first_revision"`
+	Warning       string   `json:"warning,omitempty"`
 }
 
 type KvGetArgs struct {
 	Key         string         `json:"key"`
 	At          *int64         `json:"at,omitempty"`
+	AtTime      time.Time      `json:"at_time,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1434,9 +1457,11 @@ type KvListArgs struct {
 	CountOnly   *bool          `json:"count_only,omitempty"`
 	Separator   string         `json:"separator,omitempty"`
 	Reverse     *bool          `json:"reverse,omitempty"`
+	AtTime      time.Time      `json:"at_time,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1513,6 +1538,7 @@ type LatchGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1523,6 +1549,7 @@ type LatchListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1561,6 +1588,7 @@ type LeaseGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1595,6 +1623,7 @@ type LeaseListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1653,6 +1682,7 @@ type LimitGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1674,6 +1704,7 @@ type LimitListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1776,6 +1807,7 @@ type LockCheckArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1796,6 +1828,7 @@ type LockGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -1862,6 +1895,7 @@ type LockListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2004,6 +2038,7 @@ type OnceGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2014,6 +2049,7 @@ type OnceListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2315,6 +2351,7 @@ type QueueGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2325,6 +2362,7 @@ type QueueGetTaskArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 }
 
 type QueueAttempt struct {
@@ -2385,6 +2423,7 @@ type QueueListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2427,6 +2466,7 @@ type QueueListTasksArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2468,6 +2508,7 @@ type QueueListWorkersArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2669,6 +2710,7 @@ type ScheduleGetArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2726,6 +2768,7 @@ type ScheduleListArgs struct {
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
@@ -2979,20 +3022,21 @@ type KvCompareArgs struct {
 }
 
 type KvRangeArgs struct {
-	Key               string `json:"key,omitempty"`
-	Prefix            string `json:"prefix,omitempty"`
-	From              string `json:"from,omitempty"`
-	To                string `json:"to,omitempty"`
-	At                *int64 `json:"at,omitempty"`
-	Limit             *int64 `json:"limit,omitempty"`
-	Order             string `json:"order,omitempty"`
-	Descending        *bool  `json:"descending,omitempty"`
-	KeysOnly          *bool  `json:"keys_only,omitempty"`
-	CountOnly         *bool  `json:"count_only,omitempty"`
-	MinRevision       *int64 `json:"min_revision,omitempty"`
-	MaxRevision       *int64 `json:"max_revision,omitempty"`
-	MinCreateRevision *int64 `json:"min_create_revision,omitempty"`
-	MaxCreateRevision *int64 `json:"max_create_revision,omitempty"`
+	Key               string    `json:"key,omitempty"`
+	Prefix            string    `json:"prefix,omitempty"`
+	From              string    `json:"from,omitempty"`
+	To                string    `json:"to,omitempty"`
+	At                *int64    `json:"at,omitempty"`
+	Limit             *int64    `json:"limit,omitempty"`
+	Order             string    `json:"order,omitempty"`
+	Descending        *bool     `json:"descending,omitempty"`
+	KeysOnly          *bool     `json:"keys_only,omitempty"`
+	CountOnly         *bool     `json:"count_only,omitempty"`
+	MinRevision       *int64    `json:"min_revision,omitempty"`
+	MaxRevision       *int64    `json:"max_revision,omitempty"`
+	MinCreateRevision *int64    `json:"min_create_revision,omitempty"`
+	MaxCreateRevision *int64    `json:"max_create_revision,omitempty"`
+	AtTime            time.Time `json:"at_time,omitempty"`
 }
 
 type QueueEnqueueManyArgsTasksItem struct {
