@@ -119,7 +119,7 @@ enum watcher_state {
     WATCHER_INITIAL,     /* It is being sent the initial state. */
     WATCHER_IN_PARTS,    /* It is being sent the revision after `seen` from the history, part by part. */
     WATCHER_STARVED,     /* Its next part or object waits for memory. */
-    WATCHER_HURRIED,     /* a hold stream during holds_catch_up */
+    WATCHER_HURRIED,     /* only during holds_catch_up */
     WATCHER_STATES
 };
 
