@@ -110,7 +110,7 @@ void events_deferred(struct apply *apply, struct slice tag)
 {
     (void)tag;
     if (rule_holds(apply, RULE_HISTORY_BLOCKS))
-        retention_enforce(apply, EVENT_BYTES_KEPT);
+        retention_continue(apply, EVENT_BYTES_KEPT);
     else
         history_trim_below_6(apply, EVENT_BYTES_KEPT, UINT32_MAX);
 }

@@ -2,6 +2,7 @@
  * itself would be trimmed before they could, so it is kept for a grace period. Its size consists of deleted
  * values, which were on disk before. */
 #include "coord/history/event_row.h"
+#include "coord/history/retention.h"
 #include "coord/level.h"
 #include "coord/watch/watch.h"
 
@@ -24,6 +25,6 @@ bool event_grace_keeps(struct apply *apply, const struct event_row *oldest, cons
 
 void events_grace_ended(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    (void)at_ms;
-    work_defer(apply, WATCH_CODE, tag);
+    (void)at_ms, (void)tag;
+    retention_defer(apply);
 }

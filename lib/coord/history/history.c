@@ -2,7 +2,6 @@
 
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/watch/watch.h"
 
 /* --- the settings --- */
 
@@ -51,8 +50,7 @@ static void put(struct apply *apply, const void *arguments)
     retention.keep_ms = args->keep_ms;
     retention.max_bytes = args->max_bytes;
     retention_store(apply, &retention);
-    if (history_bytes(apply->rows) > (size_t)EVENT_BYTES_KEPT)
-        work_defer(apply, WATCH_CODE, (struct slice){0});
+    if (history_bytes(apply->rows) > (size_t)EVENT_BYTES_KEPT) retention_defer(apply);
     get(apply, NULL);
 }
 
@@ -82,7 +80,7 @@ static void limit(struct apply *apply, const void *arguments)
     retention.limit_bytes = args->kept_bytes;
     retention.limit_until_ms = apply->time_ms + HISTORY_LIMIT_MS;
     retention_store(apply, &retention);
-    work_defer(apply, WATCH_CODE, (struct slice){0});
+    retention_defer(apply);
 }
 
 static const struct field pin_fields[] = {

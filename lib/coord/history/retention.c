@@ -14,6 +14,7 @@ static const struct field retention_fields[] = {
     FIELD(2, UINT, retention, max_bytes, "max_bytes"),
     FIELD(3, UINT, retention, limit_bytes, "limit_bytes"),
     FIELD(4, UINT, retention, limit_until_ms, "limit_until_ms"),
+    FIELD(5, BOOL, retention, deferred, "deferred"),
 };
 static const struct record retention_record = RECORD("retention", retention, retention_fields);
 
@@ -43,7 +44,10 @@ uint64_t history_oldest_ms(struct rows *rows)
 {
     struct event_row oldest;
     uint64_t dropped_ms = dropped_time_ms(rows);
-    return dropped_ms || !event_row_from(rows, 0, 0, &oldest) ? dropped_ms : oldest.time_ms;
+    if (dropped_ms || !event_row_from(rows, 0, 0, &oldest)) return dropped_ms;
+    /* The row of a reset has the time of the backup, after which the old cluster may have continued. */
+    if (!oldest.events.size) event_row_from(rows, oldest.index + 1, 0, &oldest);
+    return oldest.time_ms;
 }
 
 /* --- pins --- */
@@ -150,9 +154,26 @@ void retention_enforce(struct apply *apply, uint64_t min_bytes)
     struct pin pin = lowest_pin(apply);
     uint64_t next_ms = drop_due(apply, &(struct rules){retention_of(apply), pin, min_bytes, true});
     if (!next_ms)
-        work_defer(apply, WATCH_CODE, (struct slice){0});
+        retention_defer(apply);
     else if (next_ms != UINT64_MAX)
         timer_set(apply, (next_ms / TIMER_STEP_MS + 1) * TIMER_STEP_MS, WATCH_CODE, (struct slice){0});
+}
+
+void retention_defer(struct apply *apply)
+{
+    struct retention retention = retention_of(apply);
+    if (retention.deferred) return;
+    retention.deferred = true;
+    retention_store(apply, &retention);
+    work_defer(apply, WATCH_CODE, (struct slice){0});
+}
+
+void retention_continue(struct apply *apply, uint64_t min_bytes)
+{
+    struct retention retention = retention_of(apply);
+    retention.deferred = false;
+    retention_store(apply, &retention);
+    retention_enforce(apply, min_bytes);
 }
 
 void retention_override(struct apply *apply, uint64_t kept_bytes)

@@ -16,6 +16,7 @@ enum {
 struct retention {
     uint64_t keep_ms, max_bytes;
     uint64_t limit_bytes, limit_until_ms; /* the limit of a node whose disk runs low, and its end */
+    bool deferred;                        /* Deferred work will drop more. */
 };
 
 /* Without a limit in force, `limit_bytes` is UINT64_MAX. */
@@ -24,6 +25,9 @@ void retention_store(struct apply *apply, const struct retention *retention);
 /* Drops the blocks that are due, and arranges for later entries to continue. `min_bytes` is the size that is
  * kept regardless of its age. */
 void retention_enforce(struct apply *apply, uint64_t min_bytes);
+/* Leaves retention_enforce to deferred work, of which there is one piece at a time. That work continues it. */
+void retention_defer(struct apply *apply);
+void retention_continue(struct apply *apply, uint64_t min_bytes);
 /* Drops blocks until history_bytes is at most `kept_bytes`, whatever the rules are. */
 void retention_override(struct apply *apply, uint64_t kept_bytes);
 /* The trimming below level 6 (legacy/old_history.c), after the history has grown by `added_bytes`. */

@@ -2,6 +2,7 @@
 /* Blocks, retention by time and size, pins, limits, and the summary of dropped paths. */
 #include "coord/history/dropped.h"
 #include "coord/history/event_row.h"
+#include "coord/history/time_search.h"
 #include "coord/primitive/kv/kv.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
@@ -232,6 +233,27 @@ static void an_entry_is_dropped_with_its_first_part(void **state)
     assert_true(history_is_complete(world->rows, SLICE("/m"), false, apply.index - 1));
 }
 
+static void a_backlog_has_one_piece_of_deferred_work(void **state)
+{
+    struct coord_world *world = *state;
+    fill(world, 200);
+    coord_world_do(world, "history.put", "{\"keep\":\"0s\"}");
+    for (int i = 0; i < 20; i++) emit(world, SLICE("/a"), 1, MIB);
+    assert_int_equal(rows_of_kind(world->rows, KEY_DEFERRED), 1);
+}
+
+static void the_times_between_a_backup_and_its_restore_are_unknown(void **state)
+{
+    struct coord_world *world = *state;
+    struct apply apply;
+    apply_begin(&apply, world->rows, &world->arena, world->index += 1000, 1, world->time_ms);
+    events_reset(&apply, 1);
+    world->time_ms += 60000;
+    uint64_t first = emit(world, SLICE("/a"), 1, 0);
+    assert_int_equal(history_revision_at(world->rows, world->time_ms - 1), 0);
+    assert_int_equal(history_revision_at(world->rows, world->time_ms), first);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +266,8 @@ int main(void)
         COORD_TEST(the_summary_misses_no_dropped_path),
         COORD_TEST(quiet_paths_stay_complete_between_busy_ones),
         COORD_TEST(an_entry_is_dropped_with_its_first_part),
+        COORD_TEST(a_backlog_has_one_piece_of_deferred_work),
+        COORD_TEST(the_times_between_a_backup_and_its_restore_are_unknown),
         COORD_TEST(nothing_is_known_of_what_an_older_level_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
