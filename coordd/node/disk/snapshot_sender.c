@@ -1,6 +1,7 @@
 /* See snapshot_sender.h. */
 #include "coordd/node/disk/snapshot_sender.h"
 
+#include "coord/event.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
@@ -28,7 +29,7 @@ static void discard(struct node *node)
     if (sender->snapshot) snapshot_end(sender->snapshot);
     sender->snapshot = NULL;
     sender->canceled = false;
-    sender->transfer_count = 0;
+    sender->transfer_count = sender->history_limit = sender->shrunk_index = 0;
 }
 
 struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size)
@@ -56,6 +57,7 @@ static void begin(struct node *node)
         discard(node);
         snprintf(error, sizeof error, "cannot create a thread");
     }
+    sender->history_bytes = node->view.disk.history_bytes;
     sender->writing = sender->snapshot != NULL;
     sender->failed_ms = *error ? node->now_ms : 0;
     if (sender->snapshot)
@@ -134,6 +136,15 @@ static void send_to(struct node *node, uint64_t id)
     while (transfer_may_send(transfer, count) && send_chunk(node, transfer)) transfer->sent++;
 }
 
+static void discard_if_history_shrank(struct node *node)
+{
+    struct snapshot_sender *sender = &node->disk.snapshot_sender;
+    if (!sender->shrunk_index && !history_care_exceeds(node->view.disk.history_bytes, sender->history_limit))
+        sender->shrunk_index = node->apply.index;
+    if (sender->shrunk_index && state_committed(node->contents.state).applied >= sender->shrunk_index)
+        discard(node);
+}
+
 void snapshot_sender_send(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
@@ -141,6 +152,7 @@ void snapshot_sender_send(struct node *node)
     size_t count = sending_term(node) ? raft_peers(node->raft, peers) : 0;
     bool wanted = false;
     if (sender->snapshot && sender->writing) poll_writing(node);
+    if (sender->history_limit) discard_if_history_shrank(node);
     for (size_t i = 0; i < count; i++) {
         bool reachable = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
         if (peers[i].state != RAFT_PEER_NEEDS_SNAPSHOT || !reachable) continue;
@@ -166,7 +178,11 @@ void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct
     if (!sender->snapshot || snapshot_place(sender->snapshot)->index != ack->index) return;
     struct transfer *transfer = transfer_to(sender, from);
     if (ack->status == WIRE_TAKING) transfer_acknowledged(transfer, ack->next, node->now_ms);
-    if (ack->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
+    if (ack->status != WIRE_BAD) return;
+    transfer_restart(transfer, node->now_ms);
+    /* The usual cause is a disk that is too small for a history that has grown in the member's absence. */
+    uint64_t min = (size_t)EVENT_BYTES_KEPT, half = sender->history_bytes / 2;
+    if (sender->history_bytes > min + min / 8) sender->history_limit = half > min ? half : min;
 }
 
 /* A member may never finish its transfer, for example because its disk is full. The log that waits for it

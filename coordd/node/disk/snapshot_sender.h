@@ -20,6 +20,10 @@ struct snapshot_sender {
     bool canceled;             /* The node has asked that thread to stop. */
     uint64_t wanted_ms;        /* When a member last needed it. */
     uint64_t failed_ms;        /* When the last attempt to create one failed, or 0. */
+    uint64_t history_bytes;    /* The size of the history in it. */
+    /* If a member could not store it: the size to which the history must shrink (request/history_care.h), and
+     * the entry by which it has. */
+    uint64_t history_limit, shrunk_index;
     struct transfer transfers[RAFT_MEMBERS_MAX];
     size_t transfer_count;
 };

@@ -10,6 +10,7 @@
 
 enum {
     CHECK_MS = 50,
+    COPY_LINGERS_MS = 3000,                    /* The free space is measured only once a second. */
     RESERVE_BYTES = 6 * RAFTLOG_SEGMENT_BYTES, /* Writes are rejected below two segments. */
     LIMIT_BYTES_MIN = 512 * 1024
 };
@@ -19,17 +20,37 @@ static uint64_t minus(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
-/* The history may take a third of the space that other data leaves, so that a backup still fits. A memory map
- * that is more than half full has failed to grow, and counts as full at three quarters. */
-static uint64_t affordable_bytes(const struct node_disk *disk)
+static uint64_t lower(uint64_t a, uint64_t b)
 {
-    uint64_t unused = disk->free_bytes + disk->state_free_bytes, min = (size_t)EVENT_BYTES_KEPT;
-    uint64_t in_map = minus(disk->state_map_bytes / 4 * 3, disk->state_bytes - disk->state_free_bytes);
-    if (disk->state_map_bytes && disk->state_bytes > disk->state_map_bytes / 16 * 9 && in_map < unused)
-        unused = in_map;
-    uint64_t space = minus(disk->history_bytes + unused, RESERVE_BYTES);
-    if (space / 3 > min) return space / 3;
-    return space > min ? min : space > LIMIT_BYTES_MIN ? space : LIMIT_BYTES_MIN;
+    return a < b ? a : b;
+}
+
+static bool holds_copy(struct node *node)
+{
+    const struct disk_module *disk = &node->disk;
+    struct history_care *care = &node->request.history_care;
+    if (disk->backups.snapshot || disk->backups.downloads || disk->snapshot_sender.snapshot ||
+        disk->compacting.copy)
+        care->copied_ms = node->now_ms;
+    return care->copied_ms && node->now_ms < care->copied_ms + COPY_LINGERS_MS;
+}
+
+/* A backup must still fit, so the history gets a third of what the other data and their copy leave. While a
+ * copy exists, it is already missing from the free space. A memory map that is more than half full has failed to
+ * grow, and counts as full at three quarters. */
+static uint64_t affordable_bytes(struct node *node)
+{
+    struct state_space state = state_space(node->contents.state);
+    uint64_t history = node->view.disk.history_bytes, used = state.file_bytes - state.free_bytes;
+    uint64_t space = minus(history + node->view.disk.free_bytes + state.free_bytes, RESERVE_BYTES);
+    uint64_t copy = minus(used + state.saved_bytes, history) / 8 * 9;
+    uint64_t bytes = holds_copy(node) ? space / 3 * 2 : minus(space, copy) / 3;
+    if (state.map_bytes && state.file_bytes > state.map_bytes / 16 * 9) {
+        space = lower(space, minus(history + state.map_bytes / 4 * 3, used + RESERVE_BYTES));
+        bytes = lower(bytes, space / 3 * 2);
+    }
+    if (bytes < (size_t)EVENT_BYTES_KEPT) bytes = lower(space, (size_t)EVENT_BYTES_KEPT);
+    return bytes > LIMIT_BYTES_MIN ? bytes : LIMIT_BYTES_MIN;
 }
 
 static void propose(struct node *node, uint16_t code, const void *args)
@@ -67,8 +88,9 @@ void history_care_tick(struct node *node)
     if (reading.level < HISTORY_TRIM_LEVEL || !node->view.ready || node->stopping ||
         node->apply.index == care->proposed_at)
         return;
-    uint64_t bytes = affordable_bytes(disk), tolerated = bytes + bytes / 16;
-    if (disk->history_bytes > tolerated && retention.limit_bytes > tolerated)
+    uint64_t bytes = affordable_bytes(node), for_snapshot = node->disk.snapshot_sender.history_limit;
+    if (for_snapshot) bytes = lower(bytes, for_snapshot);
+    if (history_care_exceeds(lower(disk->history_bytes, retention.limit_bytes), bytes))
         propose(node, HISTORY_LIMIT_CODE, &(struct history_trim_args){bytes});
     if (care->reading && retention_needs_pin(&reading, care->reading))
         propose(node, HISTORY_PIN_CODE, &(struct history_pin_args){care->reading});

@@ -3,6 +3,7 @@
 #ifndef COORDD_NODE_REQUEST_HISTORY_CARE_H
 #define COORDD_NODE_REQUEST_HISTORY_CARE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct node;
@@ -10,9 +11,16 @@ struct node;
 /* A struct of zeroes is ready for use. */
 struct history_care {
     uint64_t checked_ms;
+    uint64_t copied_ms;   /* When the disk last held a temporary copy of the state. */
     uint64_t reading;     /* The lowest revision of the unfinished reads since the last check, or 0. */
     uint64_t proposed_at; /* The applied index when a command was last proposed. */
 };
+
+/* A small excess is tolerated, because the history is trimmed in steps. */
+static inline bool history_care_exceeds(uint64_t bytes, uint64_t limit)
+{
+    return bytes > limit + limit / 16;
+}
 
 /* A client has read a part of a range at this revision. 0 is ignored. */
 void history_care_reading(struct node *node, uint64_t revision);
