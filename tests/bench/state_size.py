@@ -85,7 +85,8 @@ def pod(draw: random.Random) -> bytes:
                 "fieldsV1": json.dumps(field_set(fields), separators=(",", ":"))}
                for manager, fields in (("kube-controller-manager", {"metadata": metadata, "spec": spec}),
                                        ("kubelet", {"status": status}))]
-    metadata.update(name=f"{app}-{template}-{draw.randbytes(3).hex()}", namespace=draw.choice(WORDS), uid=uid, managedFields=managed)
+    metadata.update(name=f"{app}-{template}-{draw.randbytes(3).hex()}", namespace=draw.choice(WORDS), uid=uid,
+                    managedFields=managed)
     main["volumeMounts"] = {"name": volume, "readOnly": 1, "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"}
     spec.update(nodeName=f"ip-{host.replace('.', '-')}.eu-west-1.compute.internal", preemptionPolicy="PreemptLowerPriority",
                 volumes={"name": volume, "token": {"expirationSeconds": 3607, "path": "token"},
@@ -144,8 +145,8 @@ def measure(program: str, values: list[bytes], count: int) -> int:
             for first in range(0, count, BATCH):
                 keys = {i: f"/registry/pods/{draw.choice(WORDS)}/{draw.choice(WORDS)}-{draw.randbytes(5).hex()}-{i}"
                         for i in range(first, min(first + BATCH, count))}
-                transact(connection, [{"request_put": {"key": base64.b64encode(key.encode()).decode(), "value": texts[i % len(texts)]}}
-                                      for i, key in keys.items()])
+                transact(connection, [{"request_put": {"key": base64.b64encode(key.encode()).decode(),
+                                                       "value": texts[i % len(texts)]}} for i, key in keys.items()])
             connection.close()
         finally:
             process.terminate()

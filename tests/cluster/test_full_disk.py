@@ -80,7 +80,8 @@ def check_recovers(*nodes):
     """One write could succeed by chance. These need 10 MB, and every node must commit them."""
     with nodes[0].client() as client:
         for number in range(100):
-            until(lambda: client.request("PUT", f"/v1/kv/new/{number}", random.randbytes(100_000))[0] < 300, "writes resume", 60, 0.02)
+            until(lambda: client.request("PUT", f"/v1/kv/new/{number}", random.randbytes(100_000))[0] < 300,
+                  "writes resume", 60, 0.02)
     for node in nodes:
         assert node.request("GET", "/v1/kv?prefix=new/&count_only=true")[2]["count"] == 100
         until(lambda: figure(node, "state_rows_dirty") == figure(node, "storage_full") == 0, "the state is committed", 60, 0.02)

@@ -15,8 +15,8 @@ def test_scattered_deletes_free_the_disk(tmp_path, key_size, value_size):
     draw = random.Random(1)
 
     def request(client, _):
-        puts = [{"op": "kv.put", "key": "k/" + draw.randbytes(key_size // 2).hex(), "value": draw.randbytes(value_size // 2).hex()}
-                for _ in range(16)]
+        puts = [{"op": "kv.put", "key": "k/" + draw.randbytes(key_size // 2).hex(),
+                 "value": draw.randbytes(value_size // 2).hex()} for _ in range(16)]
         return client.request("POST", "/v1/txn", {"then": puts})
 
     with one_node(tmp_path) as node:
