@@ -10,6 +10,7 @@ from tests.etcd.client import EtcdError, prefix_range, to_json
 from tests.etcd.messages import METHODS
 from tests.etcd.servers import metric
 from tests.support.node import until
+from tests.support.short_history import shorten_history
 from tests.support.stream import Stream
 
 DELETE = 1
@@ -230,7 +231,7 @@ def test_compaction_stops_only_watches_that_start_below_it(own_node):
 
 
 def test_a_watcher_that_stops_reading_is_paused_and_then_told_of_its_gap(own_node):
-    node = own_node()
+    node = shorten_history(own_node())
     connection = http.client.HTTPConnection("127.0.0.1", node.etcd_port, timeout=60)
     connection.request("POST", "/v3/watch", to_json(METHODS["Watch"], create(key=b"a")))
     with connection.getresponse() as response, node.grpc() as client, watch(client, key=b"idle") as idle:
