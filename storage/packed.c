@@ -9,6 +9,8 @@
 
 enum {
     COMPRESSION_LEVEL = 1,
+    SAMPLE_BYTES = 16 * 1024,
+    SAMPLED_MIN = 8 * SAMPLE_BYTES,
     PIECE_MIN = 64,
     /* LMDB's layout. If these were wrong, the pages would only be less full. */
     PAGE_HEADER = 16,
@@ -63,6 +65,10 @@ static struct slice compress(struct packer *packer, struct slice bytes)
 {
     if (!packer->context) packer->context = ZSTD_createCCtx();
     if (!packer->context) return bytes;
+    /* A sample is enough to recognize a large value that is encrypted or already compressed. */
+    if (bytes.size > SAMPLED_MIN &&
+        compress(packer, slice_of(bytes.data + bytes.size / 2, SAMPLE_BYTES)).size == SAMPLE_BYTES)
+        return bytes;
     size_t capacity = ZSTD_compressBound(bytes.size);
     uint8_t *to = buffer_reserve(&packer->compressed, capacity);
     size_t size = ZSTD_compressCCtx(packer->context, to, capacity, bytes.data, bytes.size, COMPRESSION_LEVEL);

@@ -403,8 +403,9 @@ def test_the_commits_of_a_slow_disk_stay_short(tmp_path):
 
 def begin_long_commit(client, rate):
     """Raises the buffer's limit on a fast disk, and then slows the disk down. The commit takes at least 30 s."""
-    assert client.request("PUT", "/v1/kv/fast", os.urandom(1000000))[0] == 201
-    until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
+    for number in range(8):  # The fastest commit sets the limit, and a busy machine can delay any one of them.
+        assert client.request("PUT", f"/v1/kv/fast{number}", os.urandom(1000000))[0] == 201
+        until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
     hang = rate.with_name("hang")
     hang.touch()
     for number in range(45):  # The commit that hangs takes up to 9 of these, and the next one takes the rest.
