@@ -48,7 +48,7 @@ def lost(old, new, where=""):
         return lost(kept, named(new), where)
     if (old, new) == ("integer", "number") and FRACTIONS.search(where):
         return []
-    if where.endswith(("/maximum", "/maxLength")) and re.search("/(parameters|requestBody|op\\.)", where) and new > old:
+    if where.endswith(("/maximum", "/maxLength")) and re.search("/(parameters|requestBod|op\\.)", where) and new > old:
         return []  # An argument accepts more than before.
     return [] if old == new else [f"{where}: {old!r} became {new!r}"]
 
@@ -59,6 +59,8 @@ def losses(old, new):
     for loss in lost(old, new):
         moved = re.search(r"'#/components/schemas/(\w+)' became '#/components/schemas/(\w+)'$", loss)
         old_schemas, new_schemas = old["components"]["schemas"], new["components"]["schemas"]
+        if moved and {"$ref": f"#/components/schemas/{moved[1]}"} in new_schemas[moved[2]].get("allOf", []):
+            continue  # It extends the old schema.
         found.update(lost(old_schemas[moved[1]], new_schemas[moved[2]], loss) if moved else [loss])
     return {loss for loss in found if not loss.endswith("'/properties/warning")}  # Only a whole response has a warning.
 
