@@ -7,17 +7,17 @@
 
 #include <pthread.h>
 
-enum { CODES = 1024 };
+enum { ROWS_MAX = 1024 };
 
 static struct {
     size_t count;
-    const struct operation *operations[CODES];
-    uint16_t by_code[CODES];
+    const struct operation *operations[ROWS_MAX];
+    uint16_t by_code[UINT16_MAX + 1];
 } rows;
 
 static void add_row(const struct operation *operation)
 {
-    CHECK(operation->code < CODES);
+    CHECK(rows.count < ROWS_MAX);
     rows.by_code[operation->code] = (uint16_t)rows.count;
     rows.operations[rows.count++] = operation;
 }
@@ -41,7 +41,7 @@ size_t metrics_operation_count(void)
 
 struct operation_metrics *metrics_of(struct metrics *metrics, const struct operation *operation)
 {
-    size_t row = operation ? rows.by_code[operation->code % CODES] : 0;
+    size_t row = operation ? rows.by_code[operation->code] : 0;
     if (rows.operations[row] == operation) return &metrics->operations[row];
     /* A cancellation is a message of the protocol rather than a request for an operation. */
     bool page = operation == METRICS_PAGES || operation == operation_wait_abort;
