@@ -1,4 +1,4 @@
-"""Responses that are built piece by piece, or that an overloaded node still sends, and waits with large bodies stay within the budget."""
+"""The memory budget covers responses built piece by piece, responses sent under overload, and waits with large bodies."""
 
 import base64
 import contextlib

@@ -149,9 +149,11 @@ extern const char *const fault_names[FAULT_KINDS];
     X(ANSWER_REPLAYED)                                                                                       \
     X(QUERY_COMPARED)                                                                                        \
     X(EVENTS_COMPARED)                                                                                       \
-    X(HISTORY_DROPPED) X(KEYS_COUNTED) X(SNAPSHOT_DURING_CHANGE) X(TASK_CLAIMED) X(TASK_HANDED_TO_WAITER) X( \
-        TASK_LOST) X(TASK_TIMED_OUT) X(TASK_DEAD) X(TASK_EXPIRED) X(TASK_UNBLOCKED) X(TASK_DEDUPLICATED)     \
-        X(TASK_GROUP_ORDERED) X(TASK_CLAIM_LOST_TOLD) X(TASK_COMPLETED_TWICE) X(TASK_SWEPT) X(MEMBER_BEAT)   \
+    X(HISTORY_DROPPED)                                                                                       \
+    X(KEYS_COUNTED)                                                                                          \
+    X(SNAPSHOT_DURING_CHANGE) X(TASK_CLAIMED) X(TASK_HANDED_TO_WAITER) X(TASK_LOST) X(TASK_TIMED_OUT)        \
+        X(TASK_DEAD) X(TASK_EXPIRED) X(TASK_UNBLOCKED) X(TASK_DEDUPLICATED) X(TASK_GROUP_ORDERED) X(         \
+            TASK_CLAIM_LOST_TOLD) X(TASK_COMPLETED_TWICE) X(TASK_SWEPT) X(MEMBER_BEAT)                       \
             X(MEMBER_BEAT_ON_FOLLOWER) X(MEMBER_GONE_TOLD) X(MEMBER_SUSPECTED) X(MEMBER_CLEARED) X(          \
                 MEMBER_FAILED) X(MEMBER_HEALTH) X(MEMBER_EJECTED) X(BREAKER_HALF_OPEN) X(BREAKER_CLOSED)     \
                 X(BREAKER_OPEN_AGAIN) X(MEMBER_PROBED) X(GROUP_GUARDED) X(GROUPS_GUARDED_FOR_ALL) X(         \

@@ -77,6 +77,18 @@ static bool is_blocked(const struct node *node, const struct call *call)
            (command ? space_is_needed(call->work.operation, call->work.args) : !call->request.stale);
 }
 
+static void submit_by_kind(struct node *node, struct call *call)
+{
+    if (call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only)
+        submit_command(node, call);
+    else if (call->work.operation->kind == OPERATION_CLUSTER)
+        cluster_admin_take(node, call);
+    else if (call->work.operation->kind == OPERATION_STREAM)
+        watches_open(node->watches, call);
+    else
+        submit_read(node, call);
+}
+
 void requests_calls(struct node *node, struct call_chain calls)
 {
     calls = jwt_callers_admit(node, calls);
@@ -93,16 +105,8 @@ void requests_calls(struct node *node, struct call_chain calls)
             continue;
         else if ((call->work.needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
-        else if (time_barrier_holds(node, call))
-            continue;
-        else if (call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only)
-            submit_command(node, call);
-        else if (call->work.operation->kind == OPERATION_CLUSTER)
-            cluster_admin_take(node, call);
-        else if (call->work.operation->kind == OPERATION_STREAM)
-            watches_open(node->watches, call);
-        else
-            submit_read(node, call);
+        else if (!time_barrier_holds(node, call))
+            submit_by_kind(node, call);
     }
 }
 

@@ -28,7 +28,8 @@ def many_leases(trial):
 def operations_on_expiry(trial):
     def operations(number):
         size = BODY_MAX // ITEMS - 600
-        return [{"op": "kv.put", "key": key(f"a/{number}/", i, limit("KV_KEY_FIRST_MAX")), "value": "x" * size} for i in range(ITEMS)]
+        return [{"op": "kv.put", "key": key(f"a/{number}/", i, limit("KV_KEY_FIRST_MAX")), "value": "x" * size}
+                for i in range(ITEMS)]
 
     lease = trial.write("lease.create", ttl=HOUR, on_expire=operations("kept"))["lease"]
     trial.read("lease.get", id=lease)

@@ -273,7 +273,8 @@ static void progress_extends_a_deadline(void **state)
     (void)state;
     start(0, take, 0);
     pass();
-    uint64_t progress_ms = world.calls[0]->progress_ms = world.calls[0]->request.arrived_ms + 4000;
+    uint64_t progress_ms = world.calls[0]->request.arrived_ms + 4000;
+    world.calls[0]->progress_ms = progress_ms;
     dispatcher_expire(&world.dispatcher, progress_ms + CALL_TIMEOUT_MS - 1);
     assert_int_equal(world.rpcs[0].outcome, 0);
     dispatcher_expire(&world.dispatcher, progress_ms + CALL_TIMEOUT_MS);

@@ -186,7 +186,7 @@ static void the_format_changes_only_at_the_new_level(void **state)
     commit(f);
     reopen(f);
     assert_true(format_of(f) == 4 && used_bytes(f) < NOISE_SIZE * 3 / 2);
-    assert_true(used_bytes(f) + state_space(f->state).saved_bytes > 2 * NOISE_SIZE);
+    assert_true(used_bytes(f) + state_space(f->state).saved_bytes > (uint64_t)2 * NOISE_SIZE);
     for (uint64_t i = 1; i <= 2; i++)
         assert_true(rows_get(f->rows, version(i), &value) && slice_equal(value, large));
 }
