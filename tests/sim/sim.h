@@ -151,29 +151,87 @@ extern const char *const fault_names[FAULT_KINDS];
     X(EVENTS_COMPARED)                                                                                       \
     X(HISTORY_DROPPED)                                                                                       \
     X(KEYS_COUNTED)                                                                                          \
-    X(SNAPSHOT_DURING_CHANGE) X(TASK_CLAIMED) X(TASK_HANDED_TO_WAITER) X(TASK_LOST) X(TASK_TIMED_OUT)        \
-        X(TASK_DEAD) X(TASK_EXPIRED) X(TASK_UNBLOCKED) X(TASK_DEDUPLICATED) X(TASK_GROUP_ORDERED) X(         \
-            TASK_CLAIM_LOST_TOLD) X(TASK_COMPLETED_TWICE) X(TASK_SWEPT) X(MEMBER_BEAT)                       \
-            X(MEMBER_BEAT_ON_FOLLOWER) X(MEMBER_GONE_TOLD) X(MEMBER_SUSPECTED) X(MEMBER_CLEARED) X(          \
-                MEMBER_FAILED) X(MEMBER_HEALTH) X(MEMBER_EJECTED) X(BREAKER_HALF_OPEN) X(BREAKER_CLOSED)     \
-                X(BREAKER_OPEN_AGAIN) X(MEMBER_PROBED) X(GROUP_GUARDED) X(GROUPS_GUARDED_FOR_ALL) X(         \
-                    MEMBER_TAKEN_OVER) X(SHARD_HANDED_OVER) X(SHARD_LOST) X(SHARD_LATE_ACK)                  \
-                    X(MEMBER_LEADS_AFTER_ANOTHER) X(BROADCAST_SATISFIED) X(LEADER_ASKED_FOR_FOLLOWER) X(     \
-                        CLAIM_REPLAYED) X(SCHEDULE_FIRED) X(HOLD_GRANTED) X(HOLD_DEADLINE_PASSED)            \
-                        X(HOLD_NODE_DIED_SILENTLY) X(MAX_HOLD_REACHED) X(HOLD_LOST) X(HOLD_ENDED_BY_API) X(  \
-                            INITIAL_STATE_TOLD) X(OLD_DATA_REFUSED) X(STATE_COPIED) X(SLOW_DISK_LEFT)        \
-                            X(RESTORED_BACKUP) X(RECOVERED) X(FENCED_ANEW) X(SHRUNK_MEANWHILE) X(CLOCK_SET)  \
-                                X(LEASE_END_CHECKED) X(HASTY_LEADERS) X(TOKEN_USED) X(TOKEN_REFUSED)         \
-                                    X(OLD_SECRET_USED) X(WAITER_LOST_RIGHT) X(STEADY_LEADER_KEPT)            \
-                                        X(LEADER_GONE) X(ONCE_BEGUN_AGAIN) X(COUNTED) X(LATCH_OPENED)        \
-                                            X(BARRIER_OPENED) X(BARRIER_BROKEN) X(COMMITTED) X(ABORTED)      \
-                                                X(BREAKER_OPENED) X(LIMIT_WAITED) X(DONE_ON_EXPIRE)          \
-                                                    X(OFFER_CONFIRMED_BY_LEADER) X(OFFER_CONFIRMED_UNASKED)  \
-                                                        X(OFFER_CONFIRMED_ON_REQUEST) X(OFFER_TAKEN_LATER)   \
-                                                            X(NODE_DIED_AFTER_HANDOFF) X(HANDED_ON)          \
-                                                                X(COMMIT_RETRIED) X(COMMIT_SURVIVED_CRASH)   \
-                                                                    X(COMMIT_AWAITED) X(LARGE_WORK)          \
-                                                                        X(SAVE_HELD) X(FLUSHED_BESIDE)
+    X(SNAPSHOT_DURING_CHANGE)                                                                                \
+    X(TASK_CLAIMED)                                                                                          \
+    X(TASK_HANDED_TO_WAITER)                                                                                 \
+    X(TASK_LOST)                                                                                             \
+    X(TASK_TIMED_OUT)                                                                                        \
+    X(TASK_DEAD)                                                                                             \
+    X(TASK_EXPIRED)                                                                                          \
+    X(TASK_UNBLOCKED)                                                                                        \
+    X(TASK_DEDUPLICATED)                                                                                     \
+    X(TASK_GROUP_ORDERED)                                                                                    \
+    X(TASK_CLAIM_LOST_TOLD)                                                                                  \
+    X(TASK_COMPLETED_TWICE)                                                                                  \
+    X(TASK_SWEPT)                                                                                            \
+    X(MEMBER_BEAT)                                                                                           \
+    X(MEMBER_BEAT_ON_FOLLOWER)                                                                               \
+    X(MEMBER_GONE_TOLD)                                                                                      \
+    X(MEMBER_SUSPECTED)                                                                                      \
+    X(MEMBER_CLEARED)                                                                                        \
+    X(MEMBER_FAILED)                                                                                         \
+    X(MEMBER_HEALTH)                                                                                         \
+    X(MEMBER_EJECTED)                                                                                        \
+    X(BREAKER_HALF_OPEN)                                                                                     \
+    X(BREAKER_CLOSED)                                                                                        \
+    X(BREAKER_OPEN_AGAIN)                                                                                    \
+    X(MEMBER_PROBED)                                                                                         \
+    X(GROUP_GUARDED)                                                                                         \
+    X(GROUPS_GUARDED_FOR_ALL)                                                                                \
+    X(MEMBER_TAKEN_OVER)                                                                                     \
+    X(SHARD_HANDED_OVER)                                                                                     \
+    X(SHARD_LOST)                                                                                            \
+    X(SHARD_LATE_ACK)                                                                                        \
+    X(MEMBER_LEADS_AFTER_ANOTHER)                                                                            \
+    X(BROADCAST_SATISFIED)                                                                                   \
+    X(LEADER_ASKED_FOR_FOLLOWER)                                                                             \
+    X(CLAIM_REPLAYED)                                                                                        \
+    X(SCHEDULE_FIRED)                                                                                        \
+    X(HOLD_GRANTED)                                                                                          \
+    X(HOLD_DEADLINE_PASSED)                                                                                  \
+    X(HOLD_NODE_DIED_SILENTLY)                                                                               \
+    X(MAX_HOLD_REACHED)                                                                                      \
+    X(HOLD_LOST)                                                                                             \
+    X(HOLD_ENDED_BY_API)                                                                                     \
+    X(INITIAL_STATE_TOLD)                                                                                    \
+    X(OLD_DATA_REFUSED)                                                                                      \
+    X(STATE_COPIED)                                                                                          \
+    X(SLOW_DISK_LEFT)                                                                                        \
+    X(RESTORED_BACKUP)                                                                                       \
+    X(RECOVERED)                                                                                             \
+    X(FENCED_ANEW)                                                                                           \
+    X(SHRUNK_MEANWHILE)                                                                                      \
+    X(CLOCK_SET)                                                                                             \
+    X(LEASE_END_CHECKED)                                                                                     \
+    X(HASTY_LEADERS)                                                                                         \
+    X(TOKEN_USED)                                                                                            \
+    X(TOKEN_REFUSED)                                                                                         \
+    X(OLD_SECRET_USED)                                                                                       \
+    X(WAITER_LOST_RIGHT)                                                                                     \
+    X(STEADY_LEADER_KEPT)                                                                                    \
+    X(LEADER_GONE)                                                                                           \
+    X(ONCE_BEGUN_AGAIN)                                                                                      \
+    X(COUNTED)                                                                                               \
+    X(LATCH_OPENED)                                                                                          \
+    X(BARRIER_OPENED)                                                                                        \
+    X(BARRIER_BROKEN)                                                                                        \
+    X(COMMITTED)                                                                                             \
+    X(ABORTED)                                                                                               \
+    X(BREAKER_OPENED)                                                                                        \
+    X(LIMIT_WAITED)                                                                                          \
+    X(DONE_ON_EXPIRE)                                                                                        \
+    X(OFFER_CONFIRMED_BY_LEADER)                                                                             \
+    X(OFFER_CONFIRMED_UNASKED)                                                                               \
+    X(OFFER_CONFIRMED_ON_REQUEST)                                                                            \
+    X(OFFER_TAKEN_LATER)                                                                                     \
+    X(NODE_DIED_AFTER_HANDOFF)                                                                               \
+    X(HANDED_ON)                                                                                             \
+    X(COMMIT_RETRIED)                                                                                        \
+    X(COMMIT_SURVIVED_CRASH)                                                                                 \
+    X(COMMIT_AWAITED)                                                                                        \
+    X(LARGE_WORK)                                                                                            \
+    X(SAVE_HELD)                                                                                             \
+    X(FLUSHED_BESIDE)
 
 enum mark {
 #define X(name) MARK_##name,
