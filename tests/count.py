@@ -16,6 +16,7 @@ from pathlib import Path
 
 LINES_SHOWN = 400
 CMOCKA = re.compile(r"^\[  (PASSED|FAILED|SKIPPED) +\] (\d+) test\(s\)", re.M)
+CMOCKA_START = re.compile(r"^\[ RUN +\] ", re.M)
 PYTEST = re.compile(r"^(?:=+ )?((?:\d+ \w+, )*\d+ \w+) in [\d.]+s", re.M)
 WORDS = {"passed": "passed", "failed": "failed", "error": "failed", "errors": "failed", "skipped": "skipped",
          "xfailed": "skipped"}
@@ -43,8 +44,9 @@ def count(test):
     output = test.findtext("system-out") or ""
     if test.find("skipped") is not None and "SKIP" in (test.find("skipped").get("message") or ""):
         return {"passed": 0, "failed": 0, "skipped": 0 if ALL_ELSEWHERE.search(output) else 1}
-    passed = test.get("status") == "run"
     found = cases(output)
+    ended_early = CMOCKA_START.search(output) and not any(found.values())
+    passed = test.get("status") == "run" and not ended_early
     if passed and not any(found.values()):
         found["skipped" if SCRIPT_SKIP.search(output) else "passed"] = 1
     if not passed and not found["failed"]:

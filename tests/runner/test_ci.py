@@ -88,3 +88,11 @@ def test_neither_the_environment_nor_a_successful_exit_hides_a_skip(project):
     project.append("build/cluster.a.sh", "echo SKIPPED: no history")
     status, output = project.run("FORCE_COLOR=1 PYTEST_ADDOPTS='-k test_a' bash .ci/run")
     assert status == 1 and output.endswith(" 2 failed\n"), output
+
+
+def test_a_unit_test_that_exits_before_its_summary_fails(project):
+    source = "#include <stdlib.h>\n" + CMOCKA.replace("skip()", "exit(0)")
+    subprocess.run(["cc", "-xc", "-", "-lcmocka", "-o", project.top / "build/cmocka"], input=source, text=True, check=True)
+    project.append("build/tidy.a.sh", "build/cmocka")
+    status, output = project.run("bash .ci/run")
+    assert status == 1 and output.endswith(" 1 failed\n"), output
