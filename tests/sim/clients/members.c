@@ -34,6 +34,7 @@ static struct attendant {
     bool to_leave, to_look;        /* next, so that what a late acknowledgement can do comes about */
     uint64_t leader_token;         /* of a leadership that it is to acknowledge the end of; 0: none */
     uint64_t broadcast;            /* that it has not acknowledged; 0: none known */
+    size_t setup_step;             /* The value of set_up if its last group.put succeeds. */
 } attendants[CLIENTS_MAX];
 static size_t set_up; /* groups */
 
@@ -296,7 +297,11 @@ struct call *members_call(unsigned number, uint64_t *ttl_ms)
     uint64_t dice = draw(20);
     attendant->asked_count = 0;
     attendant->questions_as_former = false;
-    if (set_up < sizeof settings / sizeof *settings) return make_call("group.put", settings[set_up++]);
+    /* The first requests of a run mostly fail, because the cluster has no leader yet. */
+    if (set_up < sizeof settings / sizeof *settings) {
+        attendant->setup_step = set_up + 1;
+        return make_call("group.put", settings[set_up]);
+    }
     if (draw(300) == 0) return crowd_call();
     if (!attendant->own.token || draw(40) == 0) return join(attendant, number, ttl_ms);
     if (attendant->to_leave) return change(attendant, number);
@@ -373,6 +378,8 @@ void members_told(unsigned number, const struct call *call, uint64_t from_ms, bo
     if (strcmp(name, "group.join") == 0 && good && call->response.shape) {
         if (!attendant->own.token) take_membership(attendant, number, call, from_ms);
         /* else drawn by the generator */
+    } else if (strcmp(name, "group.put") == 0 && good) {
+        if (attendant->setup_step > set_up) set_up = attendant->setup_step;
     } else if (strcmp(name, "group.heartbeat") == 0) {
         if (good && attendant->questions_as_former)
             sim_fail("m%u of group %c is answered as a member with its former token", number,
