@@ -172,6 +172,7 @@ enum {
     X(LONG_JOURNAL_PATHS, 6, "the journal records the whole path of a key of up to 4 KiB")                   \
     X(DELETES_CONTINUE, 6, "a range that is too large for one entry is deleted by several")                  \
     X(CHALLENGER_RIGHTS, 6, "a candidate that has lost its rights no longer asks the leader to yield")       \
+    X(DOWNGRADES_REPORTED, 6, "a downgrade that also changes the hold count emits both events")              \
     X(HISTORY_BLOCKS, 6, "the event history is stored in blocks, and kept by time")                          \
     X(KEYS_COUNTED, 6, "an index counts the keys of a large store")                                          \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")

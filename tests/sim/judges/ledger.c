@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/level.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
 #include "coord/object/simple_object.h"
@@ -350,6 +351,10 @@ static void lock_event(const struct apply *apply, const struct command *command,
         CHECK(grant);
         judge_count(apply, grant, of_event(event, "count"));
         grant->count = of_event(event, "count");
+        if (!rule_holds(apply, RULE_DOWNGRADES_REPORTED)) {
+            grant->mode = of_event(event, "mode");
+            grant->permits = of_event(event, "permits");
+        }
     } else if (code == LOCK_DOWNGRADED) {
         struct grant *grant = ledger_grant(ledger_thing(event->path), of_event(event, "token"));
         CHECK(grant);

@@ -225,7 +225,10 @@ static bool serve_from_hold(struct lock *lock, const struct lock_request *reques
     }
     if (holder->count != count || (less && !reentrant)) {
         lock_put_holder(lock, holder);
-        lock_emit(lock, holder->count != count ? LOCK_COUNTED : LOCK_DOWNGRADED, holder);
+        if (less && !reentrant &&
+            (holder->count == count || rule_holds(lock->apply, RULE_DOWNGRADES_REPORTED)))
+            lock_emit(lock, LOCK_DOWNGRADED, holder);
+        if (holder->count != count) lock_emit(lock, LOCK_COUNTED, holder);
     }
     apply_answer(lock->apply, anew ? OUTCOME_CREATED : OUTCOME_OK, &lock_grant_record,
                  lock_granted(lock, holder, 0));
