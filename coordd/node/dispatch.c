@@ -136,6 +136,9 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
     case WIRE_RELAYED_INCARNATION:
         incarnation_receive_relayed(node, from, data);
         break;
+    case WIRE_FREE_SPACE:
+        peer_info_update_free_space(node, from, data);
+        break;
     case WIRE_ETCD_URL:
         peer_info_update_etcd_url(node, from, data);
         break;

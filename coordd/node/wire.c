@@ -121,6 +121,11 @@ static const struct field about_fields[] = {
 };
 static const struct record about_record = RECORD("wire_about", wire_about, about_fields);
 
+static const struct field free_space_fields[] = {
+    FIELD(1, UINT, wire_free_space, bytes, "bytes"),
+};
+static const struct record free_space_record = RECORD("wire_free_space", wire_free_space, free_space_fields);
+
 static const struct field etcd_url_fields[] = {
     FIELD(1, TEXT, wire_etcd_url, url, "url", .max = CLUSTER_ETCD_URL_MAX),
 };
@@ -281,6 +286,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_PRESENCE_REQUEST] = &presence_record,
         [WIRE_PRESENCE] = &presence_record,
         [WIRE_RENEWAL_REPLY] = &renewal_reply_record,
+        [WIRE_FREE_SPACE] = &free_space_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

@@ -47,7 +47,8 @@ enum wire_kind {
     WIRE_ETCD_URL,         /* The URL at which the sender serves the etcd API. */
     WIRE_PRESENCE_REQUEST, /* The leader asks a follower to confirm its presence (request/presence.h). */
     WIRE_PRESENCE,         /* A follower confirms that its waiting clients are connected. */
-    WIRE_RENEWAL_REPLY     /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
+    WIRE_RENEWAL_REPLY,    /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
+    WIRE_FREE_SPACE        /* The space that the sender has for a snapshot (request/history_space.h). */
 };
 
 struct wire_proposal {
@@ -148,6 +149,10 @@ struct wire_about {
     uint64_t flush_ms; /* The flush time of the sender's disk plus 1 ms; 0 if it is not known yet. */
     bool full;         /* The sender's disk is full. */
     uint64_t wall_ms;  /* The sender's wall clock, for versions that do not know WIRE_CLOCK. */
+};
+
+struct wire_free_space {
+    uint64_t bytes;
 };
 
 struct wire_etcd_url {

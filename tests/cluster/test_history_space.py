@@ -1,6 +1,7 @@
 """The history gives way to writes, backups and snapshots."""
 
 import random
+from contextlib import contextmanager
 
 from tests.cluster.test_disk_clock import founding, mounted
 from tests.cluster.test_full_disk import figure, one_node, pytestmark  # noqa: F401
@@ -35,15 +36,67 @@ def test_a_backup_still_fits(tmp_path):
         until(backup_begins, "a backup fits", 30, 0.5)
 
 
-def test_a_member_with_a_small_disk_returns_after_the_history_has_grown(tmp_path):
+def history_mb(node):
+    return node.request("GET", "/v1/cluster/history")[2]["bytes"] >> 20
+
+
+def test_a_slow_download_does_not_enlarge_the_history(tmp_path):
+    with one_node(tmp_path, "900m", "--log-keep-mb", "16") as node, node.client() as client:
+        put(node, range(100))
+        client.send("GET", "/v1/snapshot")
+        download = client.connection.getresponse()
+        for _ in range(10):
+            put(node, "k" * 100)
+            download.read(len(VALUE))
+        assert history_mb(node) < 350
+
+
+@contextmanager
+def without_small_member(tmp_path):
+    """Yields a cluster whose member n3 has a small disk and is down."""
     with mounted(tmp_path / "disk", "200m") as disk:
         cluster = Cluster(tmp_path, 3, "--log-keep-mb", "16")
-        small = cluster.make("n3", *founding(cluster), data=disk / "data")
+        cluster.make("n3", *founding(cluster), data=disk / "data")
         with cluster:
             cluster.make_leader("n1")
             cluster.kill9("n3")
-            for _ in range(440):
-                until(lambda: cluster["n1"].request("PUT", "/v1/kv/k", VALUE)[0] < 300, "the write succeeds")
-            cluster.restart("n3", ready=False)
-            cluster.wait_ready("n3", limit_s=60)
-            assert "the snapshot cannot be received" in small.log_text()
+            yield cluster
+
+
+def forget_small_member(cluster):
+    for name in ("n1", "n2"):
+        cluster.kill9(name)
+        cluster.restart(name)
+    cluster.make_leader("n1")
+
+
+def write(cluster, keys):
+    for key in keys:
+        until(lambda key=key: cluster["n1"].request("PUT", f"/v1/kv/{key}", VALUE)[0] < 300, "the write succeeds")
+
+
+def test_a_member_with_a_small_disk_returns_when_the_quorum_needs_it(tmp_path):
+    with without_small_member(tmp_path) as cluster:
+        write(cluster, "k" * 440)
+        cluster.kill9("n2")
+        cluster.restart("n3", ready=False)
+        cluster.wait_ready("n3", limit_s=30)
+        write(cluster, "k")
+
+
+def test_a_member_with_a_small_disk_returns_after_the_history_has_grown(tmp_path):
+    with without_small_member(tmp_path) as cluster:
+        forget_small_member(cluster)
+        write(cluster, "k" * 440)
+        cluster.restart("n3", ready=False)
+        cluster.wait_ready("n3", limit_s=60)
+        assert "the snapshot cannot be received" in cluster["n3"].log_text()
+
+
+def test_the_history_stays_if_the_other_data_does_not_fit_either(tmp_path):
+    with without_small_member(tmp_path) as cluster:
+        write(cluster, [*range(440), *"k" * 300])
+        before = history_mb(cluster["n1"])
+        cluster.restart("n3", ready=False)
+        until(lambda: cluster["n3"].log_text().count("the snapshot cannot be received") >= 3, "three transfers fail", 90)
+        assert history_mb(cluster["n1"]) >= before > 128

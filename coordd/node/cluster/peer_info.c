@@ -100,6 +100,11 @@ void peer_info_update_etcd_url(struct node *node, uint64_t id, const struct wire
     snprintf(peer->etcd_url, sizeof peer->etcd_url, "%.*s", SLICE_ARGS(announced->url));
 }
 
+void peer_info_update_free_space(struct node *node, uint64_t id, const struct wire_free_space *space)
+{
+    slot_of(node, id)->free_bytes = space->bytes;
+}
+
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock)
 {
     node->cluster.peer_infos.slots[slot].clock = *clock;

@@ -34,6 +34,7 @@ struct peer_info {
     bool differs;      /* The peer has different operations or fields at the same level. */
     uint64_t flush_ms; /* This and `full` describe its disk, as in struct wire_about. */
     bool full;
+    uint64_t free_bytes; /* The space that it has for a snapshot; 0 if it has not reported any. */
     struct peer_clock clock;
     char version[VERSION_SIZE];
     char etcd_url[CLUSTER_ETCD_URL_MAX + 1];
@@ -59,6 +60,7 @@ const char *peer_info_etcd_url(const struct node *node, uint64_t id);
 void peer_info_greeted(struct node *node, uint64_t id);
 void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs);
 void peer_info_update_etcd_url(struct node *node, uint64_t id, const struct wire_etcd_url *announced);
+void peer_info_update_free_space(struct node *node, uint64_t id, const struct wire_free_space *space);
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock);
 
 #endif

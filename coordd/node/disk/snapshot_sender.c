@@ -1,7 +1,6 @@
 /* See snapshot_sender.h. */
 #include "coordd/node/disk/snapshot_sender.h"
 
-#include "coord/event.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
@@ -57,7 +56,7 @@ static void begin(struct node *node)
         discard(node);
         snprintf(error, sizeof error, "cannot create a thread");
     }
-    sender->history_bytes = node->view.disk.history_bytes;
+    sender->history_bytes = node->request.history_space.history_bytes;
     sender->writing = sender->snapshot != NULL;
     sender->failed_ms = *error ? node->now_ms : 0;
     if (sender->snapshot)
@@ -180,9 +179,11 @@ void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct
     if (ack->status == WIRE_TAKING) transfer_acknowledged(transfer, ack->next, node->now_ms);
     if (ack->status != WIRE_BAD) return;
     transfer_restart(transfer, node->now_ms);
-    /* The usual cause is a disk that is too small for a history that has grown in the member's absence. */
-    uint64_t min = (size_t)EVENT_BYTES_KEPT, half = sender->history_bytes / 2;
-    if (sender->history_bytes > min + min / 8) sender->history_limit = half > min ? half : min;
+    uint64_t limit = history_space_of_member(node, from);
+    if (sender->history_limit || !history_care_exceeds(sender->history_bytes, limit)) return;
+    sender->history_limit = limit;
+    LOG(WARN, "a member has too little disk space for the snapshot: shrinking the history",
+        {"member", node_member_name(node, from)}, {"bytes", log_number(limit)});
 }
 
 /* A member may never finish its transfer, for example because its disk is full. The log that waits for it

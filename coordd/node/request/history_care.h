@@ -1,4 +1,4 @@
-/* Proposes what this node needs of the history (lib/coord/history/README.md): a limit if its disk runs low,
+/* Proposes what this node needs of the history (lib/coord/history/README.md): a limit if a disk runs low,
  * and pins for the revisions that its clients are reading. It also publishes the history's metrics. */
 #ifndef COORDD_NODE_REQUEST_HISTORY_CARE_H
 #define COORDD_NODE_REQUEST_HISTORY_CARE_H
@@ -11,7 +11,6 @@ struct node;
 /* A struct of zeroes is ready for use. */
 struct history_care {
     uint64_t checked_ms;
-    uint64_t copied_ms;   /* When the disk last held a temporary copy of the state. */
     uint64_t reading;     /* The lowest revision of the unfinished reads since the last check, or 0. */
     uint64_t proposed_at; /* The applied index when a command was last proposed. */
 };
@@ -19,7 +18,7 @@ struct history_care {
 /* A small excess is tolerated, because the history is trimmed in steps. */
 static inline bool history_care_exceeds(uint64_t bytes, uint64_t limit)
 {
-    return bytes > limit + limit / 16;
+    return bytes > limit && bytes - limit > limit / 16;
 }
 
 /* A client has read a part of a range at this revision. 0 is ignored. */

@@ -9,6 +9,7 @@
 #include "coordd/node/request/denied_waits.h"
 #include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/history_care.h"
+#include "coordd/node/request/history_space.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
@@ -36,6 +37,7 @@ struct request_module {
     struct time_barrier time_barrier;
     struct authorization authorization;
     struct history_care history_care;
+    struct history_space history_space;
     struct denied_waits denied_waits;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;
