@@ -58,8 +58,10 @@ def without_small_member(tmp_path):
         cluster = Cluster(tmp_path, 3, "--log-keep-mb", "16")
         cluster.make("n3", *founding(cluster), data=disk / "data")
         with cluster:
-            cluster.make_leader("n1")
+            cluster.make_leader("n2")
             cluster.kill9("n3")
+            # A leader that has just heard from n3 would write its snapshot while the state is still small.
+            cluster.make_leader("n1")
             yield cluster
 
 

@@ -110,6 +110,7 @@ def test_sorting_by_value_needs_memory_only_for_the_result(small):
     await_release(small)
 
 
+@pytest.mark.timing
 def test_concurrent_ranges_wait_for_each_other(small):
     with small.grpc() as client, ThreadPoolExecutor(24) as pool:
         list(pool.map(lambda _: check(client.call("Range", **ALL, limit=24), small.kvs[:24], 200, more=True), range(24)))
