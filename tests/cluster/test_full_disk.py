@@ -4,6 +4,7 @@ import base64
 import contextlib
 import random
 import re
+import shutil
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -239,18 +240,32 @@ def test_one_full_follower(tmp_path):
         check_recovers(*nodes)
 
 
+def version_0_5_gets_stuck(node, data):
+    """The result depends on when that version commits. An attempt without success leaves the disk empty."""
+    run(RELEASES[4], node.start)
+    fill(node, small_keys())
+    delete(node)
+    until(lambda: "stay in memory" in node.log_text() or figure(node, "state_rows_dirty") == 0, "the commit has ended")
+    if "stay in memory" in node.log_text():
+        return True
+    node.kill9()
+    shutil.rmtree(data)
+    return False
+
+
 @pytest.mark.skipif(len(RELEASES) < 5 or not Path(RELEASES[4]).is_file(), reason="version 0.5 could not be built")
 def test_a_directory_in_which_version_0_5_is_stuck(tmp_path):
     with mounted(tmp_path / "disk", "64m") as disk:
         node = Node(tmp_path, data=disk / "data")
         try:
-            run(RELEASES[4], node.start)
-            fill(node, small_keys())
-            delete(node)
-            until(lambda: "stay in memory" in node.log_text(), "its commits fail")
+            until(lambda: version_0_5_gets_stuck(node, disk / "data"), "its commits fail")
             assert node.request("PUT", "/v1/kv/new", "x")[0] == 507
         finally:
             node.kill9()
+        # That version can give the space of the log's second segment to the state file. Only more space helps then.
+        needs_space = len(list((disk / "data/log").iterdir())) < 2
         with node.start():
+            if needs_space:
+                subprocess.run(["mount", "-o", "remount,size=80m", disk], check=True)
             check_recovers(node)
             assert node.request("GET", "/v1/kv?prefix=k/&count_only=true")[2]["count"] == 0
