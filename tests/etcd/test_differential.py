@@ -10,7 +10,7 @@ import random
 import pytest
 
 from tests.etcd.client import EtcdError
-from tests.etcd.random_requests import RandomRequests
+from tests.etcd.random_requests import KEYS, RandomRequests
 
 STEPS = 400
 REVISION_FIELDS = {"revision", "start_revision", "compact_revision", "mod_revision", "create_revision", "min_mod_revision",
@@ -184,6 +184,8 @@ class Comparison:
             for watches in (self.their_watches, self.our_watches):
                 watches.stream.send(cancel_request={"watch_id": watch_id})
             self.compare_notices()
+            if request["key"] not in KEYS:  # With a further key, etcd's sort would be unstable.
+                self.call("DeleteRange", {"key": request["key"]})
         self.open_watches.clear()
 
     def step(self):
