@@ -1,17 +1,15 @@
 """Runs linters on every source file that exempt.txt does not list. Each linter returns one line for each complaint.
 
-The linters here come from Debian's packages. lint_toolchains.py has the others.
+lint_toolchains.py has the linters that need the toolchain of another language.
 """
 
 import os
 import re
 import subprocess
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import rules
-from tests.support import java
 
 EXEMPT = Path(__file__).with_name("exempt.txt")
 LINE_MAX = 130
@@ -127,18 +125,6 @@ def mypy(top, _):
     return (run(top, [*command, *others]) if others else []) + (run(top, [*command, "--strict", *strict]) if strict else [])
 
 
-def javac(top, _):
-    names = sources(top, "java")
-    with tempfile.TemporaryDirectory() as classes:
-        command = [*java.JAVAC, *java.class_path(*java.JUNIT, *java.CURATOR), "-Xstdout", "/dev/stdout", "-d", classes]
-        return run(top, [*command, *names]) if names else []
-
-
-def checkstyle(top, _):
-    names = sorted(set(sources(top, "java")) & set(rules.written(top)))
-    return run(top, ["checkstyle", "-c", str(EXEMPT.with_name("checkstyle.xml")), *names]) if names else []
-
-
 def cmake_lint(top, _):
     """Reports errors and warnings, but not the linter's conventions for layout, names and sizes (codes C and R).
 
@@ -148,4 +134,4 @@ def cmake_lint(top, _):
     return [line for line in complaints if not re.search(r": \[([CR]\d+|E1120|E1126)\]", line)]
 
 
-LINTERS = (unknown_files, clang_tidy, shellcheck, flake8, mypy, javac, checkstyle, cmake_lint)
+LINTERS = (unknown_files, clang_tidy, shellcheck, flake8, mypy, cmake_lint)

@@ -1,4 +1,4 @@
-"""The linters that need Go, Node.js or conda-forge. Each skips its test if the machine cannot provide its toolchain."""
+"""The linters that need Java, Go, Node.js or conda-forge. A test is skipped if one of the last three is missing."""
 
 import json
 import shutil
@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from lint import run, sources
+import rules
+from lint import EXEMPT, run, sources
 from tests.clients.drivers.register_go import DRIVER
-from tests.support import conda
+from tests.support import conda, java
 from tests.support.go import go
 from tests.support.node import TOP
 from tests.support.npm import npm_install
@@ -70,4 +71,16 @@ def actionlint(top, _):
     return run(top, [str(programs / "actionlint"), "-oneline", *sources(top, "workflow")])
 
 
-LINTERS = (gofmt, go_vet, eslint, actionlint)
+def javac(top, _):
+    names = sources(top, "java")
+    with tempfile.TemporaryDirectory() as classes:
+        command = [*java.JAVAC, *java.class_path(*java.JUNIT, *java.CURATOR), "-Xstdout", "/dev/stdout", "-d", classes]
+        return run(top, [*command, *names]) if names else []
+
+
+def checkstyle(top, _):
+    names = sorted(set(sources(top, "java")) & set(rules.written(top)))
+    return run(top, ["checkstyle", "-c", str(EXEMPT.with_name("checkstyle.xml")), *names]) if names else []
+
+
+LINTERS = (javac, checkstyle, gofmt, go_vet, eslint, actionlint)
