@@ -1,4 +1,4 @@
-"""The clients of the soak test, and the checks of what they were told.
+"""The clients of the soak test, and the checks of their responses.
 
 Each workload is a generator that yields the outcome of each round, which is "ok" if the round made progress.
 """
