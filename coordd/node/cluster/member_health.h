@@ -6,11 +6,11 @@
 
 struct node;
 
+/* The main thread sets these fields. A mutex in member_health.c guards them. */
 struct api_health {
-    /* The main thread sets these two (node_set_api_health). */
-    const char *_Atomic reached_limit;
-    _Atomic uint64_t certificate_ends_ms;
-    struct cluster_load load; /* The main thread sets it, under a mutex. */
+    const char *reached_limit;
+    uint64_t certificate_ends_ms;
+    struct cluster_load load;
 };
 
 /* Describes this node or a connected peer, until the end of the turn. Returns NULL if nothing is known. */
