@@ -1,4 +1,4 @@
-/* coordd reads and paces LMDB's data file itself (state_pages.h, pacing.h), so it needs the file format of LMDB
+/* coordd reads and paces LMDB's data file itself (page_format.h, pacing.h), so it needs the file format of LMDB
  * 0.9. With any other version, it would report healthy data as damaged. */
 #ifndef COORDD_STORAGE_LMDB_VERSION_H
 #define COORDD_STORAGE_LMDB_VERSION_H
