@@ -10,7 +10,7 @@
 #include "base/json_read.h"
 #include "coord/txn/txn.h"
 
-bool batch_allows(const struct operation *operation)
+static bool batch_allows(const struct operation *operation)
 {
     if (operation->kind == OPERATION_STREAM || operation->kind == OPERATION_CLUSTER) return false;
     return operation->path || operation_in_txn(operation);

@@ -17,8 +17,6 @@ struct batch_items {
     struct batch_item each[BATCH_ITEMS_MAX];
 };
 
-bool batch_allows(const struct operation *operation);
-
 /* Finds the items of a body. Returns false and sets `problem` if the batch as a whole is invalid. */
 bool batch_split(struct slice body, const struct conditions *headers, struct arena *arena,
                  struct batch_items *items, struct problem *problem);

@@ -292,7 +292,7 @@ static void output_schema(struct json *json, const struct field *field)
 
 /* --- schemas of records --- */
 
-bool schema_in_path(const struct route *route, const struct field *field)
+static bool schema_in_path(const struct route *route, const struct field *field)
 {
     for (size_t i = 0; route && i < route->part_count; i++)
         if (route->parts[i] == field) return true;

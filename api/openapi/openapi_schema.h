@@ -18,8 +18,7 @@ void schema_title(struct json *json, const char *stem, const char *suffix);
 void schema_operation_facts(struct json *json, const struct operation *operation);
 void schema_about(struct json *json, const struct field *field);
 
-/* These return whether a client sends the field in the path, or else in the body or the query string. */
-bool schema_in_path(const struct route *route, const struct field *field);
+/* Returns whether a client sends the field in the body or the query string. */
 bool schema_is_input(const struct route *route, const struct field *field);
 
 /* Returns the field as it behaves in this record. In a record of changes (PATCH), no field has a default. */

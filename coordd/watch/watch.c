@@ -126,7 +126,8 @@ void watcher_send_bookmark(struct watches *watches, struct watcher *watcher, uin
     send_chunk(watches, watcher, *place, false);
 }
 
-void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
+/* Sends a bookmark for `revision`, unless the client already knows that revision or is not reading. */
+static void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
 {
     if (watcher->resume_revision < revision && watcher->unsent < WATCH_NARROW_WINDOW)
         watcher_send_bookmark(watches, watcher, revision);

@@ -262,8 +262,6 @@ static inline bool watcher_is_within_revision(const struct watcher *watcher)
 /* Makes a watcher live that has been sent everything that was applied, and tells its client. */
 void watcher_caught_up(struct watches *watches, struct watcher *watcher);
 void watcher_send_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
-/* Sends a bookmark for `revision`, unless the client already knows that revision or is not reading. */
-void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
 
 /* watch_send.c */
 void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *chunk, bool last);

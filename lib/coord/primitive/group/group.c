@@ -477,7 +477,7 @@ static const struct operation operations[] = {
 };
 const struct operation *const operation_group_observe = &operations[OP_OBSERVE];
 
-void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
+static void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct slice name, rest;
     char work;

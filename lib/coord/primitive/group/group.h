@@ -420,8 +420,6 @@ void group_set_timer(struct group *group, enum group_work work, uint64_t at_ms);
 void member_set_timer(struct group *group, struct member *member, uint64_t at_ms);
 /* Handles GROUP_WORK_MEMBER. */
 void member_timer(struct apply *apply, struct slice name, struct slice id, uint64_t at_ms);
-/* The primitive's timer hook (group.c). */
-void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 
 /* --- the operations: arguments, results and apply functions, for the table in group.c --- */
 

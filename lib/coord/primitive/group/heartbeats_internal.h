@@ -95,7 +95,6 @@ void heartbeat_want(struct heartbeats *heartbeats, struct heartbeat *heartbeat, 
 void heartbeat_want_no_more(struct heartbeats *heartbeats, struct heartbeat *heartbeat, unsigned what);
 
 /* heartbeats_members.c */
-struct heartbeat *heartbeat_at(const struct live_group *live_group, size_t place);
 uint64_t heartbeats_hash(struct slice group, struct slice id); /* Never returns 0. */
 struct heartbeat *heartbeats_find(const struct heartbeats *heartbeats, struct slice group, struct slice id);
 void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, const struct member *member,

@@ -50,7 +50,7 @@ static void drop_live_group(struct heartbeats *heartbeats, struct live_group *li
 
 /* --- seats: by standing --- */
 
-struct heartbeat *heartbeat_at(const struct live_group *live_group, size_t place)
+static struct heartbeat *heartbeat_at(const struct live_group *live_group, size_t place)
 {
     return CONTAINER_OF(live_group->seats[place].status, struct heartbeat, member_status);
 }

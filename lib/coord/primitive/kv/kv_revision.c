@@ -57,7 +57,8 @@ static void set_base(struct apply *apply, struct kv_space space, uint64_t base)
     row_put(apply, key_slice(&key), &kv_space_record, &space);
 }
 
-void kv_revision_begin(struct apply *apply)
+/* Makes the current entry the key revision, from level 6 on. */
+static void kv_revision_begin(struct apply *apply)
 {
     if (rule_holds(apply, RULE_KEY_REVISION)) set_base(apply, kv_space(apply), apply->index);
 }

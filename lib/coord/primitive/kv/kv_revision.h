@@ -21,8 +21,6 @@ struct kv_version;
 /* Loads the first version that an entry after `floor` wrote, or the last remaining one up to `floor`. */
 bool kv_version_near(struct apply *reading, uint64_t floor, bool after, struct kv_version *version);
 
-/* Makes the current entry the key revision, from level 6 on. */
-void kv_revision_begin(struct apply *apply);
 /* Records that a deletion has left the history, because no version remains to show it. */
 void kv_revision_forgotten(struct apply *apply, uint64_t revision);
 
