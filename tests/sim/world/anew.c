@@ -295,6 +295,7 @@ static void restore(struct sim_node *sim)
     disk_wipe(sim);
     store_wipe(sim);
     sim->id = 0;
+    sim->state_damaged = false;
     struct datadir *directory = datadir_take(sim->data_dir, error, sizeof error);
     struct datadir_bootstrap alone = {.cluster = random_number(), .config = {.member_count = 1}};
     alone.config.members[0] =
