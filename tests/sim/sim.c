@@ -147,6 +147,7 @@ void sim_died(struct sim_node *sim, enum death how)
     sim->node = NULL;                      /* its memory is gone with the process: not given back here */
     uint64_t lived_ms = sim_local_ms(sim); /* a turn that took long has written until its end */
     if (lived_ms < sim->busy_until_ms) lived_ms = sim->busy_until_ms;
+    sim->died_ms = lived_ms;
     sim->up_at_ms = lived_ms + 20 + draw(world.calm ? 200 : world.faults.restart_ms);
     sim->lag_ms = 0;
     sim->eio = sim->seen_leader = false;

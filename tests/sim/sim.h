@@ -288,6 +288,7 @@ struct sim_node {
     char report[DAMAGE_TEXT_SIZE];         /* What the last process passed to damage_found, or "". */
     struct node *node;                     /* NULL: down */
     uint64_t id, up_at_ms;                 /* restart then */
+    uint64_t died_ms;                      /* The last process wrote until this time. */
     uint64_t offset_ms, rate_ppm, wall_ms; /* its clocks */
     uint64_t run_at_ms, lag_ms;            /* next turn; time spent in this one */
     uint64_t busy_until_ms;                /* its last turn takes until then */

@@ -197,6 +197,7 @@ void faults_calm_down(void)
             nodes[n].node && nodes[n].node->cluster.bootstrap; /* perhaps: its command line is put right */
         if (nodes[n].node && (nodes[n].rotten || lost)) sim_died(&nodes[n], DEATH_CRASH);
         if (nodes[n].up_at_ms > world.now_ms + 500) nodes[n].up_at_ms = world.now_ms + 500;
+        if (nodes[n].up_at_ms < nodes[n].died_ms) nodes[n].up_at_ms = nodes[n].died_ms;
     }
 }
 
