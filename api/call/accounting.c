@@ -1,11 +1,11 @@
 #include "api/call/accounting.h"
 
+#include "api/call/clock_ns.h"
 #include "api/metrics/slow_requests.h"
 #include "base/hash.h"
 #include "coord/primitive/backup.h"
 
 #include <stdio.h>
-#include <time.h>
 
 /* These amounts weigh as much as one request in the choice of the clients to keep. */
 enum { WEIGHT_BYTES = 4096, WEIGHT_US = 8192 };
@@ -158,9 +158,7 @@ static void record_slow(const struct exchange *exchange, const struct call *call
                         const struct client_row *client)
 {
     struct dispatcher *dispatcher = exchange->connection->dispatcher;
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    struct slow_request slow = {.time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
+    struct slow_request slow = {.time_ms = clock_ns(CLOCK_REALTIME) / 1000000,
                                 .operation = exchange->operation->name,
                                 .code = outcome_facts(outcome)->code,
                                 .duration_us = exchange->service_ns / 1000};

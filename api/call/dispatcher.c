@@ -1,10 +1,10 @@
 #include "api/call/call_internal.h"
 
+#include "api/call/clock_ns.h"
 #include "api/call/decoded_size.h"
 #include "base/memory_share.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 size_t dispatcher_calls_max(void)
 {
@@ -36,11 +36,7 @@ void dispatcher_close(struct dispatcher *dispatcher)
 
 uint64_t dispatcher_now_ns(struct dispatcher *dispatcher)
 {
-    if (!dispatcher->now_ns) {
-        struct timespec now;
-        clock_gettime(CLOCK_BOOTTIME, &now);
-        dispatcher->now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-    }
+    if (!dispatcher->now_ns) dispatcher->now_ns = clock_ns(CLOCK_BOOTTIME);
     return dispatcher->now_ns;
 }
 

@@ -5,6 +5,7 @@
  * about to be. 3. A call is in one list at most. */
 #include "api/call/inbox.h"
 
+#include "api/call/clock_ns.h"
 #include "api/call/boottime.h"
 #include "api/metrics/node_view.h"
 #include "api/call/decoded_size.h"
@@ -13,7 +14,6 @@
 
 #include <stdatomic.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -362,7 +362,5 @@ bool mailbox_view_newer(struct mailbox *mailbox, uint64_t *version, struct node_
 
 uint64_t boottime_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_ns(CLOCK_BOOTTIME) / 1000000;
 }

@@ -11,6 +11,7 @@
  * handshake comes first, so that some finish in time even if there are too many. */
 #include "api/server/server_internal.h"
 
+#include "api/call/clock_ns.h"
 #include "api/call/certificate.h"
 #include "base/check.h"
 #include "base/memory.h"
@@ -21,7 +22,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <time.h>
 
 enum {
     LEAST_SHARE = 20,      /* If all handshakes fail, they get a twentieth of the time. */
@@ -39,13 +39,6 @@ struct secure {
     bool done;            /* The handshake has succeeded. */
     char *name;           /* the name in the client's verified certificate, or NULL */
 };
-
-static uint64_t clock_ns(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 /* --- between OpenSSL and the socket --- */
 

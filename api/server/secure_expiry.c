@@ -5,17 +5,14 @@
  * have taken effect, and no further request is accepted. */
 #include "api/server/server_internal.h"
 
+#include "api/call/clock_ns.h"
 #include "api/call/certificate.h"
-
-#include <time.h>
 
 enum { RECHECK_MS = 60 * 1000 }; /* The wall clock may be set while the timer runs. */
 
 static uint64_t remaining_ms(const struct connection *connection)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t now_ms = clock_ns(CLOCK_REALTIME) / 1000000;
     return connection->certificate_ends_ms > now_ms ? connection->certificate_ends_ms - now_ms : 0;
 }
 

@@ -5,6 +5,7 @@
  * after the round. */
 #include "coordd/node/request/read_index.h"
 
+#include "base/min_max.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/access/access.h"
@@ -532,24 +533,19 @@ void read_index_reject(struct node *node, enum outcome outcome, const char *deta
     }
 }
 
-static void earliest(uint64_t *until_ms, uint64_t at_ms)
-{
-    if (at_ms < *until_ms) *until_ms = at_ms;
-}
-
 uint64_t read_index_next_ms(const struct node *node)
 {
     uint64_t until_ms = UINT64_MAX;
     CHAIN_EACH (request, &node->request.read_index.requests, link) {
         if (!node->leader.term && request->sent_ms && !request->confirmed)
-            earliest(&until_ms, request->sent_ms + resend_ms(node));
+            until_ms = lesser(until_ms, request->sent_ms + resend_ms(node));
         if (request->kind != READ_CALL) continue;
         uint64_t check_ms = request->arrived_ms + node->settings.heartbeat_ms;
         if (node->now_ms < check_ms)
-            earliest(&until_ms, check_ms);
+            until_ms = lesser(until_ms, check_ms);
         else
-            earliest(&until_ms,
-                     request->give_up_ms ? request->give_up_ms : request->arrived_ms + node_hold_ms(node));
+            until_ms = lesser(until_ms, request->give_up_ms ? request->give_up_ms
+                                                            : request->arrived_ms + node_hold_ms(node));
     }
     return until_ms > node->now_ms ? until_ms : node->now_ms + 1;
 }
