@@ -86,7 +86,7 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, json_
         uint64_t elapsed_ms = number_in(event, "elapsed_ms");
         uint64_t step_ms = elapsed_ms > deadline->elapsed_ms ? elapsed_ms - deadline->elapsed_ms : 0;
         uint64_t previous_ms = deadline->written_ms ? deadline->written_ms : sent_ms;
-        deadline->written_ms = min_ms(boot_ms(), previous_ms + step_ms + step_ms / 1000);
+        deadline->written_ms = lesser(boot_ms(), previous_ms + step_ms + step_ms / 1000);
         deadline->elapsed_ms = elapsed_ms;
         expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
     } else if (!deadline->written_ms) {

@@ -82,13 +82,13 @@ static bool read_limit(struct work *work, const struct response *extended)
     uint64_t left_ms = response_number(extended, "timeout_left_ms");
     if (!left_ms) return false;
     work->limit_ms =
-        min_ms(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + task_timeout_ms(work));
+        lesser(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + task_timeout_ms(work));
     return true;
 }
 
 static void set_timeout(struct run *run, const struct work *work)
 {
-    run->timeout_ms = min_ms(task_timeout_ms(work), work->limit_ms);
+    run->timeout_ms = lesser(task_timeout_ms(work), work->limit_ms);
     run->started_ms = work->limit_ms - run->timeout_ms;
 }
 
@@ -323,7 +323,7 @@ static bool count_from_request(struct work *work)
     struct run run = {.args = work->args, .lease = work->waiting.lease, .context = work};
     uint64_t requested_ms = work->waiting.requested_ms, timeout_ms = task_timeout_ms(work);
     work->limit_ms = requested_ms + timeout_ms;
-    if (work->received_ms - requested_ms <= min_ms(timeout_ms / 4, CLAIM_AGE_MAX_MS)) return true;
+    if (work->received_ms - requested_ms <= lesser(timeout_ms / 4, CLAIM_AGE_MAX_MS)) return true;
     report_task(&run, work->waiting.client, "release", (struct slice){0}, reason);
     return false;
 }

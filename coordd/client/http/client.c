@@ -423,7 +423,7 @@ static uint64_t retry_after_ms(const struct client *client, long status)
     curl_off_t seconds = 0;
     curl->getinfo(client->easy, CURLINFO_RETRY_AFTER, &seconds);
     if (seconds <= 0 || (seconds == 1 && status == 503 && client->from_node)) return 0;
-    return min_ms((uint64_t)seconds, UINT32_MAX) * 1000;
+    return lesser((uint64_t)seconds, UINT32_MAX) * 1000;
 }
 
 /* `address` is an entry of CURLOPT_RESOLVE that replaces the name lookup, or NULL. */
@@ -557,9 +557,9 @@ static void back_off(struct client *client, enum failure failure)
     const struct request *request = client->request;
     struct retry *retry = &client->retries[client->node_index];
     retry->failure = failure;
-    retry->pause_ms = retry->pause_ms ? min_ms(retry->pause_ms * 2, PAUSE_MAX_MS) : PAUSE_MS;
+    retry->pause_ms = retry->pause_ms ? lesser(retry->pause_ms * 2, PAUSE_MAX_MS) : PAUSE_MS;
     uint64_t pause_ms = client->retry_after_ms > retry->pause_ms ? client->retry_after_ms : retry->pause_ms;
-    if (request->attempt_ms && !request->on_data) pause_ms = min_ms(pause_ms, request->attempt_ms);
+    if (request->attempt_ms && !request->on_data) pause_ms = lesser(pause_ms, request->attempt_ms);
     retry->due_ms = boot_ms() + pause_ms;
 }
 
@@ -592,7 +592,7 @@ static bool prepare_retry(struct client *client, uint64_t until_ms)
     if (response->permanent || boot_ms() >= until_ms) return false;
     /* If no endpoint can be reached, a configuration mistake is more likely than a leader election. */
     if (!client->request->until_ms && all_failed_with(client, FAILURE_UNREACHABLE)) return false;
-    client_pause(client, min_ms(due_ms, until_ms));
+    client_pause(client, lesser(due_ms, until_ms));
     return !client->cancelled && due_ms <= until_ms;
 }
 

@@ -4,6 +4,7 @@
 #ifndef COORDD_CLIENT_CLIENT_H
 #define COORDD_CLIENT_CLIENT_H
 
+#include "base/min_max.h"
 #include "base/buffer.h"
 #include "coordd/credentials/secret_file.h"
 
@@ -64,11 +65,6 @@ struct response {
 
 /* Returns the time in milliseconds of a monotonic clock that keeps running while the machine is suspended. */
 uint64_t boot_ms(void);
-/* Returns the earlier of two times, or the shorter of two durations. */
-static inline uint64_t min_ms(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 struct client;
 

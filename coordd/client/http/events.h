@@ -9,7 +9,7 @@ enum { EVENTS_PAUSE_MS = 100, EVENTS_PAUSE_MAX_MS = 2000 }; /* the backoff befor
 
 static inline uint64_t events_next_pause_ms(uint64_t pause_ms)
 {
-    return min_ms(pause_ms * 2, EVENTS_PAUSE_MAX_MS);
+    return lesser(pause_ms * 2, EVENTS_PAUSE_MAX_MS);
 }
 
 /* Passes each event to `on_event`. Returns true if the callback stopped the stream by returning false.

@@ -118,7 +118,7 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
                       .renew = renew,
                       .finish = finish};
     if (held->max_hold_ms) {
-        run.timeout_ms = min_ms(held->max_hold_ms, run.lease.limit_ms);
+        run.timeout_ms = lesser(held->max_hold_ms, run.lease.limit_ms);
         run.started_ms = run.lease.limit_ms - run.timeout_ms;
     }
     keep_token(held, response);

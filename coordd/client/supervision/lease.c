@@ -74,7 +74,7 @@ enum renewal_result client_lease_renew(struct client_lease *lease, struct client
     struct request request = {.method = "POST",
                               .target = target,
                               .idempotent = true,
-                              .attempt_ms = min_ms(lease->ttl_ms / 6, ATTEMPT_MAX_MS),
+                              .attempt_ms = lesser(lease->ttl_ms / 6, ATTEMPT_MAX_MS),
                               .until_ms = until_ms};
     if (client_send(client, &request, response)) {
         client_lease_confirm(lease, response);
@@ -102,8 +102,8 @@ uint64_t client_lease_due_ms(const struct client_lease *lease)
 
 void client_lease_set_timeouts(const struct client_lease *lease, struct request *request)
 {
-    request->attempt_ms = min_ms(lease->ttl_ms / 6, ATTEMPT_MAX_MS);
-    request->until_ms = min_ms(lease->sent_ms + lease->ttl_ms, boot_ms() + CLIENT_RETRY_MS);
+    request->attempt_ms = lesser(lease->ttl_ms / 6, ATTEMPT_MAX_MS);
+    request->until_ms = lesser(lease->sent_ms + lease->ttl_ms, boot_ms() + CLIENT_RETRY_MS);
 }
 
 void client_lease_revoke(struct client_lease *lease, struct client *client)

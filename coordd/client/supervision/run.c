@@ -86,7 +86,7 @@ static void wait_for(const struct run *run, pid_t supervisor, struct shared *sha
         if (number < 0 && shared->ended && boot_ms() >= exit_ms)
             exit_after_release(supervisor, shared->result.signal);
         if (run->exits_after_signal && signals_is_termination(number))
-            exit_ms = min_ms(exit_ms, boot_ms() + (number == SIGTERM ? run->grace_ms : 0));
+            exit_ms = lesser(exit_ms, boot_ms() + (number == SIGTERM ? run->grace_ms : 0));
         if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
     } while (!reap(supervisor));
 }

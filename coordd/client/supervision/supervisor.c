@@ -26,17 +26,17 @@ enum {
 uint64_t run_timeout_stop_ms(const struct run *run)
 {
     if (!run->timeout_ms) return UINT64_MAX;
-    return run->started_ms + run->timeout_ms - min_ms(run->timeout_ms / 4, GRACE_MS * 3 / 2);
+    return run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
 }
 
 void shared_set_deadlines(struct shared *shared, const struct run *run)
 {
     uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
     if (run->timeout_ms)
-        kill_ms = run->started_ms + run->timeout_ms - min_ms(run->timeout_ms / 10, GRACE_MS / 2);
+        kill_ms = run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 10, GRACE_MS / 2);
     if (!run->outlives_lease) {
-        stop_ms = min_ms(stop_ms, client_lease_stop_ms(&run->lease));
-        kill_ms = min_ms(kill_ms, client_lease_kill_ms(&run->lease));
+        stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
+        kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
     }
     atomic_store(&shared->sent_ms, run->lease.sent_ms);
     atomic_store(&shared->kill_ms, kill_ms);
@@ -263,7 +263,7 @@ static int poll_hook(void *context)
         stop_descendants(supervisor);
     if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
     int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
-    return now < grace_end_ms ? (int)min_ms((uint64_t)next_ms, grace_end_ms - now) : next_ms;
+    return now < grace_end_ms ? (int)lesser((uint64_t)next_ms, grace_end_ms - now) : next_ms;
 }
 
 /* Returns early when the run has finished, when a shutdown begins, or when the health check exits. */

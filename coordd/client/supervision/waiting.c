@@ -73,7 +73,7 @@ static int poll_hook(void *context)
     if (is_deadlocked(waiting)) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
              retry_ms = waiting->lease.ttl_ms / 20;
-    return (int)min_ms(due_ms > now + retry_ms ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
+    return (int)lesser(due_ms > now + retry_ms ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
 }
 
 bool waiting_open(struct waiting *waiting)
@@ -239,7 +239,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
     for (uint64_t end_ms = waiting->end_ms;;) {
         bool fresh = !*waiting->lease.id;
         uint64_t now = boot_ms();
-        wait_ms = probe || now >= end_ms ? 0 : min_ms(end_ms - now, WAIT_MAX_MS);
+        wait_ms = probe || now >= end_ms ? 0 : lesser(end_ms - now, WAIT_MAX_MS);
         bool proceed = try_once(waiting, target, wait_ms, response, &granted);
         if (waiting->deadlocked) return EXIT_FAILED;
         if (waiting->timed_out && !granted) {
