@@ -74,8 +74,8 @@ def states(node):
 
 
 @pytest.mark.timing
-@pytest.mark.parametrize("count, step", [(40, "pass"), (100, "task.check()")])
-def test_computing_handlers_keep_their_claims(start, count, step):
+@pytest.mark.parametrize("count, step, standby", [(40, "pass", True), (100, "task.check()", False)])
+def test_computing_handlers_keep_their_claims(start, count, step, standby):
     assert output(start(f"""
         stop, started, renewed = threading.Event(), threading.Barrier({count}), set()
         def compute(task):
@@ -86,7 +86,7 @@ def test_computing_handlers_keep_their_claims(start, count, step):
                 {step}
                 if task._tenure.renewed_at > claimed:
                     renewed.add(task.id)
-        with coordd.Client() as c:
+        with coordd.Client(standby={standby}) as c:
             c.enqueue_many("q", [dict()] * {count})
             c.work("q", compute, concurrency={count}, ttl=15, stop=stop)
         print(len(renewed), round(sys.getswitchinterval(), 6))
@@ -180,7 +180,7 @@ def test_a_loss_during_a_c_call_that_keeps_the_gil_shows_immediately(start):
     output(start("""
         import ctypes
         async def main():
-            c, aio = coordd.Client(), coordd.aio.Client()
+            c, aio = coordd.Client(standby=False), coordd.aio.Client(standby=False)
             polled = [c.lock("a", ttl=2).acquire(), await aio.lock("b", ttl=2).acquire()]
             checked = c.lock("c", ttl=2).acquire()
             sys.setswitchinterval(60)  # The background threads stay blocked after the call, too.
@@ -189,7 +189,7 @@ def test_a_loss_during_a_c_call_that_keeps_the_gil_shows_immediately(start):
             try:
                 checked.check()
             except coordd.Lost as error:
-                assert "its interpreter was blocked" in str(error)
+                assert "its interpreter was blocked" in str(error) and "standby is turned off" in str(error)
             else:
                 sys.exit("check() has passed")
         asyncio.run(main())

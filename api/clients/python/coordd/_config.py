@@ -40,6 +40,12 @@ def _setting(argument: FilePath | None, variable: str) -> str | None:
     return os.fspath(argument) if argument is not None else os.environ.get(variable) or None
 
 
+def _absolute(path: str | None) -> str | None:
+    with suppress(OSError):  # The working directory has been deleted.
+        return path and os.path.abspath(path)
+    return path
+
+
 def _clean_token(text: str, source: str) -> str:
     token = text.lstrip("\ufeff").strip()
     if not (token.isascii() and token.isprintable()):
@@ -49,7 +55,8 @@ def _clean_token(text: str, source: str) -> str:
 
 class Config:
     def __init__(self, urls: str | Sequence[str] | None, token: str | None, token_file: FilePath | None, ca: FilePath | None,
-                 cert: FilePath | None, key: FilePath | None, timeout: Duration) -> None:
+                 cert: FilePath | None, key: FilePath | None, timeout: Duration, standby: bool) -> None:
+        self.standby = standby
         if urls is None:
             urls = os.environ.get("COORDD_ENDPOINTS") or "http://127.0.0.1:7400"
         self.endpoints = [Endpoint(url.strip()) for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
@@ -68,6 +75,13 @@ class Config:
             raise ValueError("key needs cert, the client certificate that belongs to it")
         if any(endpoint.tls for endpoint in self.endpoints):
             self.tls_context()
+
+    def for_standby(self) -> dict[str, object]:
+        """The arguments for an equivalent Config in a process with a different working directory."""
+        urls = [f"unix:{_absolute(each.socket_path)}" if each.socket_path else each.url for each in self.endpoints]
+        ca, cert, key = map(_absolute, self._tls_files)
+        return dict(urls=urls, token=self._token, token_file=_absolute(self._token_file), ca=ca, cert=cert, key=key,
+                    timeout=self.timeout, standby=False)
 
     @staticmethod
     def _read_token(path: str) -> str:

@@ -15,6 +15,7 @@ from typing import Any, ClassVar
 from . import _flows as flows
 from ._grants import BaseMember, Tenure
 from ._retry import KEY_RETENTION, Flow, Nodes
+from ._standby import Slot, standby
 from ._streams import Streams
 from ._switching import switching
 from ._threads import log, post_to
@@ -51,17 +52,36 @@ class Engine:
         self._cleanup_slots = asyncio.Semaphore(CONCURRENT_CLEANUPS)
         self._timer: asyncio.TimerHandle | None = None
         self._next_tick = math.inf
+        self._settings: list[Slot] = []  # Threads that get their first grants concurrently may each add a slot.
+        self._settings_reference = 0
         self.closed = False
         Engine.instances.add(self)
 
     def keep(self, tenure: Tenure) -> None:
         self.tenures.add(tenure)
+        if not self.nodes.config.standby or Nodes.redirect:
+            tenure.no_standby = "the standby is turned off"
+        elif self._settings_reference or self._publish_settings():
+            tenure.enlist(self._settings_reference)
         if self.closed:
-            tenure.lose("the client was closed")
-        elif min(tenure.renew_at, tenure.limit) < self._next_tick:
+            self._lose_all("the client was closed")
+        elif tenure.renew_at < self._next_tick or tenure.limit < self._next_tick:
             self.renewal_loop.call_soon_threadsafe(self._tick)
 
+    def _publish_settings(self) -> bool:
+        if slot := standby.add(self.nodes.config.for_standby(), math.inf):
+            self._settings_reference = standby.reference(slot)
+            self._settings.append(slot)
+        return slot is not None
+
+    def _lose_all(self, reason: str) -> None:
+        for tenure in self.tenures.copy():
+            tenure.lose(reason)
+        for slot in self._settings:
+            standby.remove(slot)
+
     def drop(self, tenure: Tenure) -> None:
+        """The standby still renews the grant until `tenure.lose` is called."""
         self.tenures.discard(tenure)
 
     def later(self, flow: Flow[Any]) -> None:
@@ -71,8 +91,12 @@ class Engine:
 
     def end_scope(self, tenure: Tenure) -> Flow[Lost | None]:
         """Releases a grant. Returns the error to raise if the grant ended before the work did."""
-        self.drop(tenure)
-        if not tenure.valid():
+        try:
+            valid = tenure.valid()
+        finally:
+            self.drop(tenure)
+            tenure.lose("it was released")
+        if not valid:
             if tenure.inherited:
                 return tenure.error()
             if self.closed:
@@ -80,7 +104,6 @@ class Engine:
             else:
                 self.later(flows.release(self.nodes, tenure))
             return tenure.error()
-        tenure.lose("it was released")
         try:
             reason = yield from flows.release(self.nodes, tenure)
         except BaseException:
@@ -135,8 +158,7 @@ class Engine:
                 self._spawn(self._renewals, self._renew(group))
 
     def _end_renewals(self) -> None:
-        for tenure in self.tenures.copy():
-            tenure.lose("the client was closed" if self.closed else "its event loop was closed")
+        self._lose_all("the client was closed" if self.closed else "its event loop was closed")
         for task in self._renewals | self._reserving:
             task.cancel()
         self._renewal_streams.close()
@@ -193,6 +215,7 @@ class Engine:
             except Exception:
                 tenure.heartbeat = {}
                 log.exception("the load or health function of member %r failed", tenure.name)
+            tenure.publish()
             await asyncio.sleep(tenure.data["heartbeat_in_ms"] / 2000)
 
     async def _rejoin(self, previous: Tenure, sample: Callable[[], Awaitable[Json]]) -> Tenure | None:
@@ -225,8 +248,7 @@ class Engine:
         self.closed = True
         self.streams.end_waits()
         self.renewal_loop.call_soon_threadsafe(self._tick)
-        for tenure in self.tenures.copy():
-            tenure.lose("the client was closed")  # The work may still be running, so its scope does the release.
+        self._lose_all("the client was closed")  # The work may still be running, so its scope does the release.
         await self.settle()
         unfinished = self._cleanups.copy()
         for task in unfinished:

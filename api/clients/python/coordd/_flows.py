@@ -346,6 +346,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     arguments |= {"lease": tenure.lease, "mode": "semaphore" if permits else mode, "permits": permits}
     end = math.inf if wait is None else now() + seconds(wait)
     tenure.owns_lease = False  # An interrupted request may change the token, which only a renewal with the token reveals.
+    tenure.publish()
     # On a lease that outlived the lock, this request would acquire the lock again instead of changing it.
     yield from renew(nodes, [tenure])
     while True:
@@ -361,6 +362,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
                 tenure.on_released(False)  # The lock may have a new token, without which it cannot be released.
             raise
     tenure.token = tenure.data["token"]
+    tenure.publish()
     tenure.check()
 
 

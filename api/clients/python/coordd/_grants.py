@@ -6,13 +6,15 @@ from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 from urllib.parse import quote
 
+from ._standby import Slot, standby
 from ._switching import switching
 from ._threads import Polled, native_lock
 from ._time import now
 from ._wire import Json, Request
 from .errors import Lost
 
-RENEW_AT, STOP_AT = 1 / 3, 3 / 4  # Fractions of the TTL.
+RENEW_AT, OVERDUE_AT, STOP_AT = 1 / 3, 5 / 12, 3 / 4  # Fractions of the TTL.
+MEMBER_CELLS = 4  # The standby reports the whole response to a heartbeat.
 
 
 def _ignore(*_: object) -> None:
@@ -24,6 +26,11 @@ class Tenure:
 
     _guard = native_lock()
     _process = os.getpid()
+    # Short grants never set these. Creating an instance is much slower if it has 30 attributes or more.
+    no_standby = ""  # Why the client does not use the standby.
+    heartbeat: Json = {}  # What a member reports with its next heartbeat. It is replaced, never changed.
+    limit_reason = last_error = ""
+    lag = 0.0  # The longest delay of the renewing thread since the last renewal.
 
     def __init__(self, kind: str, name: str, arguments: Json, data: Json, sent: float) -> None:
         self.kind, self.name = kind, name
@@ -34,20 +41,19 @@ class Tenure:
         self.names: list[str] = [each["name"] for each in data["locks"]] if "locks" in data else [name]
         # Renewing the lease proves that the grant exists only if nothing else keeps that lease alive.
         self.owns_lease = kind in ("lock", "election")
-        self.heartbeat: Json = {}  # What a member reports with its next heartbeat.
         self.process = Tenure._process
         self.ttl = 0.0
-        self.limit, self.limit_reason = math.inf, ""  # An end that no renewal postpones.
+        self.limit = math.inf  # An end that no renewal postpones.
         self.reason: str | None = None  # Why the grant was lost.
         self.code = ""  # The error code with which a node reported the loss.
         self.interruption: str | None = None  # Why the work must stop, even if the grant is still valid.
-        self.last_error = ""
-        self.lag = 0.0  # The longest delay of the renewing thread since the last renewal.
         self.session: Tenure | None = None
         self.on_released: Callable[[bool], object] = _ignore
         self.renewing = self.asked_to_yield = False
         self.on_lost: list[Callable[[], object]] = []
         self.on_yield: Callable[[], object] = _ignore
+        self.slot: Slot | None = None  # Where the standby finds this grant,
+        self.client = 0  # and where it finds the client's settings.
         self.count_from(sent, data)
 
     @classmethod
@@ -60,21 +66,59 @@ class Tenure:
 
     def count_from(self, sent: float, response: Json) -> None:
         lifetime: float = response["expires_in_ms"] / 1000
-        self.ttl = max(self.ttl, lifetime)
+        if lifetime > self.ttl:
+            self.ttl = lifetime
         self.renewed_at, self.expires_at, self.stop_at = sent, sent + lifetime, sent + lifetime * STOP_AT
-        self.renew_at: float = sent + min(lifetime * RENEW_AT, response.get("heartbeat_in_ms", math.inf) / 1000)
+        self.overdue_at = sent + lifetime * OVERDUE_AT
+        self.renew_at: float = sent + lifetime * RENEW_AT
+        if "heartbeat_in_ms" in response:
+            self.renew_at = min(self.renew_at, sent + response["heartbeat_in_ms"] / 1000)
         if (left := response.get("max_hold_left_ms")) is not None:
             self.limit = sent + 0.99 * left / 1000 - self.ttl * (1 - STOP_AT)  # Clocks may differ by 1%.
             self.limit_reason = "its max_hold is about to end"
 
     def renewed(self, sent: float, response: Json) -> None:
-        if self.valid():
-            self.count_from(sent, response)
-            self.last_error, self.lag = "", 0.0
+        self.valid()
+        if sent >= self.renewed_at:  # Otherwise, the standby has renewed the grant since.
+            self._apply(sent, response)
+
+    def _apply(self, sent: float, response: Json) -> None:
         if self.kind == "member":
             self.data = self.data | response
         if response.get("yield") or response.get("cancel_requested") or response.get("draining"):
             self.ask_to_yield()
+        if self.reason is None:
+            self.count_from(sent, response)
+            self.last_error, self.lag = "", 0.0
+            self.publish()
+
+    def _describe(self) -> tuple[Any, ...]:
+        more = None
+        if self.kind in ("task", "member"):
+            more = self.arguments["queue" if self.kind == "task" else "group"], self.data["id"], self.heartbeat
+        return (self.client, self.kind, self.names, self.token, self.lease, self.owns_lease, self.ttl, self.renewed_at,
+                self.expires_at, self.limit, more)
+
+    def enlist(self, client: int) -> None:
+        """Lets the standby renew the grant until `lose` is called."""
+        self.client = client
+        self.slot = standby.add(self._describe(), self.overdue_at, MEMBER_CELLS if self.kind == "member" else 1)
+        if self.reason is not None:
+            standby.remove(self.slot)
+
+    def publish(self) -> None:
+        """Must follow each change to what a renewal sends."""
+        while slot := self.slot:
+            standby.update(slot, record := self._describe(), self.overdue_at)
+            if record == self._describe():  # Otherwise, this thread may have overwritten the newer record of another.
+                break
+
+    def adopt(self, token: int, sent: float, response: Json) -> None:
+        """Applies a report of the standby. A report without a time is a loss."""
+        if token == self.token and not sent:
+            self.lose(response["reason"], response["code"])
+        elif sent > self.renewed_at:  # An upgrade keeps the lease, so a renewal with the previous token counts.
+            self._apply(sent, response)
 
     def ask_to_yield(self) -> None:
         self.asked_to_yield = True
@@ -86,7 +130,9 @@ class Tenure:
             self.session.valid()  # Its loss signals this grant.
         if self.reason is None:
             time = now()
-            if self.inherited:
+            if time >= self.overdue_at and (slot := self.slot) and (report := standby.report(slot)):
+                self.adopt(*report)
+            if self.process != Tenure._process:
                 self.lose("it belongs to the parent process")
             elif time >= self.limit:
                 self.lose(self.limit_reason)
@@ -97,6 +143,8 @@ class Tenure:
                 if self.lag > self.ttl / 100:
                     cause += (f"; this process delayed the renewals by {self.lag:.2f} s at a time, as happens when threads that "
                               "compute hold the interpreter lock (GIL) or the machine is overloaded")
+                if problem := self.no_standby or standby.problem(self.slot):
+                    cause += f"; {problem}"
                 self.lose(f"not renewed for {time - self.renewed_at:.2f} s of a {self.ttl:g} s TTL: {cause}")
         return self.reason is None
 
@@ -112,7 +160,10 @@ class Tenure:
             if self.reason is not None:
                 return
             self.reason, self.code = reason, code
-        self.interrupt(reason)
+            self.interruption, listeners, self.on_lost = reason, self.on_lost, []
+        standby.remove(self.slot)
+        for listener in listeners.copy():
+            listener()
 
     def interrupt(self, reason: str) -> None:
         """Fires the stop signal. By itself, this ends neither the renewals nor the fence."""

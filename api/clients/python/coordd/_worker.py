@@ -11,6 +11,7 @@ from . import _flows as flows
 from ._engine import Engine
 from ._grants import Tenure
 from ._retry import Flow, Nodes
+from ._standby import Slot, standby
 from ._threads import log
 from ._time import Duration, now, seconds
 from ._wire import Json, Request, to_json
@@ -132,6 +133,7 @@ class Worker:
         self.concurrency, self.grace = concurrency, seconds(grace)
         self.running: dict[Tenure, asyncio.Task[None]] = {}
         self.reports: list[Report] = []
+        self.unreported: dict[Tenure, Slot | None] = {}  # The standby renews these, because other handlers can delay a report.
         self.reserved = 0  # Slots for which a claim is in flight.
         self.changed = asyncio.Event()
         self.stopping = asyncio.Event()
@@ -188,6 +190,9 @@ class Worker:
             await asyncio.wait_for(asyncio.gather(*pending), max(self.grace_end - now(), 0) + REPORT_GRACE)
         except TimeoutError:
             log.warning("the worker stops without having reached the cluster; its tasks run again when their leases have expired")
+        finally:
+            for slot in self.unreported.values():
+                standby.remove(slot)
 
     async def _watch_handlers(self) -> None:
         while True:
@@ -272,6 +277,9 @@ class Worker:
                 self.reports += [each for each in batch if now() < each.tenure.expires_at and not self.stopping.is_set()]
         except Refused as error:
             self._isolate(batch, error)
+        finally:
+            for each in batch:
+                standby.remove(self.unreported.pop(each.tenure, None))
 
     def _isolate(self, batch: list[Report], error: Refused) -> None:
         """A report that the node rejects affects only its own task."""
@@ -373,6 +381,7 @@ class Worker:
                 await self.engine.streams.run(flows.call(self.nodes, "queue.release", arguments))
             else:
                 self.reports.append(report_of(tenure, result, error))
+                self.unreported[tenure], tenure.slot = tenure.slot, None
         except (Error, TypeError, ValueError) as failure:
             log.warning(UNREPORTED, tenure.name, failure)
         finally:

@@ -170,9 +170,9 @@ class Client(AsyncCalls):
 
     def __init__(self, urls: str | Sequence[str] | None = None, *, token: str | None = None, token_file: FilePath | None = None,
                  ca: FilePath | None = None, cert: FilePath | None = None, key: FilePath | None = None,
-                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = ()) -> None:
+                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool = True) -> None:
         self._middleware = tuple(middleware)
-        self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout))
+        self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby))
         self._started: Engine | None = None
 
     async def __aenter__(self) -> "Client":
