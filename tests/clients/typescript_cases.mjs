@@ -20,10 +20,10 @@ async function until(condition) {
 // The grants of the last case stay held, so the process exits only if their timers and connections let it.
 describe("the TypeScript library", { concurrency: true }, () => {
   it("reports a blocked event loop", async () => {
-    const held = await c.lock("blocked", { ttl: "1s" });
+    const held = await new Coordd({ timeout: "100s", standby: false }).lock("blocked", { ttl: "1s" });
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 800);
     assert.equal(held.signal.aborted, false);
-    assert.throws(() => held.check(), { name: "Lost", message: /event loop was blocked .* at least [\d.]+ s/ });
+    assert.throws(() => held.check(), { name: "Lost", message: /event loop was blocked .* at least [\d.]+ s; .* standby is off/ });
     assert.ok(held.signal.reason instanceof Lost);
     await assert.rejects(held.release(), Lost);
     await held.release();

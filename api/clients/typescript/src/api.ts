@@ -32,6 +32,8 @@ export type ClientOptions = Options<{
   onWarning: (message: string, cause?: unknown) => void;
   /** Runs around enqueuing and handling tasks. The first middleware is the outermost. */
   middleware: readonly Middleware[];
+  /** Whether a worker thread renews the grants while the event loop is blocked (default: true). */
+  standby: boolean;
 }>;
 
 export type ReadOptions = Options<{

@@ -14,6 +14,7 @@ import { Producer, type Target } from "./producer.js";
 import { fromBytesField, Request, snakeCase } from "./request.js";
 import { SessionHandle } from "./session.js";
 import { causedBy, either } from "./signals.js";
+import { Standby } from "./standby.js";
 import { milliseconds, sleep, waitOf } from "./time.js";
 import type { Arguments, KvEntries, KvEntry, Results, Txn, TxnArgs } from "./types.js";
 import { watch } from "./watch.js";
@@ -60,7 +61,8 @@ export class Coordd implements AsyncDisposable {
     const config = onlyOptions
       ? new Config(undefined, first as api.ClientOptions)
       : new Config(first as Names | undefined, options);
-    this.#keeper = new Keeper(new Nodes(config));
+    const nodes = new Nodes(config);
+    this.#keeper = new Keeper(nodes, config.standby ? new Standby(nodes) : undefined);
     this.#locks = new LockRequests(this.#keeper);
     this.#producer = new Producer(this.#keeper, (operation, args, write) => this.#call(operation, args, write));
   }

@@ -15,6 +15,20 @@ export interface Endpoint {
   port: number;
   authority: string;
   prefix: string;
+  /** The IP address to use instead of resolving `host`. */
+  address?: string;
+}
+
+type TlsFiles = [ca: string | undefined, cert: string | undefined, key: string | undefined];
+type TlsContents = Record<"ca" | "cert" | "key", string | undefined>;
+
+/** What another thread needs to reach the nodes. It includes the contents of the files, which may have become unreadable. */
+export interface Route {
+  endpoints: [Endpoint, ...Endpoint[]];
+  token: string;
+  tokenFile: string | undefined;
+  tlsFiles: TlsFiles;
+  tlsContents: TlsContents | undefined;
 }
 
 export const PRINTABLE = /^[\x20-\x7e]*$/;
@@ -59,23 +73,24 @@ function readToken(path: string): string {
   return token;
 }
 
-function loadTls(ca: string | undefined, cert: string | undefined, key: string | undefined): SecureContext {
+function loadTls([ca, cert, key]: TlsFiles): { contents: TlsContents; context: SecureContext } {
   const read = (path: string | undefined) => (path ? readFileSync(path, "utf8").trimStart() : undefined);
   const files = { ca: read(ca), cert: read(cert), key: read(key ?? cert) };
   if (files.ca !== undefined) new X509Certificate(files.ca); // Node would silently ignore a file without certificates.
   if (files.cert === "" || files.key === "") throw new Error("a file is empty");
-  return createSecureContext(files);
+  return { contents: files, context: createSecureContext(files) };
 }
 
 export class Config {
-  readonly endpoints: [Endpoint, ...Endpoint[]];
+  endpoints: [Endpoint, ...Endpoint[]];
   readonly timeout: number;
+  readonly standby: boolean;
   readonly middleware: readonly Middleware[];
   readonly #onWarning: NonNullable<ClientOptions["onWarning"]>;
-  readonly #tokenFile: string | undefined;
-  readonly #tlsFiles: Parameters<typeof loadTls>;
+  #tokenFile: string | undefined;
+  #tlsFiles: TlsFiles;
   #token: string;
-  #tls: { versions: string; context: SecureContext } | undefined;
+  #tls: { versions: string; contents: TlsContents; context: SecureContext } | undefined;
 
   constructor(urls: string | readonly string[] | undefined, options: ClientOptions) {
     urls ??= variable("COORDD_ENDPOINTS") ?? "http://127.0.0.1:7400";
@@ -85,6 +100,8 @@ export class Config {
     this.endpoints = [first, ...others];
     this.timeout = milliseconds(options.timeout ?? "30s", "timeout");
     if (!this.timeout) throw new TypeError("timeout must be greater than 0");
+    this.standby = options.standby ?? true;
+    if (typeof this.standby !== "boolean") throw new TypeError("standby must be true or false");
     this.middleware = [...(options.middleware ?? [])];
     if (!this.middleware.every((each) => each?.enqueue || each?.handle)) {
       throw new TypeError("each middleware must be an object with an enqueue method, a handle method or both");
@@ -100,6 +117,20 @@ export class Config {
     }
     this.#tlsFiles = [ca, cert, key];
     if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();
+  }
+
+  static fromRoute({ endpoints, token, tokenFile, tlsFiles, tlsContents: contents }: Route): Config {
+    const config = new Config(undefined, { token });
+    config.endpoints = endpoints;
+    config.#tokenFile = tokenFile;
+    config.#tlsFiles = tlsFiles;
+    config.#tls = contents && { versions: "", contents, context: createSecureContext(contents) };
+    return config;
+  }
+
+  route(endpoints: Route["endpoints"]): Route {
+    const tlsContents = this.#tls?.contents;
+    return { endpoints, token: this.#token, tokenFile: this.#tokenFile, tlsFiles: this.#tlsFiles, tlsContents };
   }
 
   warn(message: string, cause?: unknown): void {
@@ -123,7 +154,7 @@ export class Config {
   tlsContext(): SecureContext {
     try {
       const versions = this.#tlsFiles.map((path) => path && statSync(path).mtimeMs).join();
-      if (this.#tls?.versions !== versions) this.#tls = { versions, context: loadTls(...this.#tlsFiles) };
+      if (this.#tls?.versions !== versions) this.#tls = { versions, ...loadTls(this.#tlsFiles) };
     } catch (cause) {
       const paths = this.#tlsFiles.filter(Boolean).join(", ");
       if (!this.#tls) throw new TypeError(`cannot load the TLS files ${paths}: ${messageOf(cause)}`, { cause });

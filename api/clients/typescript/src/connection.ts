@@ -39,7 +39,7 @@ function isTlsRejection(error: NodeJS.ErrnoException, socket: Socket): boolean {
 /** Each connection carries one request at a time, so a renewal never queues behind a wait. */
 export class Connections {
   /** The IP address, if the endpoint has a host name and that name has been resolved. */
-  address = "";
+  address: string;
   #waits = 0;
   readonly #idle: Link[] = [];
   /** An idle connection that only renewals use, so that they work when no new connection can be opened. */
@@ -48,7 +48,14 @@ export class Connections {
   #lastResponse = -Infinity;
   #probe: Promise<boolean> | undefined;
 
-  constructor(readonly endpoint: Endpoint, private readonly config: Config, private readonly resolve: () => Promise<void>) {}
+  constructor(readonly endpoint: Endpoint, private readonly config: Config, private readonly resolve: () => Promise<void>) {
+    this.address = endpoint.address ?? "";
+  }
+
+  /** Whether a connection needs no name lookup. */
+  get resolved(): boolean {
+    return Boolean(this.endpoint.socketPath || this.address || isIP(this.endpoint.host));
+  }
 
   get label(): string {
     return this.address ? `${this.endpoint.url} (${this.address})` : this.endpoint.url;
@@ -62,8 +69,7 @@ export class Connections {
   };
 
   #timeout(): Error {
-    const { socketPath, host } = this.endpoint;
-    if (socketPath || this.address || isIP(host)) return new Error("timed out");
+    if (this.resolved) return new Error("timed out");
     return new Error("the name lookup timed out, because the name server is slow or the thread pool of Node.js is busy");
   }
 

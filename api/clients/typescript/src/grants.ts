@@ -171,7 +171,9 @@ export class LockHandle extends FencingHandle<Lock["data"]> implements Lock {
         }
       }
     } finally {
+      tenure.cover?.collect(); // While the change counts as in flight, a rejection of the old token is not a loss.
       tenure.changes--;
+      this.keeper.refresh(tenure);
     }
   }
 }

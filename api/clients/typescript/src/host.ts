@@ -2,7 +2,6 @@
 // can fill, so connections use the last known addresses, and only the very first one waits for a lookup.
 
 import { ADDRCONFIG, promises as dns } from "node:dns";
-import { isIP } from "node:net";
 import type { Config, Endpoint } from "./config.js";
 import { Connections } from "./connection.js";
 
@@ -13,8 +12,8 @@ export class Host {
   #lookup: Promise<void> | undefined;
 
   constructor(private readonly endpoint: Endpoint, private readonly config: Config, private readonly onChange: () => void) {
-    this.named = !endpoint.socketPath && !isIP(endpoint.host);
     this.nodes = [this.#newNode()];
+    this.named = !this.nodes[0].resolved;
   }
 
   /** A lookup that fails leaves the addresses unchanged. */

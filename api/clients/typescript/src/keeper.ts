@@ -5,6 +5,7 @@ import { messageOf } from "./config.js";
 import { Lost, Refused, Unavailable } from "./errors.js";
 import { RESPONSE_LIMIT, type Nodes, type SendOptions } from "./nodes.js";
 import { Request } from "./request.js";
+import type { Standby } from "./standby.js";
 import type { Renewal, Tenure } from "./tenure.js";
 import { now, settle } from "./time.js";
 
@@ -65,7 +66,7 @@ export class Keeper {
   #timer: NodeJS.Timeout | undefined;
   #tickAt = Infinity;
 
-  constructor(readonly nodes: Nodes) {}
+  constructor(public nodes: Nodes, private readonly standby?: Standby) {}
 
   /** Aborted when the client is closed. */
   get closing(): AbortSignal {
@@ -79,9 +80,16 @@ export class Keeper {
   keep(tenure: Tenure): void {
     if (this.closing.aborted) return tenure.lose(CLOSED);
     this.#tenures.add(tenure);
+    this.standby?.cover(tenure);
     const due = Math.min(this.#renewalTick(tenure), tenure.stopAt, tenure.limit, now() + TICK_LIMIT);
     if (due < this.#tickAt) this.#schedule(due);
     tenure.tickAt = this.#tickAt;
+  }
+
+  /** Lists the grant for the standby again, because its token may have changed. */
+  refresh(tenure: Tenure): void {
+    tenure.takeCover()?.end();
+    this.standby?.cover(tenure);
   }
 
   drop(tenure: Tenure): void {
@@ -128,12 +136,13 @@ export class Keeper {
       each.tickAt = next;
     }
     this.#schedule(next);
+    if (next === Infinity) this.standby?.detach();
     this.#startRenewals();
   }
 
   #startRenewals(): void {
     for (let group; this.#renewals < CONCURRENT_RENEWALS && (group = this.#due.pop()); ) {
-      const kept = group.filter((each) => this.#tenures.has(each) && each.reason === undefined);
+      const kept = group.filter((each) => this.#tenures.has(each) && each.valid());
       if (kept.length) void this.#renewInBackground(kept);
     }
   }
@@ -161,10 +170,7 @@ export class Keeper {
     } catch (error) {
       if (single && hasEnded(error) && !single.changes && single.data.token === token) single.lose(error.message, error.code);
       const retryAt = now() + (0.1 + Math.random() / 5) * limit;
-      for (const tenure of group) {
-        tenure.lastError = messageOf(error);
-        tenure.renewAt = retryAt;
-      }
+      for (const tenure of group) tenure.failed(messageOf(error), retryAt);
     }
   }
 
@@ -267,6 +273,7 @@ export class Keeper {
 
   async close(): Promise<void> {
     this.#closing.abort(new Unavailable(CLOSED));
+    for (const tenure of this.#tenures) tenure.cover?.collect();
     for (const tenure of this.#tenures) tenure.lose(CLOSED); // The work may still be running, so its scope does the release.
     this.#tick();
     const end = now() + CLOSE_LIMIT;

@@ -39,6 +39,19 @@ export interface Granted extends Renewal {
   timeout_ms?: number;
 }
 
+/** The standby thread's protection of one grant. */
+export interface Cover {
+  /** The standby does not renew the grant before this time. */
+  readonly overdueAt: number;
+  /** Why the standby is not working, or an empty string. */
+  readonly problem: string;
+  /** Passes on the times of a new renewal. */
+  update(): void;
+  /** Applies what the standby has reported. */
+  collect(): void;
+  end(): void;
+}
+
 function seconds(duration: number): string {
   return `${Number((duration / 1000).toFixed(2))} s`;
 }
@@ -71,9 +84,12 @@ export class Tenure {
   stall = 0;
   /** Returns what a member reports with its heartbeat. */
   heartbeat: (() => Fields) | undefined;
+  /** The load in the latest heartbeat. */
+  load = 0;
   onLost: (() => void) | undefined;
   /** Reports whether a release has certainly ended the grant. */
   onRelease: ((released: boolean) => void) | undefined;
+  cover: Cover | undefined;
   #error: Lost | undefined;
 
   /** `args` belong to the request that acquired the grant, and `data` is its response. */
@@ -111,8 +127,36 @@ export class Tenure {
   }
 
   renewed(sent: number, response: Renewal): void {
-    if (this.valid()) this.countFrom(sent, response);
-    if (this.kind === "member") this.data = { ...this.data, ...response };
+    // While this response was waiting to be read, the standby may have sent a later renewal.
+    if (this.valid() && sent >= this.renewedAt) {
+      this.countFrom(sent, response);
+      this.cover?.update();
+    }
+    this.#notice(sent, response);
+  }
+
+  /** The regular renewal stays due, so that it relieves the standby as soon as the event loop runs again. */
+  renewedByStandby(sent: number, response: Renewal): void {
+    const { renewAt } = this;
+    if (sent >= this.renewedAt) this.countFrom(sent, response);
+    this.renewAt = renewAt;
+    this.#notice(sent, response);
+  }
+
+  failed(error: string, retryAt: number): void {
+    this.lastError = error;
+    this.renewAt = retryAt;
+  }
+
+  /** The standby continues to renew the grant until the caller ends the cover. */
+  takeCover(): Cover | undefined {
+    const { cover } = this;
+    this.cover = undefined;
+    return cover;
+  }
+
+  #notice(sent: number, response: Renewal): void {
+    if (this.kind === "member" && sent >= this.renewedAt) this.data = { ...this.data, ...response };
     const asked = Array.isArray(response.yield) ? response.yield.length > 0 : response.yield;
     if (asked) this.askToYield("another client asks the holder to yield");
     if (response.cancel_requested) this.askToYield("a client has cancelled the task");
@@ -126,13 +170,19 @@ export class Tenure {
   /** Reads the clock, because the timer has not fired yet if the process was paused or the event loop is blocked. */
   valid(): boolean {
     if (this.reason !== undefined) return false;
-    const time = now();
+    let time = now();
+    if (this.cover && time >= Math.min(this.cover.overdueAt, this.stopAt)) {
+      this.cover.collect();
+      time = now();
+    }
     if (time >= this.limit) {
       this.lose(this.limitReason);
     } else if (time >= this.stopAt) {
       const stall = Math.max(this.stall, time - Math.min(this.tickAt, this.stopAt));
       const blocked = `the event loop was blocked or the process was paused for at least ${seconds(stall)}`;
-      const cause = [stall > this.ttl / 10 && blocked, this.lastError].filter(Boolean).join("; ") || "no node responded";
+      const standby = this.cover?.problem ?? "the option standby is off";
+      const causes = stall > this.ttl / 10 ? [blocked, standby, this.lastError] : [this.lastError];
+      const cause = causes.filter(Boolean).join("; ") || "no node responded";
       this.lose(`not renewed for ${seconds(time - this.renewedAt)} of a ${seconds(this.ttl)} TTL: ${cause}`);
     }
     return this.reason === undefined;
@@ -146,6 +196,7 @@ export class Tenure {
     if (this.reason !== undefined) return;
     this.reason = reason;
     this.code = code;
+    this.takeCover()?.end();
     this.stop.abort(() => this.error);
     this.onLost?.();
   }
@@ -166,6 +217,7 @@ export class Tenure {
   /** Each lock of a list can be broken separately, so each one has its own renewal. */
   renewal(name = this.names[0]): Request {
     const args = { ...this.heartbeat?.(), ...this.identity(name) };
+    this.load = Number(args.load ?? 0);
     return new Request(OPERATIONS[this.kind].renew, args, { repeatable: true, lane: "renewal" });
   }
 

@@ -13,7 +13,24 @@ const CLOCK_JUMP = 250;
 
 const boot = performance.now() - uptime() * 1000;
 let wallClockOffset = Date.now() - performance.now();
-let suspended = 0;
+/** The only element is the total time for which the machine was suspended. */
+let suspended: Float64Array = new Float64Array(1);
+
+/** What another thread needs to read the same clock. */
+export interface SharedClock {
+  origin: number;
+  suspended: Float64Array;
+}
+
+export function shareClock(): SharedClock {
+  suspended = new Float64Array(new SharedArrayBuffer(suspended.byteLength)).fill(suspended[0] ?? 0);
+  return { origin: performance.timeOrigin, suspended };
+}
+
+export function adoptClock(clock: SharedClock): void {
+  if (clock.origin !== performance.timeOrigin) throw new Error("the threads of this runtime do not share a clock");
+  suspended = clock.suspended;
+}
 
 /**
  * A monotonic clock that also counts the time for which the machine was suspended. A jump of the wall clock is the cheap
@@ -24,9 +41,9 @@ export function now(): number {
   const offset = Date.now() - time;
   if (Math.abs(offset - wallClockOffset) > CLOCK_JUMP) {
     wallClockOffset = offset;
-    suspended = Math.max(suspended, boot + uptime() * 1000 - performance.now());
+    suspended[0] = Math.max(suspended[0] ?? 0, boot + uptime() * 1000 - performance.now());
   }
-  return time + suspended;
+  return time + (suspended[0] ?? 0);
 }
 
 export function milliseconds(duration: unknown, name: string): number {

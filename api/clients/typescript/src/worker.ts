@@ -14,7 +14,7 @@ import { aroundHandler } from "./middleware.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
 import { Slots, type Claimer } from "./slots.js";
-import { Tenure, type Granted, type Renewal } from "./tenure.js";
+import { Tenure, type Cover, type Granted, type Renewal } from "./tenure.js";
 import { milliseconds, now, settle, sleep } from "./time.js";
 import type { Queue, TaskFinished } from "./types.js";
 
@@ -39,6 +39,8 @@ interface Report {
   size: number;
   /** A node has rejected a batch with this report, so it is sent by itself to find the one that is at fault. */
   alone?: boolean;
+  /** Keeps the claim if another handler blocks the event loop before the report has been sent. */
+  cover: Cover | undefined;
 }
 
 /** A truncated replay may lack any of these fields. Its claim is undone if it has a lease. */
@@ -207,7 +209,9 @@ class QueueLoop<Payload> implements Claimer {
     for (const { field, item } of batch) (args[field] ??= []).push(item);
     try {
       const claim = max ? { ...this.crew.claim, max } : undefined;
-      await this.#exchange("queue.next", { ...args, claim }, max, this.crew.overdue);
+      await this.#exchange("queue.next", { ...args, claim }, max, this.crew.overdue).finally(() => {
+        for (const { cover } of batch) cover?.end();
+      });
     } catch (error) {
       if (error instanceof Refused && [400, 413, 422].includes(error.status)) return this.#isolate(batch, error);
       await this.#handleFailure(error);
@@ -358,6 +362,7 @@ class QueueLoop<Payload> implements Claimer {
       } else if ("result" in outcome) {
         this.#reports.push(this.#done(tenure, outcome.result));
       } else if (outcome.error instanceof Release) {
+        tenure.takeCover()?.end();
         const request = new Request("queue.release", { ...tenure.identity(), delay: outcome.error.delay }, { lane: "ending" });
         await this.keeper.nodes.send(request, { signal: this.crew.overdue });
       } else {
@@ -376,7 +381,7 @@ class QueueLoop<Payload> implements Claimer {
       const size = Buffer.byteLength(json);
       if (size > RESULT_BYTES) throw new RangeError(`it has ${size} bytes, and the limit is ${RESULT_BYTES}`);
       const item = { id: tenure.data.id, token: tenure.data.token, result: parseExactly(json) ?? undefined };
-      return { tenure, field: "done", item, size };
+      return { tenure, field: "done", item, size, cover: tenure.takeCover() };
     } catch (error) {
       return this.#unstorable(tenure, error);
     }
@@ -391,7 +396,7 @@ class QueueLoop<Payload> implements Claimer {
     if (error instanceof Permanent) item.permanent = true;
     if (!(error instanceof Retry)) this.keeper.warn(`${tenure.label} failed`, error);
     else if (error.after !== undefined) item.retry_after = milliseconds(error.after, "after");
-    return { tenure, field: "failed", item, size: 2 * ERROR_BYTES };
+    return { tenure, field: "failed", item, size: 2 * ERROR_BYTES, cover: tenure.takeCover() };
   }
 
   #warnUnreported(tenure: Tenure, cause: unknown): void {

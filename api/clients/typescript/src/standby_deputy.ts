@@ -1,0 +1,39 @@
+// The standby thread's copy of a grant whose renewal is overdue.
+
+import { Tenure, type Renewal } from "./tenure.js";
+import type { Report } from "./standby_protocol.js";
+import type { Slot } from "./standby_slot.js";
+
+/** Reports the outcome of each renewal. It ends when the application's thread has renewed or withdrawn the grant. */
+export class Deputy extends Tenure {
+  readonly #overdueAt: number;
+
+  constructor(copy: Tenure, private readonly slot: Slot, readonly id: number, private readonly report: (report: Report) => void) {
+    super(copy.kind, copy.name, copy.args, copy.data, 0);
+    Object.assign(this, slot.state, { ownsLease: copy.ownsLease });
+    this.#overdueAt = this.renewAt;
+    // A heartbeat without a load resets it to 0, which would direct requests to the blocked member.
+    if (this.kind === "member") this.heartbeat = () => ({ load: this.load });
+    this.onLost = () => {
+      if (this.code) report({ id, lost: this.reason ?? "", code: this.code });
+    };
+  }
+
+  get superseded(): boolean {
+    return this.slot.id !== this.id || this.slot.renewAt !== this.#overdueAt;
+  }
+
+  override valid(): boolean {
+    return !this.superseded && super.valid();
+  }
+
+  override renewed(sent: number, response: Renewal): void {
+    this.report({ id: this.id, sent, response });
+    super.renewed(sent, response);
+  }
+
+  override failed(error: string, retryAt: number): void {
+    this.report({ id: this.id, failed: error });
+    super.failed(error, retryAt);
+  }
+}

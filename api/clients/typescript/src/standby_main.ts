@@ -1,0 +1,71 @@
+// The program of the standby thread. It finds the grants whose renewals are overdue, and gives them to its own keepers.
+
+import { workerData } from "node:worker_threads";
+import { Config, type Route } from "./config.js";
+import { Keeper } from "./keeper.js";
+import { Nodes } from "./nodes.js";
+import { adoptClock, now } from "./time.js";
+import { Deputy } from "./standby_deputy.js";
+import { parseGrant, type Command, type Report, type Startup } from "./standby_protocol.js";
+import { slotsOf, type Slot } from "./standby_slot.js";
+
+const SCAN_DELAY = 5; // Timers can fire slightly early. The delay also lets grants share a scan.
+
+const { port, clock } = workerData as Startup;
+const slots: Slot[] = [];
+const keepers = new Map<number, Keeper>();
+const deputies = new Map<Slot, Deputy>();
+const reports: Report[] = [];
+let nextScan: NodeJS.Timeout | undefined;
+
+function report(outcome: Report): void {
+  if (reports.push(outcome) === 1) queueMicrotask(() => port.postMessage(reports.splice(0)));
+}
+
+function takeOver(slot: Slot, id: number): void {
+  const { client, copy } = parseGrant(slot.text);
+  const keeper = keepers.get(client);
+  const deputy = new Deputy(copy, slot, id, report);
+  if (!keeper || deputy.superseded) return;
+  deputies.set(slot, deputy);
+  keeper.keep(deputy);
+}
+
+function scanAt(time: number): NodeJS.Timeout {
+  return setTimeout(scan, Math.max(time - now(), 0) + SCAN_DELAY);
+}
+
+function scan(): void {
+  for (const [slot, deputy] of deputies) if (deputy.superseded) deputies.delete(slot);
+  const time = now();
+  let next = Infinity;
+  for (const slot of slots) {
+    const { id, renewAt } = slot;
+    if (!id || deputies.has(slot)) continue;
+    if (renewAt <= time) takeOver(slot, id);
+    else next = Math.min(next, renewAt);
+  }
+  clearTimeout(nextScan);
+  if (next < Infinity) nextScan = scanAt(next);
+}
+
+function setRoute(client: number, route: Route | undefined): void {
+  const keeper = keepers.get(client);
+  if (!route) {
+    keepers.delete(client);
+    void keeper?.close();
+  } else if (keeper) {
+    for (const node of keeper.nodes.all) node.close();
+    keeper.nodes = new Nodes(Config.fromRoute(route));
+  } else {
+    keepers.set(client, new Keeper(new Nodes(Config.fromRoute(route))));
+  }
+}
+
+adoptClock(clock);
+port.postMessage([]);
+port.on("message", (command: Command) => {
+  if ("page" in command) slots.push(...slotsOf(command.page));
+  else if ("scanAt" in command) scanAt(command.scanAt);
+  else setRoute(command.client, command.route);
+});

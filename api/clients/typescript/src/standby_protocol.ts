@@ -1,0 +1,36 @@
+// What the application's thread and the standby thread exchange.
+
+import type { MessagePort } from "node:worker_threads";
+import type { Route } from "./config.js";
+import { Tenure, type Kind, type Renewal } from "./tenure.js";
+import type { SharedClock } from "./time.js";
+import type { Page } from "./standby_slot.js";
+
+export interface Startup {
+  port: MessagePort;
+  clock: SharedClock;
+}
+
+/** A client without a route has been closed, or has no grants left. */
+export type Command = { page: Page } | { scanAt: number } | { client: number; route?: Route };
+
+/** The outcome of one renewal. Reports travel in arrays, and the thread sends an empty array when it has started. */
+export type Report = { id: number } & ({ sent: number; response: Renewal } | { lost: string; code: string } | { failed: string });
+
+/** Returns the text of a slot, with one field in each line. The server accepts no control characters in names. */
+export function describeGrant(client: number, { kind, ownsLease, data, args, name, names }: Tenure): string {
+  const start = `${client}\n${kind}\n${ownsLease ? 1 : ""}\n${data.token}\n${data.lease}\n`;
+  if (kind === "task" || kind === "member") return `${start}${args.queue ?? args.group}\n${data.id}`;
+  return start + (kind === "locks" ? names.join("\n") : name);
+}
+
+/** Returns a copy of the grant that has enough fields to be renewed, but no times. */
+export function parseGrant(text: string): { client: number; copy: Tenure } {
+  const [client, kind, ownsLease, token, lease = "", ...names] = text.split("\n");
+  const [name = "", id = ""] = names;
+  const locks = (kind === "locks" ? names : [name]).map((each) => ({ name: each }));
+  const data = { token: Number(token), lease, id, locks, expires_in_ms: 0 };
+  const copy = new Tenure(kind as Kind, name, { queue: name, group: name }, data, 0);
+  copy.ownsLease = Boolean(ownsLease);
+  return { client: Number(client), copy };
+}
