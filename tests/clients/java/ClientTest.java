@@ -252,6 +252,25 @@ class ClientTest {
     }
 
     @Test
+    void aStopAsksTheFutureOfALeaderToYieldAndOnlyALossCancelsIt() throws Exception {
+        CompletableFuture<Term> elected = new CompletableFuture<>();
+        CompletableFuture<Void> work = new CompletableFuture<>();
+        Running candidate = client.lead("deferred", LeadOptions.defaults().ttl(LONG), term -> {
+            elected.complete(term);
+            return work;
+        });
+        Term term = elected.get();
+        Future<Void> closed = candidate.closeAsync();
+        term.onYield().get();
+        client.put("deferred", "checkpoint", Option.fence(term));
+        assertFalse(work.isDone());
+        client.call(Operation.of("election.resign", Map.of("name", "deferred", "token", term.token())));
+        client.renewAll();
+        closed.get();
+        assertTrue(work.isCancelled());
+    }
+
+    @Test
     void aHandlerMayThrowAnErrorOrReturnAFuture() throws Exception {
         NamedTask<String, Object> job = NamedTask.of("job", String.class, Object.class, Option.argument("max_attempts", 1));
         Thread caller = Thread.currentThread();

@@ -5,7 +5,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.stream.Stream;
 
 /**
@@ -117,9 +116,21 @@ public final class Client implements AutoCloseable {
      * <p>The candidate campaigns again after a lost term, when the work returns after a request to yield, and while the cluster
      * is unreachable. Otherwise it resigns and ends with the work.
      */
+    @SuppressWarnings("overloads")
     public Running lead(String name, LeadOptions options, Callback<Term> work) {
         Candidate candidate = new Candidate(keeper, name, options);
         return new Running(transport, "the candidate of " + name, stop -> candidate.lead(stop, work));
+    }
+
+    /**
+     * Like {@link #lead(String, LeadOptions, Callback)}, but if the work returns a future, the term lasts until that completes.
+     * Stopping the candidate then asks the work to yield, and a loss cancels the future.
+     * A lambda that only calls a void method needs braces.
+     */
+    @SuppressWarnings("overloads")
+    public Running lead(String name, LeadOptions options, LeaderFunction work) {
+        Callback<Term> blocking = work;
+        return lead(name, options, blocking);
     }
 
     /** Joins a group, and sends heartbeats until the member is closed. */
@@ -248,13 +259,7 @@ public final class Client implements AutoCloseable {
         if (layer < middleware.size()) {
             return middleware.get(layer).handle(task, () -> handle(layer + 1, task, handler));
         }
-        Object result = handler.handle(task);
-        try { // The claim must last until the work of an asynchronous handler is done.
-            return result instanceof Future<?> pending ? pending.get() : result;
-        } catch (InterruptedException e) {
-            ((Future<?>) result).cancel(true);
-            throw e;
-        }
+        return Deferred.await(handler.handle(task), task.claim());
     }
 
     /**
