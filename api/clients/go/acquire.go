@@ -149,19 +149,19 @@ func (a *acquisition) undo(ctx context.Context) {
 	_ = a.grant.sendRelease(ctx)
 }
 
-// sendAcquire uses up the request's key before it reports ErrHeld, so that a delayed attempt cannot be granted later.
+// sendAcquire uses up the request's key before it reports a conflict, so that a delayed attempt cannot be granted later.
 func (c *Client) sendAcquire(ctx context.Context, r *request, patience time.Duration) (reply, error) {
 	for ; ; r.wait = 0 {
-		response, held := c.send(ctx, r, patience, 0)
-		if !errors.Is(held, ErrHeld) || !r.doubtful() {
-			return response, held
+		response, rejection := c.send(ctx, r, patience, 0)
+		if !r.doubtful() || r.key == "" || !errors.Is(rejection, ErrHeld) && refusal(rejection).Status != 409 {
+			return response, rejection
 		}
 		empty := newRequest("txn", api.Args{}).as(finishing)
 		empty.key = r.key
 		if _, err := c.send(ctx, empty, patience, 0); err != nil && !errors.Is(err, ErrRefused) {
 			return response, err
 		} else if refusal(err).Code != "idempotency_key_reused" {
-			return response, held
+			return response, rejection
 		}
 	}
 }

@@ -79,6 +79,7 @@ type Grant struct {
 	lost                                  *LostError
 	onLost                                []context.CancelCauseFunc
 	locks                                 map[*Grant]struct{} // The valid locks of a session.
+	doubtfulChanges                       []*request          // The upgrades and downgrades that a node may still execute.
 	onYield                               func()
 }
 
@@ -177,10 +178,11 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 	c := g.client
 	c.mu.Lock()
 	left, ttl, arguments := g.expiresAt-now(), g.ttl, g.identityLocked(g.Name)
+	changes := g.doubtfulChanges
 	c.mu.Unlock()
 	confirmed := false
 	if g.session != nil {
-		defer func() { g.session.afterRelease(g.Name, arguments, confirmed) }()
+		defer func() { g.session.afterRelease(g.Name, arguments, confirmed, changes...) }()
 	}
 	if left < -ttl {
 		return nil

@@ -2,7 +2,6 @@ package coordd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -141,21 +140,37 @@ func (g *Grant) changeMode(ctx context.Context, mode Mode, permits int, wait tim
 	for {
 		left := max(end-now(), 0)
 		arguments["wait"] = min(left, longestWait)
-		var response json.RawMessage
 		var t terms
-		err := g.use(ctx, "lock.acquire", arguments, &response)
+		response, err := g.sendChange(ctx, newRequest(lockKind.acquire, arguments))
 		if errors.Is(err, ErrHeld) && left > longestWait {
 			continue
 		}
 		if err == nil {
-			err = json.Unmarshal(response, &t)
+			err = response.decodeComplete(&t)
 		}
 		if err != nil {
 			return err
 		}
 		g.client.mu.Lock()
-		g.Token, g.token, g.data = t.Token, t.Token, response
+		g.Token, g.token, g.data = t.Token, t.Token, response.body
 		g.client.mu.Unlock()
 		return g.Check()
 	}
+}
+
+// sendChange remembers a request that no node has decided. After the release, it could acquire the lock again.
+func (g *Grant) sendChange(ctx context.Context, r *request) (reply, error) {
+	if err := either(g.Check(), r.err); err != nil {
+		return reply{}, err
+	}
+	c := g.client
+	ctx, unbind := c.bind(ctx)
+	defer unbind()
+	response, err := c.sendAcquire(ctx, r, c.config.Timeout)
+	if err != nil && r.doubtful() && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRefused) {
+		c.mu.Lock()
+		g.doubtfulChanges = append(g.doubtfulChanges, r)
+		c.mu.Unlock()
+	}
+	return response, g.loseIfEnded(err)
 }

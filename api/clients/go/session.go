@@ -131,15 +131,27 @@ func (s *Session) release(identity api.Args) {
 	s.insist(repeatableRequest(lockKind.release, identity), &terms{})
 }
 
-func (s *Session) afterRelease(name string, identity api.Args, confirmed bool) {
-	if confirmed {
+func (s *Session) afterRelease(name string, identity api.Args, confirmed bool, doubtful ...*request) {
+	if confirmed && len(doubtful) == 0 {
 		s.free(name)
 		return
 	}
 	go func() {
 		defer s.free(name)
-		s.release(identity)
+		if !confirmed {
+			s.release(identity)
+		}
+		for _, acquire := range doubtful {
+			s.undo(name, acquire)
+		}
 	}()
+}
+
+func (s *Session) undo(name string, acquire *request) {
+	var t terms
+	if acquire.wait = 0; s.insist(acquire, &t) {
+		s.release(api.Args{"name": name, "token": t.Token})
+	}
 }
 
 // afterFailure undoes an acquire that has failed.
@@ -154,9 +166,6 @@ func (s *Session) afterFailure(a *acquisition, mayBeGranted bool) {
 	}
 	go func() {
 		defer s.free(a.name)
-		var t terms
-		if a.request.wait = 0; s.insist(a.request, &t) {
-			s.release(api.Args{"name": a.name, "token": t.Token})
-		}
+		s.undo(a.name, a.request)
 	}()
 }

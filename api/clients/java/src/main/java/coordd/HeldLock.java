@@ -90,14 +90,14 @@ public final class HeldLock extends Grant {
             Request earlier = tenure.doubtfulChange;
             try {
                 tenure.doubtfulChange = request.inFlight(); // Another thread may close the lock meanwhile.
-                tenure.data = keeper.transport.send(stop, request).complete();
+                tenure.data = keeper.transport.sendAcquire(stop, request, keeper.transport.timeout).complete();
                 tenure.token = tenure.data.number("token");
                 check();
                 tenure.doubtfulChange = null;
                 return token();
             } catch (CoorddException e) {
                 check();
-                tenure.doubtfulChange = request.doubtful() ? request : earlier;
+                tenure.doubtfulChange = request.doubtful() && !(e instanceof RefusedException) ? request : earlier;
                 if (!(e instanceof HeldException) || left <= Acquisition.LONGEST_WAIT) {
                     throw e;
                 }

@@ -86,13 +86,14 @@ final class Transport {
         return new Attempts(this, stop, request, patience, limit).run();
     }
 
-    /** Uses up the request's key before it throws HeldException, so that a delayed attempt cannot be granted later. */
+    /** Uses up the request's key before it reports a conflict, so that a delayed attempt cannot be granted later. */
     Reply sendAcquire(Signal stop, Request request, long patience) {
         while (true) {
             try {
                 return send(stop, request, patience);
-            } catch (HeldException e) {
-                if (!request.doubtful() || !keyWasTaken(stop, request, patience)) {
+            } catch (RefusedException e) {
+                if (!e.hasStatus(409, 423) || !request.doubtful() || request.key == null
+                        || !keyWasTaken(stop, request, patience)) {
                     throw e;
                 }
             }
