@@ -22,14 +22,20 @@ def cluster(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def drivers(tmp_path_factory):
+def build():
+    """A module can override this fixture to get other drivers."""
+    return lambda language, directory: language.drivers(directory)
+
+
+@pytest.fixture(scope="module")
+def drivers(build, tmp_path_factory):
     with contextlib.ExitStack() as stack:
         started = []
         for name, language in LANGUAGES.items():
             if missing_tools(name):  # test_the_language_takes_part reports this as a skip.
                 continue
             directory = tmp_path_factory.mktemp(name)
-            started += [stack.enter_context(Driver(*each, directory)) for each in language.drivers(directory).items()]
+            started += [stack.enter_context(Driver(*each, directory)) for each in build(language, directory).items()]
         assert started, "no language can be tested"
         yield started
 

@@ -3,11 +3,11 @@
 import pytest
 
 from tests.clients.driver import LONG, eventually
-from tests.clients.relay import HANG, first, response
+from tests.clients.relay import HANG, PASS, first, response
 
 
-def deliver(t, relay):
-    late = relay.matching("/acquire")[0]
+def deliver(t, relay, number=0):
+    late = relay.matching("/acquire")[number]
     t.cluster["n1"].request(late.method, late.target, late.body, {"Idempotency-Key": late.headers["idempotency-key"]})
 
 
@@ -50,3 +50,47 @@ def test_a_grant_just_after_the_rejection_reaches_its_caller(everyone, in_sessio
         c = t.client([relay.url])
         held = c.hold(name=t.name, wait=0, **lease_options(c, in_session))
         assert [each["token"] for each in t.holders()] == [held.token]
+
+
+def test_a_call_that_met_a_conflict_is_not_granted_later(everyone):
+    @everyone
+    def _(t):
+        holder = t.c.hold(name=t.name, mode="semaphore", limit=2, ttl=LONG)
+        relay = t.relay(first(response(504, "outcome_unknown"), "/acquire"))
+        t.client([relay.url]).send("lock", name=t.name, wait=0, ttl=LONG).error("refused", "mode_conflict")
+        holder.finish().result()
+        deliver(t, relay)
+        assert not t.holders(), t.name
+
+
+def test_an_upgrade_that_has_failed_is_not_granted_later(everyone):
+    @everyone
+    def _(t):
+        other, relay = t.c.hold(name=t.name, mode="shared", ttl=LONG), t.relay()
+        c = t.client([relay.url])
+        held = c.hold(name=t.name, mode="shared", **lease_options(c, in_session=True))
+        relay.rule = first(response(504, "outcome_unknown"), "/acquire")
+        held.tell("upgrade", wait=0).error("held")
+        held.finish().result()
+        other.finish().result()
+        deliver(t, relay, 1)
+        assert not t.holders(), t.name
+
+
+def test_an_upgrade_with_an_unknown_outcome_leaves_nothing_in_its_session(everyone):
+    @everyone
+    def _(t):
+        relay = t.relay()
+        c = t.client([relay.url])
+        session = c.hold("session", ttl=LONG)
+        held = c.hold(name=t.name, mode="shared", session=session.id)
+        faults = [response(507, "disk_full"), response(504, "outcome_unknown")]
+        relay.rule = lambda request: faults.pop() if faults and "/acquire" in request.target else PASS
+        held.tell("upgrade", wait=0).error("unknown")
+        held.finish().end()
+        again = c.send("lock", name=t.name, session=session.id).finish()  # It waits for the cleanup.
+        if again.end()["event"] == "error":  # A library may give up the session instead.
+            session.error("lost")
+        else:
+            deliver(t, relay, 1)
+            assert not t.holders(), t.name

@@ -40,10 +40,16 @@ class Scope:
             with suppress(asyncio.CancelledError):
                 await self.finish.wait()
 
-    async def linger(self, term):
-        self.grant = term
-        common.emit_granted(self.id, term)
-        await self.hang()
+    async def linger(self, grant):
+        self.grant = grant
+        common.emit_granted(self.id, grant)
+        finished = asyncio.run_coroutine_threadsafe(self.finish.wait(), asyncio.get_running_loop())
+        await coordd.aio.to_thread(finished.result)
+
+    def work(self, options, default):
+        if "deferred" in options:
+            return common.deferred(self, options.pop("deferred"))
+        return self.linger if options.pop("linger", False) else default
 
     async def handle(self, task):
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
@@ -67,9 +73,13 @@ async def perform(scope, do, client=None, target=None, **options):
         case "close":
             await c.close()
             app_clients[client].close()
+        case "lock" if "deferred" in options:
+            work = common.deferred(scope, options.pop("deferred"))
+            await common.consume(c.lock(options.pop("name"), **options)(work)())
         case "lock":
+            work = scope.work(options, scope.granted)
             async with c.lock(options.pop("names", None) or options.pop("name"), **options) as held:
-                await scope.granted(held)
+                await work(held)
         case "lock_many":
             async with AsyncExitStack() as stack:
                 for number in range(options["count"]):
@@ -78,12 +88,12 @@ async def perform(scope, do, client=None, target=None, **options):
                 await scope.finish.wait()
         case "lead":
             scope.leads = True
-            await c.lead(options.pop("name"), scope.linger if options.pop("linger", False) else scope.granted, **options)
+            await c.lead(options.pop("name"), scope.work(options, scope.granted), **options)
         case "member":
             async with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 await scope.granted(me)
         case "work":
-            await c.work(handler=scope.handle, stop=scope.stop, **options)
+            await c.work(handler=scope.work(options, scope.handle), stop=scope.stop, **options)
         case "session":
             async with c.session(**options) as session:
                 await scope.granted(session)
@@ -106,6 +116,10 @@ async def perform(scope, do, client=None, target=None, **options):
             busy = [asyncio.get_running_loop().run_in_executor(None, open, options["file"]) for _ in range(64)]
             emit(scope.id, "occupied")
             await asyncio.wait(busy)
+        case "saturate":
+            common.saturate(scope.id, options["file"])
+        case "suspend":
+            common.suspend(options["seconds"])
         case "watch":
             async for batch in c.watch(**options):
                 common.emit_batch(scope.id, batch)

@@ -1,5 +1,6 @@
 """The conformance driver of coordd.Client. Each command runs in a thread."""
 
+import asyncio
 import json
 import sys
 import threading
@@ -34,10 +35,15 @@ class Scope:
         common.emit_granted(self.id, grant)
         self.hold(grant)
 
-    def linger(self, term):
-        self.grant = term
-        common.emit_granted(self.id, term)
+    def linger(self, grant):
+        self.grant = grant
+        common.emit_granted(self.id, grant)
         self.finish.wait()
+
+    def work(self, options, default):
+        if "deferred" in options:
+            return common.deferred(self, options.pop("deferred"))
+        return self.linger if options.pop("linger", False) else default
 
     def handle(self, task):
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
@@ -59,9 +65,13 @@ def perform(scope, do, client=None, target=None, **options):
             settings[scope.id] = options
         case "close":
             c.close()
+        case "lock" if "deferred" in options:
+            work = common.deferred(scope, options.pop("deferred"))
+            asyncio.run(common.consume(c.lock(options.pop("name"), **options)(work)()))
         case "lock":
+            work = scope.work(options, scope.granted)
             with c.lock(options.pop("names", None) or options.pop("name"), stop=scope.stop, **options) as held:
-                scope.granted(held)
+                work(held)
         case "lock_many":
             with ExitStack() as stack:
                 for number in range(options["count"]):
@@ -70,13 +80,12 @@ def perform(scope, do, client=None, target=None, **options):
                 emit(scope.id, "granted")
                 scope.finish.wait()
         case "lead":
-            leader = scope.linger if options.pop("linger", False) else scope.granted
-            c.lead(options.pop("name"), leader, stop=scope.stop, **options)
+            c.lead(options.pop("name"), scope.work(options, scope.granted), stop=scope.stop, **options)
         case "member":
             with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 scope.granted(me)
         case "work":
-            c.work(handler=scope.handle, stop=scope.stop, **options)
+            c.work(handler=scope.work(options, scope.handle), stop=scope.stop, **options)
         case "session":
             with c.session(**options) as session:
                 scope.granted(session)
@@ -98,6 +107,10 @@ def perform(scope, do, client=None, target=None, **options):
                 return len(set(pool.map(c.enqueue, [options["queue"]] * options["count"])))
         case "occupy":
             emit(scope.id, "occupied")
+        case "saturate":
+            common.saturate(scope.id, options["file"])
+        case "suspend":
+            common.suspend(options["seconds"])
         case "watch":
             for batch in c.watch(stop=scope.stop, **options):
                 common.emit_batch(scope.id, batch)

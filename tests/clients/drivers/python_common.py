@@ -1,6 +1,9 @@
 """What the two Python drivers share. ../README.md describes the protocol."""
 
+import asyncio
+import ctypes
 import functools
+import inspect
 import json
 import os
 import sys
@@ -46,8 +49,42 @@ def spin(id, grant, file):
     grant.check()
 
 
+def saturate(id, file):
+    emit(id, "saturated")
+    os.close(ctypes.PyDLL(None).open(file.encode(), os.O_RDONLY))  # Unlike CDLL, PyDLL keeps the GIL.
+
+
+def suspend(seconds):
+    real = time.clock_gettime
+    time.clock_gettime = lambda clock: real(clock) + (seconds if clock == time.CLOCK_BOOTTIME else 0)
+
+
+def deferred(scope, form):
+    """Returns a function whose work has yet to run when the call returns."""
+    async def coroutine(*_):
+        await asyncio.sleep(0)
+        emit(scope.id, "working")
+        while not scope.finish.is_set():
+            await asyncio.sleep(0.02)
+
+    async def generator(*_):
+        yield await coroutine()
+
+    return {"async": coroutine, "wrapped_async": lambda *_: coroutine(),
+            "generator": generator, "wrapped_generator": lambda *_: generator()}[form]
+
+
+async def consume(work):
+    result = await work if inspect.isawaitable(work) else work
+    if inspect.isasyncgen(result):
+        async for _ in result:
+            pass
+
+
 def end_attempt(payload):
     match payload["do"]:
+        case "increment":
+            return payload["number"] + 1
         case "fail":
             raise RuntimeError(payload["message"])
         case "retry":

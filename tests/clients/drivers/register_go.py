@@ -1,6 +1,8 @@
 """Registers the Go library."""
 
+import re
 import shutil
+import subprocess
 from pathlib import Path
 
 from tests.support.go import go, installed
@@ -16,6 +18,18 @@ MISSING = "" if installed() or shutil.which("micromamba") else "neither Go 1.21 
 
 def drivers(directory):
     go("build", "-o", directory / "driver", ".", cwd=DRIVER)
+    return {"go": ["env", "GORACE=halt_on_error=1", str(directory / "driver")]}
+
+
+def packaged_drivers(directory):
+    module = "example.test/coordd"
+    subprocess.run(["bash", TOP / "deploy/release/go-module.sh", module, directory], timeout=600, check=True)
+    shutil.unpack_archive(next(directory.glob("*.tar.gz")), directory)
+    for source in DRIVER.glob("*.go"):
+        (directory / source.name).write_text(re.sub(r'(\t"|linkname \w+ )coordd', rf"\1{module}", source.read_text()))
+    variables = {"GOPROXY": next(directory.glob("*/proxy")).as_uri(), "GOSUMDB": "off", "GOMODCACHE": str(directory / "modules")}
+    for arguments in ("mod", "init", "driver"), ("get", "-modcacherw", module), ("build", "-o", "driver", "."):
+        go(*arguments, cwd=directory, **variables)
     return {"go": ["env", "GORACE=halt_on_error=1", str(directory / "driver")]}
 
 

@@ -1,5 +1,6 @@
 """Registers the Java library."""
 
+import subprocess
 from pathlib import Path
 
 from tests.support import java
@@ -11,9 +12,18 @@ BATCHES = True
 IMPORTS = "import coordd.*; import java.time.*; import java.util.*; import java.util.concurrent.*;\n"
 
 
+def driver_classes():
+    return java.cached("driver", sorted(Path(__file__).with_name("java").glob("*.java")), java.library())
+
+
 def drivers(_):
-    classes = java.cached("driver", [Path(__file__).with_name("java") / "Driver.java"], java.library())
-    return {"java": java.command("Driver", classes)}
+    return {"java": java.command("Driver", driver_classes())}
+
+
+def packaged_drivers(directory):
+    jar = directory / "coordd.jar"
+    subprocess.run(["jar", "--create", "--file", jar, "-C", java.library(), "coordd"], timeout=600, check=True)
+    return {"java": ["java", *java.QUICK, *java.class_path(jar, driver_classes()), "Driver"]}
 
 
 def examples(directory, sources):

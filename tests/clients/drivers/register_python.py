@@ -1,5 +1,7 @@
 """Registers the blocking and the asyncio form of the Python library."""
 
+import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -15,6 +17,15 @@ PYTHON = ["env", f"PYTHONPATH={LIBRARY}", sys.executable, "-B"]
 
 def drivers(_directory):
     return {f"python-{form}": [*PYTHON, str(Path(__file__).with_name(f"python_{form}.py"))] for form in ("blocking", "asyncio")}
+
+
+def packaged_drivers(directory):
+    source, target = shutil.copytree(LIBRARY, directory / "source"), directory / "site-packages"
+    subprocess.run([sys.executable, "-m", "pip", "--isolated", "install", "--quiet", "--no-index", "--no-build-isolation",
+                    "--no-cache-dir", "--target", target, source], timeout=600, check=True)
+    python = ["env", f"PYTHONPATH={target}", sys.executable, "-B"]
+    return {f"python-{form}": [*python, Path(__file__).with_name(f"python_{form}.py")]
+            for form in ("blocking", "asyncio", "gevent")}
 
 
 def examples(directory, sources):

@@ -66,6 +66,15 @@ def drivers(directory):
     return {"typescript": ["node", shutil.copy(Path(__file__).with_name("typescript.mjs"), project(directory))]}
 
 
+def packaged_drivers(directory):
+    source = shutil.copytree(package(), directory / "source", ignore=shutil.ignore_patterns("node_modules"))
+    (source / "build.mjs").write_text("")  # The library is already compiled.
+    (directory / "package.json").write_text("{}\n")
+    subprocess.run(["npm", "install", "--install-links", "--offline", "--no-audit", "--no-fund", "--no-update-notifier",
+                    "--cache", "cache", "./source"], cwd=directory, timeout=600, check=True)
+    return {"typescript": ["node", shutil.copy(Path(__file__).with_name("typescript.mjs"), directory)]}
+
+
 def examples(directory, sources):
     for number, source in enumerate(sources):
         (directory / f"example{number}.ts").write_text(source)

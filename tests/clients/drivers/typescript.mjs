@@ -1,6 +1,8 @@
 // The conformance driver of the TypeScript library. ../README.md describes the protocol.
 
-import { existsSync, open } from "node:fs";
+import { existsSync, open, readFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { createInterface } from "node:readline";
 import { codec, Coordd, defineTask, Held, Lost, Permanent, Refused, Release, Retry, Unavailable, Unknown } from "coordd";
 
@@ -45,12 +47,26 @@ class Scope {
 
   linger = (grant) => this.granted(grant).then(() => this.finished);
 
+  work({ deferred, linger }, usual) {
+    const later = async () => {
+      await new Promise((resolve) => setTimeout(resolve));
+      emit(this.id, "working");
+      await this.finished;
+    };
+    async function* generator() {
+      yield await later();
+    }
+    const forms = { async: later, wrapped_async: () => later(), generator, wrapped_generator: () => generator() };
+    return forms[deferred] ?? (linger ? this.linger : usual);
+  }
+
   handle = async (task) => {
     const { payload } = task;
     emit(this.id, "task", { task: task.id });
     if (payload.progress) await task.progress(payload.progress);
     if (payload.depth) return JSON.parse("[".repeat(payload.depth) + "]".repeat(payload.depth));
     if (payload.do === "hold") return this.hold(task);
+    if (payload.do === "increment") return payload.number + 1n;
     if (payload.do === "hang") return this.finished;
     if (payload.do === "fail") throw new Error(payload.message);
     if (payload.do === "permanent") throw new Permanent(payload.message);
@@ -87,17 +103,19 @@ const middleware = [{
 const COMMANDS = {
   client: (scope, _, { urls, ...options }) => void clients.set(scope.id, new Coordd(urls, { ...options, middleware })),
   close: (_, c) => c.close(),
-  lock: (scope, c, { name, names, session, ...options }) =>
-    (session ?? c).withLock(names ?? name, { ...options, signal: scope.cancel.signal }, scope.granted),
+  lock: (scope, c, { name, names, session, deferred, linger, ...options }) =>
+    (session ?? c).withLock(names ?? name, { ...options, signal: scope.cancel.signal },
+      scope.work({ deferred, linger }, scope.granted)),
   lock_many: lockMany,
-  lead: (scope, c, { name, linger, ...options }) =>
-    c.lead(name, { ...options, signal: scope.cancel.signal }, linger ? scope.linger : scope.granted),
+  lead: (scope, c, { name, deferred, linger, ...options }) =>
+    c.lead(name, { ...options, signal: scope.cancel.signal }, scope.work({ deferred, linger }, scope.granted)),
   session: (scope, c, options) => c.withSession({ ...options, signal: scope.cancel.signal }, scope.granted),
   member: (scope, c, { group, member, load, health, ...options }) => {
     const samples = { load: load && (() => load), health: health && (() => health) };
     return c.withMember(group, member, { ...options, ...samples, signal: scope.cancel.signal }, scope.granted);
   },
-  work: (scope, c, { queue, ...options }) => c.work(queue, { ...options, signal: scope.cancel.signal }, scope.handle),
+  work: (scope, c, { queue, deferred, ...options }) =>
+    c.work(queue, { ...options, bigints: true, signal: scope.cancel.signal }, scope.work({ deferred }, scope.handle)),
   async watch(scope, c, options) {
     for await (const { revision, reset, events } of c.watch({ ...options, signal: scope.cancel.signal })) {
       emit(scope.id, "batch", { revision, reset, events: events.map(({ type, path }) => ({ type, path })) });
@@ -114,6 +132,16 @@ const COMMANDS = {
     for (let thread = 0; thread < POOL_THREADS; thread++) open(file, () => {});
     emit(scope.id, "occupied");
     return scope.finished;
+  },
+  saturate(scope, _, { file }) {
+    emit(scope.id, "saturated");
+    readFileSync(file);
+  },
+  suspend(_scope, _client, { seconds }) {
+    const [now, uptime] = [Date.now, os.uptime];
+    Date.now = () => now() + seconds * 1000;
+    os.uptime = () => uptime() + seconds;
+    syncBuiltinESMExports();
   },
   serve(scope, c, { tasks, ...options }) {
     for (const { queue } of tasks) servers.set(queue, scope.id);

@@ -37,13 +37,13 @@ type command struct {
 	ID, Client, Target, Fence, Session           int
 	Do, Name, Owner, Prefix, Path, Candidate     string
 	Group, Member, Address, Queue, Key, File     string
-	Operation, Token, CA, Cert, Health           string
+	Operation, Token, CA, Cert, Health, Deferred string
 	TokenFile                                    string `json:"token_file"`
 	IdempotencyKey                               string `json:"idempotency_key"`
 	OnConflict                                   string `json:"on_conflict"`
 	URLs, Names                                  []string
 	Mode                                         coordd.Mode
-	TTL, Timeout                                 seconds
+	TTL, Timeout, Seconds                        seconds
 	MaxHold                                      seconds `json:"max_hold"`
 	Wait, Grace                                  *seconds
 	Limit, Permits, Count, Concurrency, Priority int
@@ -140,6 +140,7 @@ func (c *command) granted(ctx context.Context, g *coordd.Grant) error {
 type payload struct {
 	Do, Message      string
 	Result, Progress any
+	Number           int64
 	Size, Depth      int
 	After, Delay     seconds
 }
@@ -156,6 +157,8 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		return json.RawMessage(strings.Repeat("[", p.Depth) + strings.Repeat("]", p.Depth)), nil
 	case p.Do == "hold":
 		return nil, c.hold(ctx, task.Yield())
+	case p.Do == "increment":
+		return p.Number + 1, nil
 	case p.Do == "hang":
 		<-c.finished.Done()
 	case p.Do == "fail":
@@ -221,6 +224,9 @@ func (c *command) options() (options []coordd.Option) {
 }
 
 func (c *command) useClient(client *coordd.Client) (result any, err error) {
+	if c.Deferred != "" { // The compiler rejects a callback that returns its work instead of an error.
+		return nil, coordd.ErrInvalid
+	}
 	ttl := c.TTL.duration()
 	switch c.Do {
 	case "close":
@@ -245,6 +251,11 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 	case "occupy": // Go has no shared pool of threads.
 		c.emit("occupied", nil)
 		return nil, c.hold(c.ctx, nil)
+	case "saturate":
+		return nil, c.saturate()
+	case "suspend":
+		go suspend(c.Seconds.duration())
+		return nil, nil
 	case "lock_many":
 		return nil, c.lockMany(client)
 	case "lead":

@@ -47,10 +47,9 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -185,7 +184,8 @@ final class Driver {
     }
 
     private Object execute() throws Exception {
-        switch (text("do")) {
+        switch (has("deferred") ? "defer" : text("do")) {
+            case "defer" -> await(defer());
             case "client" -> client = connect();
             case "close" -> client.close();
             case "lock" -> holdAndClose(lock());
@@ -197,7 +197,9 @@ final class Driver {
             case "serve" -> await(client.serve(workOptions(),
                     command.get("tasks").elements().stream().map(this::handler).toArray(NamedTask.Handler[]::new)));
             case "watch" -> await(client.watch(watchOptions(), changes -> emit("batch", fields(Json.of(changes)))));
-            case "occupy" -> occupy();
+            case "occupy" -> Surroundings.fillCommonPool(Path.of(text("file")), () -> emit("occupied", Map.of()));
+            case "saturate" -> Surroundings.fillCommonPool(Path.of(text("file")), () -> emit("saturated", Map.of()));
+            case "suspend" -> Surroundings.suspend(duration("seconds"));
             default -> {
                 return request(options());
             }
@@ -356,16 +358,18 @@ final class Driver {
         locks.forEach(HeldLock::close);
     }
 
-    private void occupy() throws InterruptedException {
-        CountDownLatch blocked = new CountDownLatch(ForkJoinPool.getCommonPoolParallelism());
-        for (long i = blocked.getCount(); i > 0; i--) {
-            ForkJoinPool.commonPool().submit(() -> {
-                blocked.countDown();
-                return Files.readString(Path.of(text("file")));
-            });
+    /** Java has no generators, and a lock takes no callback. */
+    private Running defer() {
+        if (text("do").equals("lock") || text("deferred").endsWith("generator")) {
+            throw new IllegalArgumentException("this does not compile");
         }
-        blocked.await();
-        emit("occupied", Map.of());
+        return text("do").equals("lead") ? client.lead(text("name"), leadOptions(), term -> later())
+                : client.work(text("queue"), Json.class, workOptions(), task -> later());
+    }
+
+    private CompletionStage<Void> later() {
+        CompletableFuture<Void> work = CompletableFuture.runAsync(() -> emit("working", Map.of())).thenCompose(none -> finished);
+        return text("deferred").equals("async") ? work : work.minimalCompletionStage();
     }
 
     private int burst() throws Exception {
@@ -390,6 +394,9 @@ final class Driver {
             case "permanent" -> throw AttemptException.permanent(payload.get("message").as(String.class));
             case "retry" -> throw AttemptException.retry("later", seconds(payload.get("after")));
             case "release" -> throw AttemptException.release(seconds(payload.get("delay")));
+            case "increment" -> {
+                return payload.get("number").as(long.class) + 1;
+            }
             default -> { }
         }
         int depth = payload.get("depth").as(int.class);
