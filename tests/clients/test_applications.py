@@ -22,8 +22,7 @@ def round_trips(t):
         t.c.do("put", key=t.name, value="")
 
 
-@pytest.mark.parametrize("form", ["async", "wrapped_async", "generator", pytest.param(
-    "wrapped_generator", marks=pytest.mark.xfail(run=False, reason="Python and TypeScript do not detect this form"))])
+@pytest.mark.parametrize("form", ["async", "wrapped_async", "generator", "wrapped_generator"])
 @pytest.mark.parametrize("do", ["lock", "lead", "work"])
 def test_deferred_work_is_protected_to_its_end_or_rejected(everyone, do, form):
     @everyone

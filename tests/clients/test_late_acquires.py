@@ -6,12 +6,6 @@ from tests.clients.driver import LONG, eventually
 from tests.clients.relay import HANG, PASS, first, response
 
 
-@pytest.fixture
-def go_and_java(everyone):
-    """The Python and TypeScript libraries still fail the cases that use this fixture."""
-    return lambda body: everyone(lambda t: t.driver.name in ("go", "java") and body(t))
-
-
 def deliver(t, relay, number=0):
     late = relay.matching("/acquire")[number]
     t.cluster["n1"].request(late.method, late.target, late.body, {"Idempotency-Key": late.headers["idempotency-key"]})
@@ -58,8 +52,8 @@ def test_a_grant_just_after_the_rejection_reaches_its_caller(everyone, in_sessio
         assert [each["token"] for each in t.holders()] == [held.token]
 
 
-def test_a_call_that_met_a_conflict_is_not_granted_later(go_and_java):
-    @go_and_java
+def test_a_call_that_met_a_conflict_is_not_granted_later(everyone):
+    @everyone
     def _(t):
         holder = t.c.hold(name=t.name, mode="semaphore", limit=2, ttl=LONG)
         relay = t.relay(first(response(504, "outcome_unknown"), "/acquire"))
@@ -69,8 +63,8 @@ def test_a_call_that_met_a_conflict_is_not_granted_later(go_and_java):
         assert not t.holders(), t.name
 
 
-def test_an_upgrade_that_has_failed_is_not_granted_later(go_and_java):
-    @go_and_java
+def test_an_upgrade_that_has_failed_is_not_granted_later(everyone):
+    @everyone
     def _(t):
         other, relay = t.c.hold(name=t.name, mode="shared", ttl=LONG), t.relay()
         c = t.client([relay.url])
@@ -83,8 +77,8 @@ def test_an_upgrade_that_has_failed_is_not_granted_later(go_and_java):
         assert not t.holders(), t.name
 
 
-def test_an_upgrade_with_an_unknown_outcome_leaves_nothing_in_its_session(go_and_java):
-    @go_and_java
+def test_an_upgrade_with_an_unknown_outcome_leaves_nothing_in_its_session(everyone):
+    @everyone
     def _(t):
         relay = t.relay()
         c = t.client([relay.url])

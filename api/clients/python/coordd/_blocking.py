@@ -290,7 +290,7 @@ class Client(BlockingCalls):
                     on_conflict = None
                     watcher = background.Remote(engine.loop, end_at_stop(term))
                     try:
-                        scopes.completed(term._tenure, run(term))
+                        scopes.completed(term._tenure, scopes.started(run(term)))
                     except Exception as failure:
                         if term._tenure.valid() and not term.lost.is_set():
                             raise

@@ -230,12 +230,13 @@ class Acquisition:
 
 
 def send_acquire(nodes: Nodes, request: Request, patience: float | None, part_of_wait: bool = False) -> Flow[Reply]:
-    """Uses up the request's key before it raises Held, so that a delayed attempt cannot be granted later."""
+    """Uses up the request's key before it reports a conflict, so that a delayed attempt cannot be granted later."""
     while True:
         try:
             return (yield from nodes.send(request, patience, part_of_wait=part_of_wait))
-        except Held:
-            if not request.doubtful_waits or not (yield from _key_was_taken(nodes, request, patience)):
+        except (Held, Refused) as error:
+            unsettled = error.status in (409, 423) and request.doubtful_waits
+            if not unsettled or not (yield from _key_was_taken(nodes, request, patience)):
                 raise
         request.wait = 0
 
@@ -351,15 +352,19 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     yield from renew(nodes, [tenure])
     while True:
         left = max(end - now(), 0)
+        request = Request("lock.acquire", arguments | {"wait": min(left, WAIT_MAX)})
         try:
-            tenure.data = yield from use(nodes, tenure, "lock.acquire", arguments | {"wait": min(left, WAIT_MAX)})
+            tenure.check()
+            with ending(tenure):
+                tenure.data = complete_value((yield from send_acquire(nodes, request, None)))
             break
         except Held:
             if left <= WAIT_MAX:
                 raise
         except BaseException as error:
-            if tenure.session and not isinstance(error, (Lost, Refused, Unavailable)):
-                tenure.on_released(False)  # The lock may have a new token, without which it cannot be released.
+            unsent = isinstance(error, Unavailable) and not request.doubtful_waits
+            if tenure.session and not unsent and not isinstance(error, (Lost, Refused)):
+                tenure.on_released(False)  # After the release, the request could acquire the lock again.
             raise
     tenure.token = tenure.data["token"]
     tenure.publish()

@@ -106,6 +106,13 @@ def require_blocking(function: object) -> None:
         raise TypeError(f"{function!r} is a coroutine function; use a plain function, or coordd.aio.Client")
 
 
+def started(result: T) -> T:
+    """Rejects the generator that a plain function, such as a lambda, has returned in place of doing its work."""
+    if inspect.isasyncgen(result) or inspect.isgenerator(result) and not inspect.isawaitable(result):
+        raise TypeError("the function returned a generator, whose body would not run under the grant")
+    return result
+
+
 def completed(tenure: Tenure, result: Any) -> Any:
     """Runs the coroutine that a plain function, such as a lambda, has returned in place of its result."""
     return asyncio.run(until_lost(tenure, result)) if inspect.isawaitable(result) else result
@@ -128,7 +135,7 @@ def _coroutine(function: Function, hold: AsyncHold) -> Function:
     async def holding(*args: Any, **kwargs: Any) -> Any:
         async with hold() as grant:
             with _step(grant):
-                return await until_lost(grant._tenure, awaited(function(*args, **kwargs)))
+                return await until_lost(grant._tenure, awaited(started(function(*args, **kwargs))))
 
     return holding
 

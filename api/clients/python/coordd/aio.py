@@ -242,7 +242,7 @@ class Client(AsyncCalls):
                                          ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict) as term:
                     on_conflict = None
                     try:
-                        await scopes.awaited(run(term))
+                        await scopes.awaited(scopes.started(run(term)))
                     except Exception:
                         if term._tenure.valid():
                             raise

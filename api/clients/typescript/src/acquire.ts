@@ -28,20 +28,21 @@ export interface Goal {
   onUndo?: (undone: Promise<boolean>) => void;
 }
 
-/** Uses up the request's key before it throws Held, so that a delayed attempt cannot be granted later. */
-async function sendAcquire<T>(keeper: Keeper, request: Request, options: SendOptions): Promise<Reply<T>> {
+/** Uses up the request's key before it reports a conflict, so that a delayed attempt cannot be granted later. */
+export async function sendAcquire<T>(keeper: Keeper, request: Request, options: SendOptions): Promise<Reply<T>> {
   for (; ; request.wait = 0) {
     try {
       return await keeper.nodes.send<T>(request, options);
-    } catch (held) {
-      if (!(held instanceof Held && request.mayHaveRun)) throw held;
+    } catch (rejection) {
+      const conflict = rejection instanceof Held || (rejection instanceof Refused && rejection.status === 409);
+      if (!(conflict && request.mayHaveRun)) throw rejection;
       try {
         await keeper.nodes.send(new Request("txn", {}, { key: request.key, lane: request.lane }), options);
       } catch (error) {
         if (!(error instanceof Refused)) throw error;
         if (error.code === "idempotency_key_reused") continue;
       }
-      throw held;
+      throw rejection;
     }
   }
 }

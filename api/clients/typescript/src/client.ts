@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { acquire, LockRequests, type Goal } from "./acquire.js";
 import type * as api from "./api.js";
 import { Config } from "./config.js";
-import { Held, Lost, Refused, requireCallback, requireComplete, Unavailable, Unknown } from "./errors.js";
+import { Held, Lost, Permanent, Refused, requireCallback, requireComplete, requireStarted, Unavailable, Unknown } from "./errors.js";
 import { FencingHandle, hold, LockHandle, TermHandle } from "./grants.js";
 import { Keeper } from "./keeper.js";
 import { join } from "./member.js";
@@ -173,7 +173,7 @@ export class Coordd implements AsyncDisposable {
     queue: string, options: api.WorkOptions, handler: Work<api.Task<Payload>, unknown>,
   ): Promise<void> {
     requireCallback(options, handler);
-    await runWorker(this.#keeper, [queue], options, handler);
+    await runWorker<Payload>(this.#keeper, [queue], options, (task) => requireStarted(handler(task), Permanent));
   }
 
   /** Is a member of the group while `work` runs, and returns its result. */
@@ -304,7 +304,7 @@ export class Coordd implements AsyncDisposable {
     try {
       await hold(this.#keeper, term, signal, async () => {
         try {
-          await work(term);
+          await requireStarted(work(term));
         } catch (cause) {
           // After a loss or a stop, an error is the usual way for the work to end.
           if (term.tenure.valid() && !(signal?.aborted && causedBy(cause, signal.reason))) throw new WorkFailed("", { cause });

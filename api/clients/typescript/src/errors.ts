@@ -113,6 +113,12 @@ export function requireCallback(options: unknown, callback: unknown): void {
   }
 }
 
+/** Rejects the generator that an ordinary function has returned in place of doing its work. */
+export function requireStarted<T>(result: T, Failure: new (message: string) => Error = TypeError): T {
+  if (!Object.prototype.toString.call(result).endsWith("Generator]")) return result;
+  throw new Failure("the function returned a generator, whose body would not run under the grant");
+}
+
 /** Rejects a truncated response, whose missing fields would look like absent values. */
 export function requireComplete<T>(value: T): T {
   if (!(value as { response_truncated?: boolean } | null)?.response_truncated) return value;

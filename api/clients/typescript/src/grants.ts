@@ -1,8 +1,8 @@
 // The objects through which a caller uses a grant, and the scope of the forms with a callback.
 
-import { WAIT_MAX } from "./acquire.js";
+import { sendAcquire, WAIT_MAX } from "./acquire.js";
 import type { Grant, Lock, Mode, Task, Term } from "./api.js";
-import { Held, Refused, type Lost } from "./errors.js";
+import { Held, Refused, requireStarted, Unknown, type Lost } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { Request, type Fields } from "./request.js";
 import { causedBy, onAbort, type LazyAbort } from "./signals.js";
@@ -28,7 +28,7 @@ export async function hold<H extends Scoped, T>(
   let result: T;
   try {
     handle.check();
-    result = await keeper.scope(() => work(handle));
+    result = await keeper.scope(() => requireStarted(work(handle)));
   } catch (error) {
     const lost = await handle.end();
     throw lost && causedBy(error, lost) ? lost : error;
@@ -101,9 +101,13 @@ export class GrantHandle<Data> implements Grant<Data>, Scoped {
   /** Calls an operation that needs the grant, and throws Lost if the node reports that the grant has ended. */
   protected async use<T>(operation: string, args: Fields, signal?: AbortSignal): Promise<T> {
     this.#tenure.check();
+    const request = new Request(operation, args);
+    const acquires = operation === "lock.acquire";
     try {
-      return (await this.#keeper.nodes.send<T>(new Request(operation, args), { signal })).value;
+      const reply = acquires ? sendAcquire<T>(this.#keeper, request, { signal }) : this.#keeper.nodes.send<T>(request, { signal });
+      return (await reply).value;
     } catch (error) {
+      if (acquires && error instanceof Unknown) this.#tenure.mayReturn = true;
       if (!(error instanceof Refused && ENDED_CODES.includes(error.code))) throw error;
       this.#tenure.lose(error.message, error.code);
       throw this.#tenure.error;

@@ -68,7 +68,7 @@ export class SessionHandle extends ReleasableHandle<unknown> implements api.Sess
     this.#locks.add(lock);
     lock.onRelease = (released) => {
       this.#locks.delete(lock);
-      ended(released);
+      ended(released && !lock.mayReturn);
     };
     if (!this.tenure.valid()) this.#endLocks();
     return new LockHandle(this.keeper, lock);

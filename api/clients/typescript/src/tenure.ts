@@ -89,6 +89,8 @@ export class Tenure {
   onLost: (() => void) | undefined;
   /** Reports whether a release has certainly ended the grant. */
   onRelease: ((released: boolean) => void) | undefined;
+  /** A node may still execute an upgrade, which would acquire the lock again after its release. */
+  mayReturn = false;
   cover: Cover | undefined;
   #error: Lost | undefined;
 
