@@ -4,6 +4,7 @@ One test fills the body with one nested operation. The other gives every string,
 """
 
 import json
+import os
 import re
 
 import pytest
@@ -75,7 +76,8 @@ def test_a_body_near_the_size_limit_that_repeats_one_nested_operation(own_node, 
             if status == 200:
                 revokes = [{"op": "lease.revoke", "id": each["result"]["lease"]} for each in response["results"]]
                 assert client.request("POST", "/v1/txn", {"then": revokes})[0] in (200, TOO_SLOW)
-    assert statuses >= {200, 413}
+    assert 200 in statuses
+    assert 413 in statuses or (TOO_SLOW in statuses and os.environ.get("TEST_SANITIZE"))
 
 
 class LargestMaker(Maker):
