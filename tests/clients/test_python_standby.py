@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import textwrap
 from pathlib import Path
@@ -201,3 +202,74 @@ def test_the_standby_is_no_child_and_holds_no_pipe(start):
     """)
     standby_of(program)
     assert finish(program) == "no children\n"
+
+
+@pytest.mark.timing
+def test_a_fork_without_handlers_does_not_share_the_standby(node, start):
+    """uWSGI forks like this. The parent must neither count the renewals of the child's lock nor keep that lock alive."""
+    program = start("""
+        with coordd.Client() as c, c.lock("before", ttl=600):
+            pass
+        while len(os.listdir("/proc/self/task")) > 1:
+            os.sched_yield()
+        reader, writer = os.pipe()
+        if not ctypes.PyDLL(None).fork():
+            os.read(reader, 1)
+            held = coordd.Client().lock("dead", ttl=TTL).acquire()
+            os._exit(0)
+        with coordd.Client() as c:
+            held = c.lock("ended", ttl=TTL).acquire()
+            os.write(writer, b".")
+            assert os.wait()[1] == 0
+            c.call("lock.break", {"name": "ended"})
+            block()
+            print(bool(loss(held)))
+    """)
+    status = node.request("POST", "/v1/locks/dead/acquire?ttl=1m&wait=8s")[0]
+    assert (status < 300, finish(program)) == (True, "True\n")
+
+
+@pytest.mark.timing
+def test_the_standby_starts_at_the_endpoint_that_works(node, start):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        program = start(f"""
+            with coordd.Client(["127.0.0.1:{silent.getsockname()[1]}"] * 2 + ["127.0.0.1:{node.port}"]) as c:
+                c.call("lock.get", dict(name="third"), timeout=3)
+                with c.lock("third", ttl=TTL):
+                    block()
+        """)
+        assert node.request("POST", "/v1/locks/third/acquire?ttl=1m&wait=4s")[0] == 423
+        assert finish(program) == ""
+
+
+def test_a_standby_that_was_killed_is_replaced(start):
+    program = start("""
+        import time
+        with coordd.Client() as c, c.lock("replaced", ttl=600) as held:
+            while coordd._standby.standby.problem(held._tenure.slot):
+                time.sleep(0.01)
+            print("blocked", flush=True)
+            sys.stdin.read()
+    """)
+    os.kill(killed := standby_of(program), signal.SIGKILL)
+    eventually(lambda: set(standbys(program)) - {killed}, "another standby runs")
+    assert finish(program) == ""
+
+
+@pytest.mark.parametrize("acquire", ["coordd.Client().lock(name, ttl=600).acquire()",
+                                     "await coordd.aio.Client().lock(name, ttl=600).acquire()"], ids=["blocking", "asyncio"])
+def test_an_interrupt_during_the_launch_leaves_no_lock(node, start, acquire):
+    program = start(f"""
+        def interrupt(event, _):
+            if event == "os.posix_spawn":
+                raise KeyboardInterrupt
+        async def main(name):
+            try:
+                {acquire}
+            except KeyboardInterrupt:
+                print("blocked", flush=True)
+                await asyncio.to_thread(sys.stdin.read)
+        sys.addaudithook(interrupt)
+        asyncio.run(main(str(os.getpid())))
+    """)
+    eventually(lambda: not held(node, program.pid), "the lock is released")

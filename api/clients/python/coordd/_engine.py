@@ -5,6 +5,7 @@ renewals and stop signals, which the application must not be able to delay.
 """
 
 import asyncio
+import functools
 import math
 import weakref
 from collections import deque
@@ -34,6 +35,10 @@ def _hurry(tenures: list[Tenure]) -> AbstractContextManager[None]:
     return switching.fast() if any(tenure.lag for tenure in tenures) else nullcontext()
 
 
+def _publish_position(slot: Slot, settings: Json, position: int) -> None:
+    standby.update(slot, (settings, position), math.inf)
+
+
 class Engine:
     """`keep`, `drop`, `later` and `end_scope` may be called from any thread, and everything else only on the loop."""
 
@@ -61,15 +66,24 @@ class Engine:
         self.tenures.add(tenure)
         if not self.nodes.config.standby or Nodes.redirect:
             tenure.no_standby = "the standby is turned off"
-        elif self._settings_reference or self._publish_settings():
+        elif self._settings_reference or self._publish_settings(tenure):
             tenure.enlist(self._settings_reference)
         if self.closed:
             self._lose_all("the client was closed")
         elif tenure.renew_at < self._next_tick or tenure.limit < self._next_tick:
             self.renewal_loop.call_soon_threadsafe(self._tick)
 
-    def _publish_settings(self) -> bool:
-        if slot := standby.add(self.nodes.config.for_standby(), math.inf):
+    def _publish_settings(self, first: Tenure) -> bool:
+        settings = self.nodes.config.for_standby()
+        try:
+            slot = standby.add((settings, self.nodes.position), math.inf)
+        except BaseException:  # Ctrl-C has interrupted the launch, so the caller never receives the grant.
+            self.drop(first)
+            first.lose("its acquisition was interrupted")
+            self.later(flows.release(self.nodes, first))
+            raise
+        if slot:
+            self.nodes.on_move = functools.partial(_publish_position, slot, settings)
             self._settings_reference = standby.reference(slot)
             self._settings.append(slot)
         return slot is not None
@@ -139,6 +153,8 @@ class Engine:
             self._spawn(self._reserving, self._reserve(tenures))
         times = [self._next_event(each, time) if each.renew_at > time else min(each.stop_at, each.limit) for each in tenures]
         self._tick_by(min([time + TICK_LIMIT, *times]))
+        if self._settings:
+            standby.revive()
 
     def _next_event(self, tenure: Tenure, time: float) -> float:
         pause = min(len(self.tenures) * TICK_PAUSE, tenure.ttl / 50)

@@ -8,7 +8,7 @@ import json
 import math
 import random
 import ssl
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
@@ -166,6 +166,7 @@ class Nodes:
         self._names = [host for host in self._hosts if not host.endpoint.address]
         self._place = self._hosts[0], config.endpoints[0]
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.
+        self.on_move: Callable[[int], object] | None = None  # It receives the new position.
         self.closings = 0
         self.waits: set[Request] = set()
         self.lock_calls: set[object] = set()
@@ -177,6 +178,14 @@ class Nodes:
     def current(self) -> Endpoint:
         host, node = self._place
         return Nodes.redirect or (node if node in host.nodes else host.nodes[0])
+
+    @property
+    def position(self) -> int:
+        """The index of the current endpoint in the configuration."""
+        return self._hosts.index(self._place[0])
+
+    def move_to(self, position: int) -> None:
+        self._place = self._hosts[position], self._hosts[position].nodes[0]
 
     @property
     def count(self) -> int:
@@ -204,6 +213,8 @@ class Nodes:
             for position, (_, node) in enumerate(places):
                 if node is endpoint:
                     self._place = places[(position + 1) % len(places)]
+            if self.on_move:
+                self.on_move(self.position)
 
     def backoff(self, failures: int) -> float:
         """The pause is short until every node has been tried, and then grows to at most one second."""

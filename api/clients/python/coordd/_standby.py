@@ -8,12 +8,13 @@ from collections import defaultdict
 from contextlib import suppress
 from typing import Any
 
-from ._standby_launch import launch
+from ._standby_launch import launch, relaunch
 from ._standby_table import CELL, CELLS, PROBLEM, PULSE, USED, Table
 from ._threads import original
 from ._time import now
 
 SILENCE_LIMIT = 1.0
+RESTART_PAUSE = 60.0
 MARSHAL_VERSION = 2  # It has no back references, so the size of a record depends only on its values.
 SPARE_BYTES = 80  # For the checksum, and for the longer token or the heartbeat values that an update may add.
 Slot = int  # The serial number of a slot.
@@ -38,6 +39,8 @@ class _Standby:
         self._live: dict[Slot, Place] = {}
         self._free: dict[int, list[Place]] = defaultdict(list)  # By the number of cells.
         self._used = PROBLEM + 1
+        self._restart_at = 0.0
+        self._process = os.getpid()  # A fork by C code runs no hooks, and its child must not use the parent's slots.
 
     def after_fork(self) -> None:
         if self._file:
@@ -57,6 +60,16 @@ class _Standby:
                 self._failure = f"the standby could not start: {error}"
         return self._file is not None
 
+    def revive(self) -> None:
+        """Replaces a standby that has run and then ended, for example because it was killed."""
+        if not self._file or self._process != os.getpid():
+            return
+        if 0 < self._table.numbers[PULSE] < now() - SILENCE_LIMIT and now() >= self._restart_at:
+            self._restart_at = now() + RESTART_PAUSE
+            with suppress(Exception):  # `problem` still reports that the standby has ended.
+                if os.path.samestat(os.fstat(self._file[0]), self._file[1]) and not relaunch(self._file[0]):
+                    self._restart_at = 0.0
+
     def _allocate(self, cells: int) -> Place | None:
         with self._guard:
             if not (self._file or self._start()):
@@ -70,6 +83,8 @@ class _Standby:
 
     def add(self, record: Any, overdue_at: float, cells: int = 1) -> Slot | None:
         """Every grant passes through here, so the common case takes no lock."""
+        if self._process != os.getpid():
+            self.after_fork()
         slot = next(self._serials)
         body = _encode(slot, cells, record)
         while len(body) > cells * CELL - SPARE_BYTES:
@@ -93,7 +108,7 @@ class _Standby:
         with self._guard:
             if place := self._live.get(slot):
                 body = _encode(slot, place[1], record)
-                if slot in self._live:  # A signal handler may have removed it.
+                if slot in self._live and self._process == os.getpid():  # A signal handler may have removed it.
                     self._table.put_record(place[0], body, overdue_at)
 
     def remove(self, slot: Slot | None) -> None:
@@ -106,7 +121,7 @@ class _Standby:
 
     def report(self, slot: Slot) -> Any:
         report = self._table.report(place[0]) if (place := self._live.get(slot)) else None
-        return report[1] if report and report[0] == slot else None
+        return report[1] if report and report[0] == slot and self._process == os.getpid() else None
 
     def problem(self, slot: Slot | None) -> str:
         """Explains why the standby could not renew a grant, or returns nothing if it was at work."""

@@ -5,7 +5,7 @@ import re
 import sys
 from contextlib import ExitStack, suppress
 
-from ._standby_table import SIZE, Table
+from ._standby_table import APPLICATION_BYTE, SIZE, STANDBY_BYTE, Table
 from ._threads import original
 
 SHELL = "/bin/sh"
@@ -52,7 +52,20 @@ def launch() -> tuple[Table, int]:
         os.ftruncate(descriptor, SIZE)
         table = Table(descriptor)
         undo.callback(table.close)
-        fcntl.lockf(descriptor, fcntl.LOCK_EX)  # This lock ends with exit or exec. Unlike a pipe, it is not inherited by a fork.
+        # This lock ends with exit or exec. Unlike a pipe, it is not inherited by a fork.
+        fcntl.lockf(descriptor, fcntl.LOCK_EX, 1, APPLICATION_BYTE)
         _spawn(descriptor)
         undo.pop_all()
     return table, descriptor
+
+
+def relaunch(descriptor: int) -> bool:
+    """Starts a new standby for an existing table. Returns False if the previous one is still alive."""
+    import fcntl
+    try:
+        fcntl.lockf(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, STANDBY_BYTE)
+    except (BlockingIOError, PermissionError):
+        return False
+    fcntl.lockf(descriptor, fcntl.LOCK_UN, 1, STANDBY_BYTE)
+    _spawn(descriptor)
+    return True

@@ -6,7 +6,7 @@ import signal
 import time
 from contextlib import suppress
 
-from ._standby_table import PROBLEM, PULSE, Table
+from ._standby_table import APPLICATION_BYTE, PROBLEM, PULSE, STANDBY_BYTE, Table
 from ._time import now
 
 DESCRIPTOR = 3
@@ -28,7 +28,7 @@ class Application:
         if now() - self._checked > STATUS_AGE:
             self._checked = self._table.numbers[PULSE] = now()
             with suppress(BlockingIOError, PermissionError):
-                fcntl.lockf(DESCRIPTOR, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                fcntl.lockf(DESCRIPTOR, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, APPLICATION_BYTE)
                 os._exit(0)
             status = os.pread(self._status, 1024, 0)
             if b"\nUid:\t%d\t" % os.getuid() not in status:  # The standby must not keep privileges that the application drops.
@@ -46,6 +46,8 @@ def main(process: str) -> None:
     os.setsid()
     os.chdir("/")
     table = Table(DESCRIPTOR)
+    fcntl.lockf(DESCRIPTOR, fcntl.LOCK_EX, 1, STANDBY_BYTE)  # The reports must have only one writer.
+    table.put_report(PROBLEM, 1, "")
     try:
         application = Application(process, table)
         while not (application.running() and table.overdue(now() + IMPORT_LEAD)):

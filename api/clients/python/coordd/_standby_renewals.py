@@ -65,9 +65,12 @@ class Renewals:
     def _take_over(self, slot: int, record: Any, arrivals: dict[Engine, list[Copy]]) -> None:
         copy = Copy(self._table, slot, record, self._running)
         client = divmod(copy.settings, CELLS)
-        if copy.valid() and (settings := self._settings(*client)):
+        if copy.valid() and (published := self._settings(*client)):
+            settings, position = published
             if client not in self._engines:
                 self._engines[client] = Engine(Nodes(Config(**settings)), asyncio.get_running_loop())
+            if not self._engines[client].tenures:  # While the engine is renewing, it knows better which node works.
+                self._engines[client].nodes.move_to(position)
             self._copies[slot] = copy, self._engines[client]
             arrivals.setdefault(self._engines[client], []).append(copy)
 

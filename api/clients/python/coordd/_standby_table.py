@@ -15,6 +15,7 @@ _REPORTS = _RECORDS + CELL * CELLS, _RECORDS + 2 * CELL * CELLS  # While one cop
 SIZE = _RECORDS + 3 * CELL * CELLS  # Only the pages in use take up memory.
 USED, PULSE = CELLS, CELLS + 1
 PROBLEM = 0  # The slot whose report is the standby's latest error.
+APPLICATION_BYTE, STANDBY_BYTE = 0, 1  # Each process locks its byte of the file for as long as it lives.
 _HEAD = struct.Struct("II")
 
 
