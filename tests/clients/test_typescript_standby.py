@@ -65,7 +65,8 @@ def expect_success(*processes: subprocess.Popen[str]) -> None:
 
 
 def test_a_blocked_program_keeps_its_grants_and_learns_what_happened(start: Start) -> None:
-    expect_success(*(start(SCRIPT, name) for name in ("allKinds", "lateResponse", "unsentResult", "lossAndYield")))
+    names = "allKinds", "lateResponse", "unsentResult", "lossAndYield", "boundedReports"
+    expect_success(*(start(SCRIPT, name) for name in names))
 
 
 def test_grants_that_must_end_do_and_the_loss_reports_why(start: Start, node: Node, tmp_path: Path) -> None:

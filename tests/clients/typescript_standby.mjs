@@ -60,6 +60,21 @@ const programs = {
     });
   },
 
+  async boundedReports() {
+    await c.withLock(name, { ttl }, (held) => {
+      const { cover } = held.tenure;
+      const receive = cover.receive.bind(cover);
+      let renewals = 0;
+      cover.receive = (report) => {
+        if ("sent" in report) renewals++;
+        receive(report);
+      };
+      block();
+      held.check();
+      assert.equal(renewals, 1);
+    });
+  },
+
   async unsentResult() {
     const id = await c.enqueue(name);
     await workOnce(async () => void nextIteration().then(() => block()));

@@ -4,7 +4,7 @@
 import type { Connections } from "./connection.js";
 import type { Nodes } from "./nodes.js";
 import type { Cover, Tenure } from "./tenure.js";
-import { describeGrant, type Report } from "./standby_protocol.js";
+import { describeGrant, type Renewed, type Report } from "./standby_protocol.js";
 import type { Slot } from "./standby_slot.js";
 import { standbyThread, type StandbyThread } from "./standby_thread.js";
 
@@ -17,6 +17,7 @@ let lastId = 0;
 class ListedGrant implements Cover {
   overdueAt = Infinity;
   #slot: Slot | undefined;
+  #renewed: Renewed | undefined;
 
   constructor(private readonly thread: StandbyThread, private readonly tenure: Tenure, client: number) {
     if (thread.failure) return;
@@ -42,13 +43,22 @@ class ListedGrant implements Cover {
 
   collect(): void {
     this.thread.collect();
+    if (!this.#renewed) return;
+    const { repeated, response: { expires_in_ms } } = this.#renewed;
+    const sent = Number(Atomics.load(repeated, 0));
+    if (sent > this.tenure.renewedAt) this.tenure.renewedByStandby(sent, { expires_in_ms });
   }
 
   receive(report: Report): void {
     const { tenure } = this;
-    if ("sent" in report) tenure.renewedByStandby(report.sent, report.response);
-    else if ("failed" in report) tenure.lastError = report.failed;
-    else if (!tenure.changes) tenure.lose(report.lost, report.code);
+    if ("sent" in report) {
+      this.#renewed = report;
+      tenure.renewedByStandby(report.sent, report.response);
+    } else if ("failed" in report) {
+      tenure.lastError = report.failed;
+    } else if (!tenure.changes) {
+      tenure.lose(report.lost, report.code);
+    }
   }
 
   end(): void {

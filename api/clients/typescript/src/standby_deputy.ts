@@ -7,6 +7,7 @@ import type { Slot } from "./standby_slot.js";
 /** Reports the outcome of each renewal. It ends when the application's thread has renewed or withdrawn the grant. */
 export class Deputy extends Tenure {
   readonly #overdueAt: number;
+  #reported: { news: string; lifetime: number; repeated: BigInt64Array } | undefined;
 
   constructor(copy: Tenure, private readonly slot: Slot, readonly id: number, private readonly report: (report: Report) => void) {
     super(copy.kind, copy.name, copy.args, copy.data, 0);
@@ -27,8 +28,16 @@ export class Deputy extends Tenure {
     return !this.superseded && super.valid();
   }
 
+  /** A renewal without news sends no message, because unread messages would accumulate while the application hangs. */
   override renewed(sent: number, response: Renewal): void {
-    this.report({ id: this.id, sent, response });
+    const news = JSON.stringify(this.kind === "member" ? response : [response.yield, response.cancel_requested]);
+    if (this.#reported?.news === news && response.expires_in_ms >= this.#reported.lifetime) {
+      Atomics.store(this.#reported.repeated, 0, BigInt(Math.floor(sent)));
+    } else {
+      const repeated = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
+      this.#reported = { news, lifetime: response.expires_in_ms, repeated };
+      this.report({ id: this.id, sent, response, repeated });
+    }
     super.renewed(sent, response);
   }
 

@@ -14,8 +14,15 @@ export interface Startup {
 /** A client without a route has been closed, or has no grants left. */
 export type Command = { page: Page } | { scanAt: number } | { client: number; route?: Route };
 
+export interface Renewed {
+  sent: number;
+  response: Renewal;
+  /** Shared memory with the time at which the latest renewal with an equivalent response was sent, or 0. */
+  repeated: BigInt64Array;
+}
+
 /** The outcome of one renewal. Reports travel in arrays, and the thread sends an empty array when it has started. */
-export type Report = { id: number } & ({ sent: number; response: Renewal } | { lost: string; code: string } | { failed: string });
+export type Report = { id: number } & (Renewed | { lost: string; code: string } | { failed: string });
 
 /** Returns the text of a slot, with one field in each line. The server accepts no control characters in names. */
 export function describeGrant(client: number, { kind, ownsLease, data, args, name, names }: Tenure): string {
