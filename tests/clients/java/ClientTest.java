@@ -252,10 +252,16 @@ class ClientTest {
     }
 
     @Test
+    void aLeaderMayBeACallOfAVoidMethod() throws Exception {
+        client.lead("void", LeadOptions.defaults().ttl(LONG), term -> term.check()).await();
+        client.lead("void", LeadOptions.defaults().ttl(LONG), Term::check).await();
+    }
+
+    @Test
     void aStopAsksTheFutureOfALeaderToYieldAndOnlyALossCancelsIt() throws Exception {
         CompletableFuture<Term> elected = new CompletableFuture<>();
         CompletableFuture<Void> work = new CompletableFuture<>();
-        Running candidate = client.lead("deferred", LeadOptions.defaults().ttl(LONG), term -> {
+        Running candidate = client.leadAsync("deferred", LeadOptions.defaults().ttl(LONG), term -> {
             elected.complete(term);
             return work;
         });

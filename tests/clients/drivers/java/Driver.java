@@ -363,7 +363,7 @@ final class Driver {
         if (text("do").equals("lock") || text("deferred").endsWith("generator")) {
             throw new IllegalArgumentException("this does not compile");
         }
-        return text("do").equals("lead") ? client.lead(text("name"), leadOptions(), term -> later())
+        return text("do").equals("lead") ? client.leadAsync(text("name"), leadOptions(), term -> later())
                 : client.work(text("queue"), Json.class, workOptions(), task -> later());
     }
 

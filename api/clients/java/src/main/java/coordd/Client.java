@@ -115,22 +115,20 @@ public final class Client implements AutoCloseable {
      *
      * <p>The candidate campaigns again after a lost term, when the work returns after a request to yield, and while the cluster
      * is unreachable. Otherwise it resigns and ends with the work.
+     *
+     * <p>The term ends when the function returns, so use {@link #leadAsync} for work that returns a future.
      */
-    @SuppressWarnings("overloads")
     public Running lead(String name, LeadOptions options, Callback<Term> work) {
         Candidate candidate = new Candidate(keeper, name, options);
         return new Running(transport, "the candidate of " + name, stop -> candidate.lead(stop, work));
     }
 
     /**
-     * Like {@link #lead(String, LeadOptions, Callback)}, but if the work returns a future, the term lasts until that completes.
-     * Stopping the candidate then asks the work to yield, and a loss cancels the future.
-     * A lambda that only calls a void method needs braces.
+     * Like {@link #lead}, but the term lasts until the future that the work returns has completed.
+     * Stopping the candidate asks the work to yield, and a loss cancels the future.
      */
-    @SuppressWarnings("overloads")
-    public Running lead(String name, LeadOptions options, LeaderFunction work) {
-        Callback<Term> blocking = work;
-        return lead(name, options, blocking);
+    public Running leadAsync(String name, LeadOptions options, LeaderFunction work) {
+        return lead(name, options, term -> Deferred.await(work.apply(term), term));
     }
 
     /** Joins a group, and sends heartbeats until the member is closed. */
