@@ -108,7 +108,11 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 	alarms := &e.client.alarms
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
-	defer alarms.cancel(alarms.after(wait+limit, cancel))
+	transport, timeOut := e.transport, cancel
+	if urgent {
+		transport, timeOut = e.reserved, afterSchedulerRounds(cancel)
+	}
+	defer alarms.cancel(alarms.after(wait+limit, timeOut))
 	if wait > 0 {
 		defer e.client.pools.countWait(request)()
 	}
@@ -122,10 +126,6 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 	}
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	transport := e.transport
-	if urgent {
-		transport = e.reserved
-	}
 	response, err := transport.RoundTrip(request.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if urgent && !connected.Load() && errors.Is(err, syscall.EMFILE) { // An ordinary connection may be idle.
 		return e.exchange(ctx, request, wait, limit, false)
