@@ -64,6 +64,7 @@ type Grant struct {
 
 	releaseOnce sync.Once
 	releaseErr  error
+	changing    sync.RWMutex // Upgrades and downgrades share it. The release waits for them, because they replace the token.
 
 	// The client's mutex guards the remaining fields.
 	token                                 int64
@@ -176,10 +177,12 @@ func (g *Grant) Release() error {
 // sendRelease returns a *LostError if the response proves that the grant had ended before the release.
 func (g *Grant) sendRelease(ctx context.Context) error {
 	c := g.client
+	g.changing.Lock()
 	c.mu.Lock()
 	left, ttl, arguments := g.expiresAt-now(), g.ttl, g.identityLocked(g.Name)
 	changes := g.doubtfulChanges
 	c.mu.Unlock()
+	g.changing.Unlock()
 	confirmed := false
 	if g.session != nil {
 		defer func() { g.session.afterRelease(g.Name, arguments, confirmed, changes...) }()

@@ -137,6 +137,8 @@ func (g *Grant) changeMode(ctx context.Context, mode Mode, permits int, wait tim
 	if err := g.renew(ctx, g.client.config.Timeout); err != nil {
 		return err
 	}
+	g.changing.RLock()
+	defer g.changing.RUnlock()
 	for {
 		left := max(end-now(), 0)
 		arguments["wait"] = min(left, longestWait)
@@ -166,11 +168,15 @@ func (g *Grant) sendChange(ctx context.Context, r *request) (reply, error) {
 	c := g.client
 	ctx, unbind := c.bind(ctx)
 	defer unbind()
+	defer context.AfterFunc(g.ctx, unbind)()
 	response, err := c.sendAcquire(ctx, r, c.config.Timeout)
 	if err != nil && r.doubtful() && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRefused) {
 		c.mu.Lock()
 		g.doubtfulChanges = append(g.doubtfulChanges, r)
 		c.mu.Unlock()
+	}
+	if errors.Is(err, context.Canceled) {
+		err = either(g.Check(), err)
 	}
 	return response, g.loseIfEnded(err)
 }

@@ -2,6 +2,10 @@ package coordd_test
 
 import (
 	"context"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,4 +62,32 @@ func TestASessionSurvivesALockThatIsCancelledAsItIsGranted(t *testing.T) {
 		cancel()
 		expect(t, s.WithLock(background, "a", coordd.LockOptions{}, work))
 	}
+}
+
+func TestAReleaseDuringAnUpgradeLeavesNothingInTheSession(t *testing.T) {
+	node := coorddtest.Start(t)
+	target, err := url.Parse(node.URL)
+	expect(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	var upgrading atomic.Pointer[coordd.Grant]
+	c, err := coordd.New(fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/acquire") {
+			if held := upgrading.Swap(nil); held != nil {
+				_ = held.Release() // The release overtakes the upgrade.
+			}
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	expect(t, err)
+	defer c.Close()
+	s, err := c.Session(background, coordd.SessionOptions{TTL: time.Hour})
+	expect(t, err)
+	held, err := s.Lock(background, "a", coordd.LockOptions{Mode: coordd.Shared})
+	expect(t, err)
+	upgrading.Store(held)
+	expect(t, held.Upgrade(background, coordd.UpgradeOptions{}), coordd.ErrLost)
+	_, err = node.Client.Lock(background, "a", coordd.LockOptions{Wait: time.Minute})
+	expect(t, err)
+	expect(t, s.Check())
 }
