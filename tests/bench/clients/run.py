@@ -41,7 +41,10 @@ def build(directory, libraries=TOP / "api" / "clients"):
     package = shutil.copytree(libraries / "typescript", directory / "node_modules" / "coordd",
                               ignore=shutil.ignore_patterns("node_modules", "dist"))
     (package / "node_modules").symlink_to(register_typescript.compiler())
-    register_typescript.tsc(package)
+    if (package / "build.mjs").exists():
+        subprocess.run(["node", "build.mjs"], cwd=package, check=True)
+    else:  # Release 0.5 has no build script.
+        register_typescript.tsc(package)
     python = ["env", f"PYTHONPATH={libraries}/python", sys.executable, "-B"]
     forms = {"Python, blocking": [*python, HERE / "client_blocking.py"],
              "Python, asyncio": [*python, HERE / "client_asyncio.py"],
