@@ -338,7 +338,10 @@ class Trial(contextlib.ExitStack):
         def create(count):
             return self.request("txn", operation, then=[{"op": operation} | item for item in items[:count]])
 
-        return self.at_the_limit(create, min(len(items), limit("TXN_LIST_MAX")), manner, may_exceed=True)
+        count = min(len(items), limit("TXN_LIST_MAX"))
+        while count > 1 and len(create(count).body) > BODY_MAX:
+            count = count * 9 // 10
+        return self.at_the_limit(create, count, manner, may_exceed=True)
 
     def read(self, operation, /, manner="", **arguments):
         """Measures a read alone, as a burst, and many times in one transaction. Returns its result."""
