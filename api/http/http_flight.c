@@ -206,8 +206,11 @@ static bool read_once(struct connection *connection)
 static void on_read(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
-    bool all = http_of(connection)->guest && dispatcher_has_barrier(&connection->loop->dispatcher);
+    bool barrier = dispatcher_has_barrier(&connection->loop->dispatcher);
+    bool all = barrier && http_of(connection)->guest;
     (void)error;
+    if (!barrier && socket->input->size > CAPACITY_SMALL_BYTES && !connection_may_read_bulk(connection))
+        return;
     for (size_t taken = 0; read_once(connection) && all && taken < HTTP_ENTITY_MAX;)
         taken += socket->bytes_read;
 }

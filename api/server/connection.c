@@ -1,6 +1,7 @@
 /* What every connection has, whichever front end serves it: an address, bytes in flight, a timeout and an end. */
 #include "api/server/server_internal.h"
 
+#include "api/call/boottime.h"
 #include <errno.h>
 #include <netdb.h>
 #include <sys/ioctl.h>
@@ -45,6 +46,11 @@ size_t connection_unread_bytes(const struct connection *connection)
     return ioctl(h2o_socket_get_fd(connection->socket), FIONREAD, &size) == 0 ? (size_t)size : 0;
 }
 
+bool connection_may_read_bulk(struct connection *connection)
+{
+    return bulk_reads_admit(&connection->loop->bulk_reads, &connection->bulk_round, boottime_ms());
+}
+
 void connection_set_bytes(struct connection *connection, size_t bytes)
 {
     struct loop *loop = connection->loop;
@@ -75,8 +81,10 @@ static void on_linger_read(h2o_socket_t *socket, const char *error)
     enum { READS_PER_PASS = 64 };
     char discarded[64 * 1024];
     (void)error;
+    if (!connection_may_read_bulk(socket->on_close.data)) return;
     for (int i = 0; i < READS_PER_PASS; i++) {
-        ssize_t got = recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT);
+        /* With MSG_TRUNC, TCP drops the bytes without copying them. */
+        ssize_t got = recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT | MSG_TRUNC);
         if (got > 0) continue;
         if (got == 0 || (errno != EAGAIN && errno != EINTR)) end_lingering(socket->on_close.data);
         return;

@@ -9,6 +9,7 @@
 #include "api/api.h"
 #include "api/call/call.h"
 #include "api/metrics/stats.h"
+#include "api/server/bulk_reads.h"
 #include "api/server/h2o_private.h"
 
 #include <sys/un.h>
@@ -70,6 +71,7 @@ struct loop {
     struct heap timeouts;            /* the read, write and linger timeouts of the connections */
     struct connection_chain writers; /* byte sockets that may have output */
     struct buffer scratch;           /* the output that is being built */
+    struct bulk_reads bulk_reads;
 
     struct heap handshakes;       /* TLS handshakes that are ready for their next step */
     uint64_t handshakes_ns;       /* No handshake step runs before this time... */
@@ -109,6 +111,7 @@ struct connection {
     size_t bytes;                    /* the request and the response, as reported to capacity_resize */
     uint64_t since_ms, until_ms;     /* the start and the end of the current timeout */
     struct timer timeout;            /* fires at until_ms or earlier */
+    uint64_t bulk_round;             /* the next round of loop->bulk_reads in which it may read */
     h2o_socket_cb after_linger;      /* Set during connection_linger. */
     uint64_t certificate_ends_ms;    /* when the client's certificate expires, in Unix time */
     struct timer certificate_check;
@@ -176,6 +179,8 @@ struct slice connection_address(const struct client_connection *client, struct a
 /* Works like read(). If a TLS record does not fit into `space`, secure_has_more is true afterwards. */
 ssize_t connection_read(const struct connection *connection, void *space, size_t size);
 size_t connection_unread_bytes(const struct connection *connection);
+/* Returns false if the rest of a large request must wait for a later pass (bulk_reads.h). */
+bool connection_may_read_bulk(struct connection *connection);
 /* Writes a short message directly to the socket. h2o must have no write in flight. */
 void connection_write(const struct connection *connection, struct slice bytes);
 /* Replaces the number of bytes that the connection has in flight. */

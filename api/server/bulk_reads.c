@@ -1,0 +1,21 @@
+/* See bulk_reads.h. */
+#include "api/server/bulk_reads.h"
+
+bool bulk_reads_admit(struct bulk_reads *reads, uint64_t *next_round, uint64_t now_ms)
+{
+    /* A new connection joins the next round, because a stream of them would keep this one from ending. */
+    if (!*next_round) *next_round = reads->round + 1;
+    if (*next_round > reads->round) return false;
+    if (!reads->until_ms) reads->until_ms = now_ms + BULK_READS_MS;
+    if (now_ms >= reads->until_ms) {
+        reads->unfinished = true;
+        return false;
+    }
+    *next_round = reads->round + 1;
+    return true;
+}
+
+void bulk_reads_end_pass(struct bulk_reads *reads)
+{
+    *reads = (struct bulk_reads){.round = reads->round + !reads->unfinished};
+}
