@@ -3,10 +3,16 @@
 
 #include "api/call/release.h"
 #include "base/memory_share.h"
+#include "base/min_max.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
 
-enum { LANES = 2 };
+enum {
+    LANES = 2,
+    SLOW_MS = 200,   /* A heavy command that is in flight for longer can make its lane rest. */
+    REST_FACTOR = 8, /* The longest rest, as a multiple of the time that applying the command took. */
+    REST_MS_MAX = 1000
+};
 
 static struct admission_lane *lane_of(struct node *node, const struct ticket *ticket)
 {
@@ -18,14 +24,15 @@ static struct ticket *ticket_of(struct fair_item *item)
     return item ? CONTAINER_OF(item, struct ticket, item) : NULL;
 }
 
-static bool is_open(const struct admission_lane *lane)
+static bool is_open(const struct node *node, const struct admission_lane *lane)
 {
-    return lane->in_flight_us < ADMISSION_WINDOW_US;
+    return lane->in_flight_us < ADMISSION_WINDOW_US && node->now_ms >= lane->rests_until_ms;
 }
 
 /* The estimate is computed again, because the commands before this one may have been measured meanwhile. */
 static void admit(struct node *node, struct ticket *ticket)
 {
+    ticket->since_ms = node->now_ms;
     ticket->charged_us = costs_estimate_us(node, &ticket->class);
     lane_of(node, ticket)->in_flight_us += ticket->charged_us;
 }
@@ -45,7 +52,7 @@ bool admission_request(struct node *node, struct ticket *ticket, const struct ca
         .since_ms = node->now_ms};
     struct admission_lane *lane = lane_of(node, ticket);
     ticket->item.cost_us = costs_estimate_us(node, &ticket->class);
-    if (!lane->waiting.count && is_open(lane)) {
+    if (!lane->waiting.count && is_open(node, lane)) {
         admit(node, ticket);
         return true;
     }
@@ -72,7 +79,7 @@ bool admission_has_next(const struct node *node)
 {
     const struct admission_lane *lanes = node->request.admission.lanes;
     for (size_t i = 0; i < LANES; i++)
-        if (lanes[i].waiting.count && is_open(&lanes[i])) return true;
+        if (lanes[i].waiting.count && is_open(node, &lanes[i])) return true;
     return false;
 }
 
@@ -80,7 +87,7 @@ struct ticket *admission_next(struct node *node)
 {
     for (size_t i = 0; i < LANES; i++) {
         struct admission_lane *lane = &node->request.admission.lanes[i];
-        if (!lane->waiting.count || !is_open(lane)) continue;
+        if (!lane->waiting.count || !is_open(node, lane)) continue;
         struct ticket *ticket = stop_waiting(node, ticket_of(fair_take(&lane->waiting)));
         admit(node, ticket);
         return ticket;
@@ -88,9 +95,15 @@ struct ticket *admission_next(struct node *node)
     return NULL;
 }
 
+static uint64_t overdue_ms(const struct admission *admission)
+{
+    const struct ticket *oldest = admission->rejectable.first;
+    return oldest ? oldest->since_ms + ADMISSION_WAIT_MS : UINT64_MAX;
+}
+
 struct ticket *admission_excess(const struct node *node)
 {
-    if (node->now_ms >= admission_next_ms(node)) return node->request.admission.rejectable.first;
+    if (node->now_ms >= overdue_ms(&node->request.admission)) return node->request.admission.rejectable.first;
     for (size_t i = 0; i < LANES; i++) {
         const struct admission_lane *lane = &node->request.admission.lanes[i];
         struct fair_item *victim = fair_victim(&lane->waiting);
@@ -110,10 +123,23 @@ struct ticket *admission_take_any(struct node *node)
     return NULL;
 }
 
+/* A lane always admits one command, however slow the machine is. If the next one always followed at once,
+ * every turn would be long, and a renewal needs several turns. REST_FACTOR keeps the rest short if the
+ * command has only waited for a slow disk or network. */
+static void rest_if_slow(struct node *node, const struct ticket *ticket, uint64_t took_ms)
+{
+    struct admission_lane *lane = lane_of(node, ticket);
+    uint64_t ended_ms = node->now_ms + took_ms, flight_ms = ended_ms - ticket->since_ms;
+    if (!ticket->class.heavy || !lane->waiting.count || flight_ms <= SLOW_MS) return;
+    uint64_t rest_ms = lesser(flight_ms - SLOW_MS, lesser(REST_FACTOR * took_ms, REST_MS_MAX));
+    lane->rests_until_ms = larger(lane->rests_until_ms, ended_ms + rest_ms);
+}
+
 void admission_measured(struct node *node, const struct ticket *ticket, uint64_t took_us)
 {
     costs_measured(node, &ticket->class, took_us);
     fair_measured(&lane_of(node, ticket)->waiting, &ticket->item, took_us);
+    rest_if_slow(node, ticket, took_us / 1000);
 }
 
 void admission_end(struct node *node, struct ticket *ticket)
@@ -128,8 +154,9 @@ void admission_end(struct node *node, struct ticket *ticket)
 
 uint64_t admission_next_ms(const struct node *node)
 {
-    const struct ticket *oldest = node->request.admission.rejectable.first;
-    return oldest ? oldest->since_ms + ADMISSION_WAIT_MS : UINT64_MAX;
+    const struct admission *admission = &node->request.admission;
+    uint64_t rests_until_ms = admission->lanes[true].rests_until_ms;
+    return lesser(overdue_ms(admission), rests_until_ms > node->now_ms ? rests_until_ms : UINT64_MAX);
 }
 
 void admission_free(struct node *node)

@@ -22,7 +22,7 @@ struct ticket {
     struct fair_item item;
     CHAIN_LINK(ticket) by_age;
     struct cost_class class;
-    uint64_t since_ms;
+    uint64_t since_ms;   /* When it began to wait, and later when it was admitted. */
     uint64_t charged_us; /* Its share of the lane's window; 0 until it is admitted. */
     size_t bytes;        /* Its share of the lane's waiting bytes. */
 };
@@ -32,6 +32,7 @@ struct admission {
     struct admission_lane {
         struct fair_queue waiting;
         uint64_t in_flight_us;
+        uint64_t rests_until_ms; /* It admits nothing before this time. */
         size_t bytes;
     } lanes[2];                 /* Indexed by cost_class.heavy. */
     CHAIN(, ticket) rejectable; /* The waiting commands that are not vital, oldest first. */

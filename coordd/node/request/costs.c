@@ -157,13 +157,14 @@ static void survey_operation(struct survey *survey, const struct operation *oper
     }
 }
 
-/* Requests are in the same class only if their sizes are within a factor of two. */
+/* Requests are in the same class only if their sizes are within a factor of two. Until a class is measured, its
+ * bytes count twice, so that a burst of the largest requests begins with only one from each node. */
 static struct cost_class class_of(const struct survey *survey)
 {
     uint64_t bytes_us = survey->bytes / BYTES_PER_US, work_us = survey->work_us + bytes_us;
     uint64_t min_us = larger(OPERATION_US, survey->work_us / 8 + bytes_us);
     return (struct cost_class){.id = hash_number(survey->id, (uint64_t)__builtin_clzll(work_us)),
-                               .unknown_us = larger(UNKNOWN_US, work_us + survey->unbounded_us),
+                               .unknown_us = larger(UNKNOWN_US, work_us + bytes_us + survey->unbounded_us),
                                .min_us = survey->unbounded_us ? larger(min_us, HEAVY_US) : min_us,
                                .heavy = survey->unbounded_us || work_us >= HEAVY_US};
 }

@@ -114,6 +114,51 @@ static void a_small_command_over_many_keys_enters_the_log_alone(void **state)
     end_all(51);
 }
 
+static const struct call *largest_put(void)
+{
+    struct call *call = new_call(&world.leader, "kv.put", "key=a value=x");
+    call->request.size = call->request.large = (size_t)1536 * 1024;
+    return call;
+}
+
+static void the_largest_commands_overlap_only_after_they_have_proved_cheap(void **state)
+{
+    (void)state;
+    const struct call *put = largest_put();
+    assert_int_equal(request_many(put, 0, 9), 1);
+    for (size_t i = 0; i < 3; i++) admission_measured(&world.leader, &tickets[0], 1000);
+    end_all(9);
+    assert_int_equal(request_many(put, 0, 9), 2);
+    end_all(9);
+}
+
+/* Returns how long the second of two large commands waits after the first one was applied. */
+static uint64_t rest_after(uint64_t commit_ms, uint64_t apply_ms)
+{
+    struct node *node = &world.leader;
+    node->now_ms += ADMISSION_WAIT_MS;
+    assert_int_equal(request_many(largest_put(), 0, 2), 1);
+    node->now_ms += commit_ms;
+    admission_measured(node, &tickets[0], apply_ms * 1000);
+    end_all(1);
+    uint64_t applied_ms = node->now_ms += apply_ms;
+    assert_int_equal(request_many(new_call(node, "kv.put", "key=b value=x"), 2, 1), 1);
+    if (!admission_has_next(node)) node->now_ms = admission_next_ms(node);
+    assert_null(admission_excess(node));
+    assert_ptr_equal(admission_next(node), &tickets[1]);
+    end_all(3);
+    return node->now_ms - applied_ms;
+}
+
+static void heavy_commands_pause_if_they_make_the_cluster_slow(void **state)
+{
+    (void)state;
+    assert_int_equal(rest_after(50, 100), 0);
+    assert_int_equal(rest_after(500, 100), 400);
+    assert_int_equal(rest_after(1500, 500), 1000);
+    assert_int_equal(rest_after(1500, 1), 8); /* The disk or the network is slow. */
+}
+
 static void a_burst_of_cheap_commands_speeds_up_and_loses_none(void **state)
 {
     enum { COUNT = sizeof tickets / sizeof *tickets };
@@ -323,6 +368,8 @@ int main(void)
         cmocka_unit_test(only_measured_work_makes_an_excess_and_the_largest_flow_loses_it),
         cmocka_unit_test(every_grant_can_be_released_under_overload),
         TEST(a_small_command_over_many_keys_enters_the_log_alone),
+        TEST(the_largest_commands_overlap_only_after_they_have_proved_cheap),
+        TEST(heavy_commands_pause_if_they_make_the_cluster_slow),
         TEST(a_burst_of_cheap_commands_speeds_up_and_loses_none),
         TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
         TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
