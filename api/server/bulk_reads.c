@@ -15,7 +15,8 @@ bool bulk_reads_admit(struct bulk_reads *reads, uint64_t *next_round, uint64_t n
     return true;
 }
 
-void bulk_reads_end_pass(struct bulk_reads *reads)
+void bulk_reads_end_pass(struct bulk_reads *reads, size_t passes_to_read_all)
 {
-    *reads = (struct bulk_reads){.round = reads->round + !reads->unfinished};
+    size_t open = reads->unfinished ? passes_to_read_all : reads->open_passes - (reads->open_passes > 0);
+    *reads = (struct bulk_reads){.round = reads->round + !open, .open_passes = open};
 }

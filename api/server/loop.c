@@ -94,7 +94,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
     busy |= loop->writers.first != NULL;
     if (h2o_evloop_run(loop->evloop, busy ? 0 : wait_ms) && errno != EINTR)
         fatal("event loop: %s", strerror(errno));
-    bulk_reads_end_pass(&loop->bulk_reads);
+    bulk_reads_end_pass(&loop->bulk_reads, passes_to_read_all(loop));
     secure_proceed(loop);
     EACH_WITH(loop, end_pass) each->end_pass();
     byte_sockets_flush(loop);
