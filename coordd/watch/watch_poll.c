@@ -15,7 +15,7 @@ enum {
 /* --- has it changed? --- */
 
 /* Whether an event since then touched the object; when the history is too long to tell, it has. */
-static bool is_touched(struct watches *watches, const struct call *call)
+static bool is_touched(struct watches *watches, struct call *call)
 {
     struct watch_request request = {0};
     struct arena arena = {0};
@@ -33,6 +33,7 @@ static bool is_touched(struct watches *watches, const struct call *call)
         at = cursor.event.revision;
     }
     arena_free(&arena);
+    if (!touched) call->work.unchanged_through = watches->view.applied;
     return touched;
 }
 

@@ -378,20 +378,42 @@ static void a_leader_sends_no_parts_while_its_followers_are_late(void **state)
     buffer_free(&client.stream.text);
 }
 
+/* Starts a long poll of "a0" since revision 0, and returns true if it waits. */
+static bool start_long_poll(struct world *world)
+{
+    struct call *call = open_as(NULL, "a0", EXACT);
+    struct answer answer;
+    call->request.operation = call->work.operation = &operations[0];
+    call->work.since_given = true;
+    call->request.wait_ms = 60000;
+    begin(world);
+    coord_query(&world->apply, call->work.operation, call->work.args);
+    return watches_keep(world->watches, call, &world->apply, &answer);
+}
+
+/* A poll that read the history from its start each time would reach its limit, and report a change. */
+static void a_long_poll_reads_each_revision_once_however_often_permissions_change(void **state)
+{
+    struct world *world = *state;
+    assert_true(start_long_poll(world));
+    for (size_t i = 0; i < 300; i++) {
+        begin(world);
+        tell(world, "other", i);
+        end(world);
+        watches_access(world->watches);
+        turn(world);
+    }
+    assert_int_equal(delivered_count, 0);
+    tell_many(world, 1);
+    turn(world);
+    assert_int_equal(delivered_count, 1);
+}
+
 static void woken_long_polls_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
     enum { POLLS = 100 };
-    for (size_t i = 0; i < POLLS; i++) {
-        struct call *call = open_as(NULL, "a0", EXACT);
-        struct answer answer;
-        call->request.operation = call->work.operation = &operations[0];
-        call->work.since_given = true;
-        call->request.wait_ms = 60000;
-        begin(world);
-        coord_query(&world->apply, call->work.operation, call->work.args);
-        assert_true(watches_keep(world->watches, call, &world->apply, &answer));
-    }
+    for (size_t i = 0; i < POLLS; i++) assert_true(start_long_poll(world));
     tell_many(world, MANY);
     clock_step_ms = 1;
     turn(world);
@@ -489,6 +511,7 @@ int main(void)
         TEST(parts_are_chosen_again_after_permissions_have_changed),
         TEST(a_watcher_of_few_paths_reads_little_of_a_large_revision),
         TEST(a_leader_sends_no_parts_while_its_followers_are_late),
+        TEST(a_long_poll_reads_each_revision_once_however_often_permissions_change),
         TEST(woken_long_polls_share_the_time_of_a_turn),
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
         TEST(above_the_budget_one_watcher_finishes_before_another_begins),
