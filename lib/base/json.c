@@ -41,16 +41,21 @@ void json_key(struct json *json, const char *key)
 static void add_escaped(struct buffer *out, uint8_t byte)
 {
     static const char letters[] = "btn\0fr"; /* for 8 to 13 */
+    uint8_t *at = buffer_reserve(out, 6);
+    at[0] = '\\';
     if (byte == '"' || byte == '\\') {
-        uint8_t pair[2] = {'\\', byte};
-        buffer_add(out, pair, 2);
+        at[1] = byte;
+        out->size += 2;
     } else if (byte >= 8 && byte <= 13 && letters[byte - 8]) {
-        uint8_t pair[2] = {'\\', (uint8_t)letters[byte - 8]};
-        buffer_add(out, pair, 2);
+        at[1] = (uint8_t)letters[byte - 8];
+        out->size += 2;
     } else {
         static const uint8_t digits[] = "0123456789abcdef";
-        uint8_t escape[] = {'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]};
-        buffer_add(out, escape, sizeof escape);
+        at[1] = 'u';
+        at[2] = at[3] = '0';
+        at[4] = digits[byte >> 4];
+        at[5] = digits[byte & 15];
+        out->size += 6;
     }
 }
 
