@@ -401,8 +401,8 @@ static void respond(struct exchange *exchange, struct call *call)
     if (call->response.outcome == OUTCOME_OVERLOADED)
         metric_add(&dispatcher_of(exchange)->metrics->refused[REFUSED_BACKLOG], 1);
     size_t size = protocol->encode_response(exchange, call);
-    if (call->request.operation->kind != OPERATION_RENEWAL && size > CAPACITY_SMALL_BYTES &&
-        !capacity_fits_response(dispatcher_of(exchange)->shared->capacity, size, !call_is_read(call))) {
+    if (call->request.operation->kind != OPERATION_RENEWAL &&
+        !capacity_has_bytes(dispatcher_of(exchange)->shared->capacity, size)) {
         withhold(exchange, call);
         return;
     }

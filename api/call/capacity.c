@@ -169,20 +169,9 @@ size_t capacity_bytes_free(const struct capacity *capacity)
     return used < capacity->limits.bytes ? capacity->limits.bytes - used : 0;
 }
 
-static size_t free_with_overdraft(const struct capacity *capacity)
-{
-    size_t used = capacity_bytes_used(capacity), most = capacity->limits.bytes + capacity->limits.bytes / 4;
-    return used < most ? most - used : 0;
-}
-
 bool capacity_may_overdraw(const struct capacity *capacity)
 {
-    return free_with_overdraft(capacity) > 0;
-}
-
-bool capacity_fits_response(const struct capacity *capacity, size_t bytes, bool to_write)
-{
-    return to_write ? bytes < free_with_overdraft(capacity) : bytes <= capacity_bytes_free(capacity);
+    return capacity_bytes_used(capacity) < capacity->limits.bytes + capacity->limits.bytes / 4;
 }
 
 static size_t large_part(size_t size)

@@ -63,9 +63,6 @@ static inline bool capacity_may_keep(const struct capacity *capacity, size_t byt
 }
 /* Returns true while the bytes in flight exceed their limit by less than a quarter. */
 bool capacity_may_overdraw(const struct capacity *capacity);
-/* The response to a write may use that quarter. The write was applied, and the requests that wait behind it
- * can fill the whole budget. */
-bool capacity_fits_response(const struct capacity *capacity, size_t bytes, bool to_write);
 
 /* As the overhead grows, the node gives up the less important work first. Each value is the number of quarters of
  * the budget up to which that work continues. */

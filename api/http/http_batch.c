@@ -101,7 +101,7 @@ static size_t encode_part(struct exchange *exchange, const struct call *call)
     http_thread.reply = reply_to_call(&route, call, REPLY_JSON, &loop->scratch);
     size_t size = loop->scratch.size;
     part->withheld = size > RESERVED_BYTES && !call_is_vital(operation) &&
-                     (full || !capacity_fits_response(loop->api->shared.capacity, size, !call_is_read(call)));
+                     (full || size > capacity_bytes_free(loop->api->shared.capacity));
     return part->withheld ? SIZE_MAX : size;
 }
 

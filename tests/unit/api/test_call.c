@@ -300,22 +300,10 @@ static void a_closed_connection_gives_up_all_of_its_calls_and_streams(void **sta
     assert_true(!world.rpcs[0].outcome && !world.rpcs[1].outcome && !world.rpcs[2].received.size);
 }
 
-static void an_applied_write_gets_its_response_although_requests_fill_the_budget(void **state)
-{
-    (void)state;
-    world.rpcs[0].response_size = FREE_BYTES / 5;
-    start(0, take, 0);
-    pass();
-    capacity_add_bytes(world.shared.capacity, FREE_BYTES);
-    node_respond(0, OUTCOME_CREATED);
-    capacity_remove_bytes(world.shared.capacity, FREE_BYTES);
-    assert_int_equal(world.rpcs[0].outcome, OUTCOME_CREATED);
-}
-
 static void a_grant_that_is_too_large_to_send_goes_back(void **state)
 {
     (void)state;
-    world.rpcs[0].response_size = world.rpcs[1].response_size = FREE_BYTES + FREE_BYTES / 4;
+    world.rpcs[0].response_size = world.rpcs[1].response_size = FREE_BYTES + 1;
     start(0, take, 0);
     start(1, &hold, 0);
     pass();
@@ -520,7 +508,6 @@ int main(void)
         CASE(deadlines_follow_the_wait_and_a_late_grant_goes_back),
         CASE(progress_extends_a_deadline),
         CASE(a_closed_connection_gives_up_all_of_its_calls_and_streams),
-        CASE(an_applied_write_gets_its_response_although_requests_fill_the_budget),
         CASE(a_grant_that_is_too_large_to_send_goes_back),
         CASE(a_barrier_is_answered_after_the_requests_that_had_arrived),
         CASE(the_waiting_quota_counts_calls_until_they_end),
