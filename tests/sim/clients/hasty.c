@@ -59,7 +59,10 @@ static void count_leaderless_time(const struct sim_node *sim, bool changed)
         total_ms += worked ? 0 : TICK_MS;
         leaderless_ms[++tick] = total_ms;
     }
-    worked = sim && sim->busy_until_ms < world.now_ms + HEARTBEAT_MS && !raft_transferring(sim->node->raft);
+    /* A scheme can cut off the only follower, and a leader without a quorum can expire nothing. */
+    bool has_quorum = sim && sim->node->now_ms <= sim->node->status.heard_ms + 2 * (uint64_t)HEARTBEAT_MS;
+    worked =
+        has_quorum && sim->busy_until_ms < world.now_ms + HEARTBEAT_MS && !raft_transferring(sim->node->raft);
 }
 
 /* A node that restarts has lost its renewal times until it follows a leader again. */
