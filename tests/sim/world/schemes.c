@@ -211,7 +211,7 @@ bool schemes_lose(unsigned from, unsigned to, struct slice frame)
 
 uint64_t schemes_delay_ms(unsigned to, uint8_t kind)
 {
-    if (scheme == HELD && kind == WIRE_SESSION) return draw(LATE_QUESTION_MS);
+    if (scheme == HELD && kind == WIRE_SESSION && !world.calm) return draw(LATE_QUESTION_MS);
     bool late = scheme == STALE && to == victim && is_read_index_reply(kind);
     if (!late || world.now_ms > victim_until_ms + OLD_ANSWER_MS) return 0;
     return (world.now_ms < victim_until_ms ? victim_until_ms - world.now_ms : OLD_ANSWER_MS) + OLD_ANSWER_MS;
