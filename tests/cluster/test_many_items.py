@@ -50,17 +50,20 @@ def test_one_request_cannot_decode_into_all_memory(tmp_path):
         assert (status, problem["retryable"]) == (413, False) and "too many items" in problem["detail"]
 
 
-def test_a_flood_of_oversized_requests_is_not_decoded_in_full(tmp_path):
+def test_a_flood_of_invalid_lists_is_not_decoded_in_full(tmp_path):
+    """The bodies are too short for the time budget of large reads, so many of them are decoded in one pass."""
     def some_are_rejected_early():
         with contextlib.ExitStack() as stack:
-            clients = [stack.enter_context(node.client()) for _ in range(30)]
+            clients = [stack.enter_context(node.client()) for _ in range(60)]
+            node.signal(signal.SIGSTOP)
             for client in clients:
                 client.send("POST", "/v1/txn", text)
-            return {413, 503} <= set(map(status_of, clients))
+            node.signal(signal.SIGCONT)
+            return {400, 503} <= set(map(status_of, clients))
 
-    text = compact({"then": [ENQUEUE] * 60})
+    text = compact({"then": [ENQUEUE] * 5 + [{"op": "unknown"}]})
     with SmallNode(tmp_path) as node:
-        until(some_are_rejected_early, "two requests arrive in one pass")
+        until(some_are_rejected_early, "many requests arrive in one pass")
         until(lambda: node.request("POST", "/v1/txn", {"else": [ENQUEUE] * 5})[0] == 200, "lists are accepted again")
 
 
