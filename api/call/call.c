@@ -119,8 +119,16 @@ static size_t excess_bytes(const struct call *call, const struct request_info *i
     return size > usual + CAPACITY_SMALL_BYTES && !info->decoded_is_counted ? size - usual : 0;
 }
 
+/* Requests with a wait have their own limit, capacity_may_keep. */
+static size_t large_write_bytes(const struct call *call)
+{
+    bool large = call->request.size > CAPACITY_SMALL_BYTES && !call->request.wait_ms;
+    return large && call->request.operation->kind == OPERATION_COMMAND ? call->request.size : 0;
+}
+
 static bool has_bytes_for(const struct capacity *capacity, const struct call *call)
 {
+    if (large_write_bytes(call) && !capacity_may_write(capacity) && !renews_or_releases(call)) return false;
     if (capacity_has_bytes(capacity, call->excess_bytes)) return true;
     return renews_or_releases(call) && capacity_may_overdraw(capacity);
 }
@@ -264,6 +272,7 @@ void call_submit(struct exchange *exchange, struct call *call)
     dispatcher->call_count++;
     call->request_bytes = arena_size(&call->arena);
     count_memory(dispatcher, 0, counted_bytes(call));
+    capacity_count_write(dispatcher->shared->capacity, 0, large_write_bytes(call));
     dispatcher->waiting_count += call->request.wait_ms != 0;
     heap_set(&dispatcher->deadlines, &exchange->deadline,
              call->request.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS);
@@ -421,6 +430,7 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
     struct exchange *exchange = call->exchange;
     dispatcher->call_count--;
     count_memory(dispatcher, counted_bytes(call), 0);
+    capacity_count_write(dispatcher->shared->capacity, large_write_bytes(call), 0);
     dispatcher->waiting_count -= call->request.wait_ms != 0;
     if (call->stream && call->response.outcome != OUTCOME_OK) {
         stream_free(call->stream);

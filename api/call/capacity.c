@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>
@@ -18,6 +19,7 @@ struct capacity {
     size_t count;            /* all connections */
     size_t connection_bytes; /* their memory */
     _Atomic size_t overhead;
+    _Atomic size_t writes;       /* the bodies of the large writes that the node has not answered yet */
     struct map connections;      /* maps an address to its number of connections (size_t) */
     _Atomic size_t bytes, moved; /* `moved` is the sum of all bytes ever added or removed. */
     /* `moved` at the last call of capacity_should_trim, and at the last one that returned true */
@@ -172,6 +174,19 @@ size_t capacity_bytes_free(const struct capacity *capacity)
 bool capacity_may_overdraw(const struct capacity *capacity)
 {
     return capacity_bytes_used(capacity) < capacity->limits.bytes + capacity->limits.bytes / 4;
+}
+
+void capacity_count_write(struct capacity *capacity, size_t before, size_t after)
+{
+    if (before != after) atomic_fetch_add_explicit(&capacity->writes, after - before, memory_order_relaxed);
+}
+
+bool capacity_may_write(const struct capacity *capacity)
+{
+    enum { RESERVE_MAX = 16 * 1024 * 1024 };
+    size_t limit = capacity->limits.bytes;
+    return atomic_load_explicit(&capacity->writes, memory_order_relaxed) <= limit / 8 ||
+           capacity_bytes_free(capacity) >= lesser(limit / 4, RESERVE_MAX);
 }
 
 static size_t large_part(size_t size)

@@ -64,6 +64,12 @@ static inline bool capacity_may_keep(const struct capacity *capacity, size_t byt
 /* Returns true while the bytes in flight exceed their limit by less than a quarter. */
 bool capacity_may_overdraw(const struct capacity *capacity);
 
+/* Reports that a large write has been submitted (`before` is 0) or answered (`after` is 0). */
+void capacity_count_write(struct capacity *capacity, size_t before, size_t after);
+/* Returns false if a further large write would take the room for responses and lists of renewals. Writes can
+ * always use an eighth of the budget, because streams may keep three quarters for a long time. */
+bool capacity_may_write(const struct capacity *capacity);
+
 /* As the overhead grows, the node gives up the less important work first. Each value is the number of quarters of
  * the budget up to which that work continues. */
 enum capacity_purpose {

@@ -3,13 +3,14 @@
 import base64
 import contextlib
 import json
+import os
 import socket
 
 import pytest
 
 from tests.etcd.servers import metric
-from tests.etcd.small_node import MIB, SmallNode
-from tests.support.node import readable, until
+from tests.etcd.small_node import MIB, SmallNode, full_capacity
+from tests.support.node import read_answer, readable, until
 
 
 @pytest.fixture
@@ -70,3 +71,46 @@ def test_waits_with_large_bodies_leave_memory_for_writes(node, native):
                 break
         assert count > 10 and status(sock) == 503
         assert node.request("PUT", "/v1/kv/other", "x" * MIB)[0] == 201
+
+
+BURSTS = {
+    "PUT /v1/kv/b": "x" * (MIB // 2),
+    "POST /v3/kv/put": json.dumps({"key": "Yg==", "value": "x" * MIB}),
+}
+
+
+@pytest.mark.parametrize("route", BURSTS)
+def test_large_writes_leave_memory_for_responses_and_renewals(tmp_path, route):
+    hang, previous = tmp_path / "hang", "\x01" * MIB  # JSON needs six bytes for each of these characters.
+
+    def used():
+        return metric(node, "http_bytes_in_flight")
+
+    def fill(stack):
+        while True:
+            expected = used() + len(BURSTS[route])
+            sock = unread(stack, node.etcd_port if "/v3/" in route else node.port, route, BURSTS[route])
+            until(lambda: readable(sock) or used() >= expected, "it waits or fails")
+            if readable(sock):
+                return
+
+    def during_a_burst():
+        until(lambda: used() == 0, "the memory is free")
+        until(lambda: node.request("PUT", "/v1/kv/a", previous)[0] < 300, "the previous value is stored")
+        with node.client() as writer, node.client() as renewer, contextlib.ExitStack() as stack:
+            hang.touch()
+            writer.send("PUT", "/v1/kv/a?prev=true", "new")
+            fill(stack)
+            peak = used()
+            renewer.send("POST", "/v1/leases/renew", {"ids": ["L1"] * 10_000})
+            hang.unlink()
+            written = read_answer(writer.connection)[2]
+            return "in time" not in written.get("detail", "") and (peak, written, read_answer(renewer.connection)[0])
+
+    with SmallNode(tmp_path / "node", environment={"SHIM_HANG": str(hang)}, preload=os.environ["TEST_SHIM"]) as node:
+        peak, written, renewal_status = until(during_a_burst, "the burst arrives before the first write times out")
+        assert "code" not in written and written["prev"]["value"] == previous
+        assert renewal_status == 200 and peak > metric(node, "http_bytes_in_flight_max") / 2
+        until(lambda: used() == 0, "the memory is free")
+        with full_capacity(node):
+            assert node.request("PUT", "/v1/kv/c", "x" * 20_000)[0] == 201, "without a backlog, nothing is reserved"

@@ -146,6 +146,20 @@ static void quiet_is_told_of_once(void **state)
     capacity_free(room);
 }
 
+static void only_a_backlog_of_writes_reserves_bytes_for_responses(void **state)
+{
+    (void)state;
+    struct capacity *capacity = capacity_new(&(struct capacity_limits){.bytes = 1000});
+    capacity_add_bytes(capacity, 750);
+    capacity_count_write(capacity, 0, 126);
+    assert_true(capacity_may_write(capacity));
+    capacity_add_bytes(capacity, 1);
+    assert_false(capacity_may_write(capacity));
+    capacity_count_write(capacity, 1, 0);
+    assert_true(capacity_may_write(capacity));
+    capacity_free(capacity);
+}
+
 static void *come_and_go(void *arg)
 {
     uint64_t address = address_of("10.0.0.1");
@@ -183,6 +197,7 @@ int main(void)
         cmocka_unit_test(bytes_are_counted_beyond_the_limit),
         cmocka_unit_test(connections_are_limited_by_their_memory),
         cmocka_unit_test(a_buffer_counts_against_the_budget_for_its_size),
+        cmocka_unit_test(only_a_backlog_of_writes_reserves_bytes_for_responses),
         cmocka_unit_test(quiet_is_told_of_once),
         cmocka_unit_test(threads_share_it),
     };
