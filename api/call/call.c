@@ -119,16 +119,17 @@ static size_t excess_bytes(const struct call *call, const struct request_info *i
     return size > usual + CAPACITY_SMALL_BYTES && !info->decoded_is_counted ? size - usual : 0;
 }
 
-/* Requests with a wait have their own limit, capacity_may_keep. */
-static size_t large_write_bytes(const struct call *call)
+/* Paced requests and those with a wait have limits of their own. */
+static size_t large_write_bytes(const struct call *call, const struct request_info *info)
 {
-    bool large = call->request.size > CAPACITY_SMALL_BYTES && !call->request.wait_ms;
-    return large && call->request.operation->kind == OPERATION_COMMAND ? call->request.size : 0;
+    if (info->body_size <= CAPACITY_SMALL_BYTES || info->paced || call->request.wait_ms) return 0;
+    return call->request.operation->kind == OPERATION_COMMAND && !call->request.read_only ? info->body_size
+                                                                                          : 0;
 }
 
 static bool has_bytes_for(const struct capacity *capacity, const struct call *call)
 {
-    if (large_write_bytes(call) && !capacity_may_write(capacity) && !renews_or_releases(call)) return false;
+    if (call->write_bytes && !capacity_may_write(capacity) && !renews_or_releases(call)) return false;
     if (capacity_has_bytes(capacity, call->excess_bytes)) return true;
     return renews_or_releases(call) && capacity_may_overdraw(capacity);
 }
@@ -174,6 +175,7 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
         problem->detail =
             SLICE("too many requests are waiting on this node; retry later or use another node");
     } else if (!has_memory_for(dispatcher, call)) {
+        metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
         problem->detail = SLICE("the requests in progress use all of this node's memory for requests; retry "
                                 "later or use another node");
     } else {
@@ -216,6 +218,7 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     call->request.size = info->body_size;
     call->excess_bytes = excess_bytes(call, info);
     call->request.read_only = txn_is_read_only(operation, call->request.args, call->request.guard);
+    call->write_bytes = large_write_bytes(call, info);
     bool identified = call->request.caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
     call->request.client = identified ? quota_client(call->request.caller->key) : connection->address;
     if (!is_within_limits(connection->dispatcher, call, problem)) return false;
@@ -272,7 +275,7 @@ void call_submit(struct exchange *exchange, struct call *call)
     dispatcher->call_count++;
     call->request_bytes = arena_size(&call->arena);
     count_memory(dispatcher, 0, counted_bytes(call));
-    capacity_count_write(dispatcher->shared->capacity, 0, large_write_bytes(call));
+    capacity_count_write(dispatcher->shared->capacity, 0, call->write_bytes);
     dispatcher->waiting_count += call->request.wait_ms != 0;
     heap_set(&dispatcher->deadlines, &exchange->deadline,
              call->request.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS);
@@ -430,7 +433,7 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
     struct exchange *exchange = call->exchange;
     dispatcher->call_count--;
     count_memory(dispatcher, counted_bytes(call), 0);
-    capacity_count_write(dispatcher->shared->capacity, large_write_bytes(call), 0);
+    capacity_count_write(dispatcher->shared->capacity, call->write_bytes, 0);
     dispatcher->waiting_count -= call->request.wait_ms != 0;
     if (call->stream && call->response.outcome != OUTCOME_OK) {
         stream_free(call->stream);

@@ -99,6 +99,7 @@ struct request_info {
     struct slice reason;        /* the client's reason for an audited operation, or empty */
     size_t body_size;
     bool decoded_is_counted; /* The protocol counts the memory of the decoded request itself. */
+    bool paced;              /* The protocol slows its client down as the bytes in flight grow. */
 };
 
 /* --- connections, exchanges and quotas (client.c) --- */

@@ -138,6 +138,7 @@ struct call {
     void *exchange;         /* the exchange that waits for the response (call.h), or NULL */
     size_t request_bytes;   /* the size of its arena when it was submitted */
     size_t excess_bytes;    /* the part of that size that its body does not account for */
+    size_t write_bytes;     /* as reported to capacity_count_write */
     _Atomic bool abandoned; /* No client waits for the response any more. The node reads this too. */
     /* The node sets this to the time of the latest entry of a command that takes several, which extends the
      * call's deadline. It is 0 for any other call. */

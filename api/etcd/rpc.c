@@ -352,6 +352,7 @@ static bool admit(struct rpc *rpc, size_t size)
     rpc_release_idle_slot(rpc);
     rpc->info.body_size = size;
     rpc->info.decoded_is_counted = true;
+    rpc->info.paced = rpc->account != NULL;
     exchange_count_received(&rpc->admission, size);
     metric_add(&host->counts->received_bytes, size);
     if (size > RPC_REQUEST_MAX) {

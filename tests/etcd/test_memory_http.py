@@ -8,6 +8,7 @@ import socket
 
 import pytest
 
+from tests.etcd.messages import METHODS
 from tests.etcd.servers import metric
 from tests.etcd.small_node import MIB, SmallNode, full_capacity
 from tests.support.node import read_answer, readable, until
@@ -82,6 +83,7 @@ BURSTS = {
 @pytest.mark.parametrize("route", BURSTS)
 def test_large_writes_leave_memory_for_responses_and_renewals(tmp_path, route):
     hang, previous = tmp_path / "hang", "\x01" * MIB  # JSON needs six bytes for each of these characters.
+    put = METHODS["Put"]
 
     def used():
         return metric(node, "http_bytes_in_flight")
@@ -97,13 +99,16 @@ def test_large_writes_leave_memory_for_responses_and_renewals(tmp_path, route):
     def during_a_burst():
         until(lambda: used() == 0, "the memory is free")
         until(lambda: node.request("PUT", "/v1/kv/a", previous)[0] < 300, "the previous value is stored")
-        with node.client() as writer, node.client() as renewer, contextlib.ExitStack() as stack:
+        with node.client() as writer, node.client() as renewer, node.grpc() as grpc, contextlib.ExitStack() as stack:
             hang.touch()
             writer.send("PUT", "/v1/kv/a?prev=true", "new")
             fill(stack)
             peak = used()
             renewer.send("POST", "/v1/leases/renew", {"ids": ["L1"] * 10_000})
+            paced = grpc.channel.unary_unary(put.grpc_path).future(put.request(key=b"g", value=bytes(MIB)).SerializeToString())
+            until(lambda: paced.done() or used() >= peak + MIB, "the gRPC request waits or fails")
             hang.unlink()
+            assert "memory" not in (paced.details() or "")
             written = read_answer(writer.connection)[2]
             return "in time" not in written.get("detail", "") and (peak, written, read_answer(renewer.connection)[0])
 
@@ -111,6 +116,7 @@ def test_large_writes_leave_memory_for_responses_and_renewals(tmp_path, route):
         peak, written, renewal_status = until(during_a_burst, "the burst arrives before the first write times out")
         assert "code" not in written and written["prev"]["value"] == previous
         assert renewal_status == 200 and peak > metric(node, "http_bytes_in_flight_max") / 2
+        assert metric(node, 'http_refused_total{limit="bytes_in_flight"}')
         until(lambda: used() == 0, "the memory is free")
         with full_capacity(node):
             assert node.request("PUT", "/v1/kv/c", "x" * 20_000)[0] == 201, "without a backlog, nothing is reserved"
