@@ -75,7 +75,13 @@ bool chunk_take_head(struct slice chunk, struct snapshot_place *place)
 
 bool chunk_take_row(struct slice *chunk, struct slice *key, struct slice *value)
 {
-    return take_sized(chunk, key) && take_sized(chunk, value) && key->size >= 1 && key->size <= ROW_KEY_MAX;
+    if (!take_sized(chunk, key) || !take_sized(chunk, value) || !key->size || key->size > ROW_KEY_MAX)
+        return false;
+    if (key->size > 1 || key->data[0] != KEY_LEVEL) return true;
+    /* The level is the only row that a commit of the new state interprets. */
+    struct slice rest = *value;
+    uint64_t level;
+    return take_u64be(&rest, &level) && level && !rest.size;
 }
 
 bool chunk_take_end(struct slice chunk, uint64_t *rows, uint64_t *digest)

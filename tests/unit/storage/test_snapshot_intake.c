@@ -134,6 +134,7 @@ static void what_does_not_agree_with_itself_is_not_taken(void **state)
     forged[count++].keys[1] = "a";      /* a key twice */
     forged[count++].keys[2] = "Z";      /* not in order */
     forged[count++].keys[0] = "";       /* no key */
+    forged[count++].keys[0] = "V";      /* a level that is not a number */
     forged[count++].rows_more = 1;      /* a row was lost on the way */
     forged[count++].digest_more = 1;    /* or another value */
     forged[count++].place.digest = 99;  /* the head is of another snapshot */
