@@ -160,7 +160,10 @@ void disk_written(struct sim_node *sim, const struct raft *raft)
     const struct raft_output *output = &sim->node->disk.saving.output;
     uint64_t first = raft->written - output->entry_count + 1;
     if (raft->log.base_index > watch->last) watch->installed = raft->log.base_index;
-    if (raft->log.base_index > watch->last || first > watch->last + 1) take_over_log(sim, raft);
+    /* Entries that a newer leader replaces during a flush stay on the disk until the next write. */
+    bool replacing = watch->written.flushing && raft->durable < watch->last;
+    if (raft->log.base_index > watch->last || (first > watch->last + 1 && !replacing))
+        take_over_log(sim, raft);
     watch->base = raft->log.base_index > watch->base ? raft->log.base_index : watch->base;
     if (watch->written.flushing) return;
     note_written(sim, raft);
