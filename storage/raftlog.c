@@ -142,7 +142,7 @@ static void provide_spare(struct raftlog *log)
     if (log->spare < 0 &&
         (left >= (state_has_room(log) ? size : 2 * size) || segment_has_spare(log->dir, log->segment_bytes)))
         log->spare = segment_spare(log->dir, log->segment_bytes);
-    log->disk_free = disk_free_bytes(log->dir);
+    raftlog_measure_disk(log);
     log->full = log->full || lacks_spare(log);
 }
 
@@ -157,7 +157,7 @@ void raftlog_provide(struct raftlog *log)
     if (log->spare < 0 && state_has_room(log) && disk_free_bytes(log->dir) < size) ballast_drop(log->dir);
     provide_spare(log);
     bool ballast = ballast_keep(log->dir, log->segment_bytes) || state_has_room(log);
-    log->disk_free = disk_free_bytes(log->dir);
+    raftlog_measure_disk(log);
     log->full = lacks_spare(log) || !ballast || (is_short(log) && !state_has_room(log));
 }
 

@@ -2,7 +2,7 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS *.c */*.c)
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${CMAKE_SOURCE_DIR}/coordd/node/*/*.c
   ${CMAKE_SOURCE_DIR}/coordd/watch/*.c)
-set(kept_sources backup ballast flush_mark frame next_state raftlog raftlog_open raftlog_tail force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)
+set(kept_sources backup ballast flush_mark frame next_state raftlog raftlog_measure raftlog_open raftlog_tail force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)
 list(TRANSFORM kept_sources PREPEND ${CMAKE_SOURCE_DIR}/storage/)
 list(TRANSFORM kept_sources APPEND .c)
 list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c)

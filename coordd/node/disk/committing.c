@@ -90,6 +90,8 @@ static void finish_commit(struct node *node)
     if (full && !committing->blocked)
         LOG_FACT(ERROR,
                  "the disk is full: changes to the state stay in memory and in the log until space is freed");
+    /* A blocked node omits the periodic check (space_of), which would take the space that the retry needs. */
+    if (full || committing->blocked) raftlog_measure_disk(node->contents.log);
     bool staged = state_is_staged(node->contents.state);
     if (!full) {
         trim_log(node);

@@ -153,6 +153,23 @@ static void the_held_log_leaves_half_of_the_free_space(void **state)
     assert_false(holds_the_log(199, 1));
 }
 
+/* The clock stands still, so only the failed commit can tell the node that another program has filled the disk. */
+static void a_failed_commit_updates_the_free_space(void **state)
+{
+    (void)state;
+    fake.snapshot.complete = true;
+    add_lagging_member();
+    assert_true(holds_the_log(90, 10000));
+    fake.clock.turn_ms = 0;
+    while (state_committing(node->contents.state)) run(1);
+    faults.free_bytes = 1 << 20;
+    rows_put(state_rows(node->contents.state), SLICE("~"), SLICE("value"));
+    node->disk.committing.due_ms = 0;
+    while (!node->disk.committing.blocked) run(1);
+    assert_false(holds_the_log(90, 1));
+    assert_int_equal(node->view.disk.free_bytes, 1 << 20);
+}
+
 /* Otherwise the node would replace the snapshot, and would have to wait for its thread. */
 static void a_snapshot_that_is_being_written_always_holds_the_log(void **state)
 {
@@ -177,6 +194,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_larger_state_may_hold_a_longer_log, begin_writing, close_node),
         cmocka_unit_test_setup_teardown(the_held_log_leaves_half_of_the_free_space, begin_writing,
                                         close_node),
+        cmocka_unit_test_setup_teardown(a_failed_commit_updates_the_free_space, begin_writing, close_node),
         cmocka_unit_test_setup_teardown(a_snapshot_that_is_being_written_always_holds_the_log, begin_writing,
                                         close_node),
     };

@@ -91,6 +91,11 @@ FAKE(bool, raftlog_full, struct raftlog *log, uint64_t now_ms)
     return log ? REAL(raftlog_full)(log, now_ms) : fake.log.full;
 }
 
+FAKE(void, raftlog_measure_disk, struct raftlog *log)
+{
+    if (log) REAL(raftlog_measure_disk)(log);
+}
+
 FAKE(uint64_t, raftlog_disk_free, const struct raftlog *log)
 {
     return log ? REAL(raftlog_disk_free)(log) : (uint64_t)fake.disk_free_bytes;
