@@ -5,6 +5,7 @@
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/disk/space.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "storage/state_copy.h"
 
@@ -47,7 +48,7 @@ static size_t early_pages(const struct node *node)
 static void trim_log(struct node *node)
 {
     struct raftlog *log = node->contents.log;
-    bool keep_history = raft_config_in_force(node->raft)->member_count > 1 && !raftlog_short(log);
+    bool keep_history = raft_config_in_force(node->raft)->member_count > 1 && !space_is_short(node);
     size_t kept = keep_history ? (size_t)(node->settings.log_keep_bytes / RAFTLOG_SEGMENT_BYTES) : 0;
     uint64_t index = raftlog_before_last(log, kept + 1);
     uint64_t synced = state_synced(node->contents.state).applied;
@@ -90,11 +91,13 @@ static void finish_commit(struct node *node)
     if (full && !committing->blocked)
         LOG_FACT(ERROR,
                  "the disk is full: changes to the state stay in memory and in the log until space is freed");
+    bool is_retry = committing->failed;
+    committing->failed = full;
+    trim_log(node);
     /* A blocked node omits the periodic check (space_of), which would take the space that the retry needs. */
     if (full || committing->blocked) raftlog_measure_disk(node->contents.log);
     bool staged = state_is_staged(node->contents.state);
     if (!full) {
-        trim_log(node);
         adapt_limit(committing, took_us);
         committing->failed_bytes = 0;
     } else if (committing->has_short_history) {
@@ -104,13 +107,12 @@ static void finish_commit(struct node *node)
     if (pause_ms < COMMIT_MS) pause_ms = COMMIT_MS;
     if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
     /* The first failure has released the ballast, and the retry must use that space before the log does. */
-    bool failed_again = full && (committing->failed || staged);
+    bool failed_again = full && (is_retry || staged);
     /* Changes that piled up behind the failure may not fit either, so the node stays blocked for them. */
     bool has_rest = !full && (staged || (committing->blocked && buffer_exceeds(node, early_pages(node))));
     if (has_rest || (full && !failed_again)) pause_ms = 0;
     committing->due_ms = pause_ms ? boottime_ms() + pause_ms : 0;
     committing->failed_index = failed_again ? state_frozen(node->contents.state).applied : 0;
-    committing->failed = full;
     committing->blocked = full || has_rest;
 }
 

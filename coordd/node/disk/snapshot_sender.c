@@ -4,6 +4,7 @@
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
+#include "coordd/node/disk/space.h"
 #include "coordd/node/wire.h"
 #include "storage/snapshot.h"
 
@@ -204,7 +205,7 @@ static bool log_is_too_long(const struct node *node)
     struct state_space space = state_space(node->contents.state);
     uint64_t limit = LEAST_BYTES + 2 * (space.file_bytes - space.free_bytes + space.saved_bytes);
     if (limit > raftlog_disk_free(log)) limit = raftlog_disk_free(log);
-    return raftlog_short(log) || raftlog_bytes(log) > node->settings.log_keep_bytes + limit;
+    return space_is_short(node) || raftlog_bytes(log) > node->settings.log_keep_bytes + limit;
 }
 
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index)

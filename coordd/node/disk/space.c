@@ -12,6 +12,12 @@ enum space space_of(struct node *node)
     return node->disk.health.map_full ? SPACE_MAP_FULL : SPACE_AVAILABLE;
 }
 
+/* A failed commit releases the ballast, so the free space alone can hide the shortage. */
+bool space_is_short(const struct node *node)
+{
+    return node->disk.committing.failed || raftlog_short(node->contents.log);
+}
+
 const char *space_detail(enum space space)
 {
     if (space == SPACE_MAP_FULL)

@@ -10,6 +10,8 @@ enum space { SPACE_AVAILABLE, SPACE_DISK_FULL, SPACE_MAP_FULL };
 
 /* If the disk and the memory map of the state are both full, this reports the disk. */
 enum space space_of(struct node *node);
+/* Whether the log must give up the entries that it keeps only for other members. */
+bool space_is_short(const struct node *node);
 /* Returns the detail of a 507 response for a full disk or a full map. */
 const char *space_detail(enum space space);
 /* A transaction needs space if one of its operations does, in either branch. */

@@ -145,6 +145,20 @@ static void a_log_that_cannot_grow_is_trimmed_up_to_the_last_commit(void **state
     assert_int_equal(fake.log.trimmed, 7);
 }
 
+static void a_failed_commit_frees_the_log_that_was_kept_for_other_members(void **state)
+{
+    struct node *node = *state;
+    fake.raft.config.member_count = 3;
+    node->settings.log_keep_bytes = 256 << 20;
+    fake.state.synced = fake.state.committed = 7;
+    commit(node, 1);
+    assert_int_equal(fake.log.trimmed, 0);
+    fake.state.committed = 9;
+    fake.state.full = true;
+    commit(node, 1);
+    assert_int_equal(fake.log.trimmed, 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +178,8 @@ int main(void)
                                         open_node, fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_log_that_cannot_grow_is_trimmed_up_to_the_last_commit, open_node,
                                         fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_commit_frees_the_log_that_was_kept_for_other_members,
+                                        open_node, fake_node_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

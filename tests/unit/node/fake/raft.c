@@ -91,6 +91,11 @@ FAKE(bool, raftlog_full, struct raftlog *log, uint64_t now_ms)
     return log ? REAL(raftlog_full)(log, now_ms) : fake.log.full;
 }
 
+FAKE(bool, raftlog_short, const struct raftlog *log)
+{
+    return log ? REAL(raftlog_short)(log) : fake.log.full;
+}
+
 FAKE(void, raftlog_measure_disk, struct raftlog *log)
 {
     if (log) REAL(raftlog_measure_disk)(log);
@@ -111,7 +116,8 @@ FAKE(void, raftlog_state_free, struct raftlog *log, uint64_t bytes)
 
 FAKE(uint64_t, raftlog_before_last, const struct raftlog *log, size_t segments)
 {
-    return log ? REAL(raftlog_before_last)(log, segments) : UINT64_MAX;
+    if (log) return REAL(raftlog_before_last)(log, segments);
+    return segments == 1 ? UINT64_MAX : 0; /* Keeping any older segment keeps every entry. */
 }
 
 FAKE(uint64_t, raftlog_trim, struct raftlog *log, uint64_t index)
