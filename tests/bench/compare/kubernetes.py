@@ -53,9 +53,18 @@ def update(options, store, prefix, count, clients):
         wait_idle(store.pids)
         before = cpu_s(store.pids)
         output = process.communicate()[0]
-    assert process.returncode == 0, "the load generator failed"
+    if process.returncode:
+        raise subprocess.CalledProcessError(process.returncode, command)
     wait_idle(store.pids)
     return count / float(output.split()[1]), 1e6 * (cpu_s(store.pids) - before) / count
+
+
+def peak_rate(options, store, count):
+    """Returns None if a request of the burst fails, as it can on a slow machine. The other results remain valid."""
+    try:
+        return update(options, store, LEASES, count, PEAK_CLIENTS)[0]
+    except subprocess.CalledProcessError:
+        return None
 
 
 def write_until(stopped, port):
@@ -105,7 +114,17 @@ def measure(options, store, directory):
                    start_api_server(store, directory))
     load(ports(store)[0], copies(LEASES, range(nodes, peak_nodes)))
     load(ports(store)[0], copies(EVENTS, range(objects - pods - peak_nodes)))
-    yield f"Lease updates per second with {objects:,} objects", update(options, store, LEASES, peak_nodes, PEAK_CLIENTS)[0]
+    yield f"Lease updates per second with {objects:,} objects", peak_rate(options, store, peak_nodes)
+
+
+def cell(result, digits=3):
+    return "failed" if result is None else figures.number(result, digits)
+
+
+def table(results, version):
+    rows = [[title, cell(own), cell(other), "-" if None in (own, other) else cell(other / own, 2)]
+            for title, (own, other) in results.items()]
+    return figures.table(["Measurement", "coordd", f"etcd {version}", "etcd / coordd"], rows)
 
 
 def main():
@@ -122,12 +141,9 @@ def main():
     for start in Coordd, lambda directory: Etcd(directory, 3, [options.etcd, f"--quota-backend-bytes={8 << 30}"]):
         with tempfile.TemporaryDirectory(dir=options.build.resolve()) as directory, closing(start(Path(directory))) as store:
             for title, result in measure(options, store, Path(directory)):
-                print(time.strftime("%T"), type(store).__name__, title, figures.number(result), file=sys.stderr)
+                print(time.strftime("%T"), type(store).__name__, title, cell(result), file=sys.stderr)
                 results.setdefault(title, []).append(result)
-    rows = [[title, *map(figures.number, (own, other)), figures.number(other / own, 2)]
-            for title, (own, other) in results.items()]
-    table = figures.table(["Measurement", "coordd", f"etcd {version}", "etcd / coordd"], rows)
-    text = f"{figures.where(figures.commit())}\n\n{table}"
+    text = f"{figures.where(figures.commit())}\n\n{table(results, version)}"
     print(text)
     if options.scale == 1 and not options.print_only:
         figures.write("kubernetes", text)
