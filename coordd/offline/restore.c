@@ -3,6 +3,7 @@
  * The file is read twice, so that nothing is created in the directory until the whole backup has been
  * verified. */
 #include "base/failure.h"
+#include "coord/level.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/restore_etcd.h"
@@ -131,9 +132,13 @@ static bool create_cluster(struct restore *restore, const char *name)
     struct backup_reader *reader = backup_reader_new(import_chunk, restore);
     bool good = read_file(restore, reader);
     backup_reader_free(reader);
-    return good && force_new_cluster(snapshot_intake_state(restore->intake), contents,
-                                     contents->found.identity.cluster, &contents->found.config.members[0],
-                                     wallclock_ms(), restore->error, sizeof restore->error);
+    if (!good) return false;
+    /* No checksum ties the level in the header to the rows. */
+    struct next_state *next = snapshot_intake_state(restore->intake);
+    return offline_supports_level(level_of(state_rows(next->state)), restore->file, restore->error) &&
+           force_new_cluster(next, contents, contents->found.identity.cluster,
+                             &contents->found.config.members[0], wallclock_ms(), restore->error,
+                             sizeof restore->error);
 }
 
 static void report(const struct restore *restore, const char *data_dir)
