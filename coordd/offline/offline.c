@@ -1,7 +1,6 @@
 #include "coordd/offline/offline.h"
 
 #include "base/failure.h"
-#include "coord/level.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -41,16 +40,6 @@ int offline_failed(const char *command, const char *error)
 {
     fprintf(stderr, "coordd %s: %s\n", command, error);
     return 1;
-}
-
-bool offline_supports_level(uint64_t level, const char *source, char error[OFFLINE_ERROR])
-{
-    if (level <= LEVEL_NEWEST) return true;
-    return FAILURE(
-        error, OFFLINE_ERROR,
-        "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
-        "the version that the cluster ran",
-        source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
 }
 
 static bool find_owner(const char *data_dir, struct stat *owner)
