@@ -1,6 +1,6 @@
 /* coordd restore: creates a new single-node cluster from a backup or from a snapshot of etcd.
  *
- * The file is read twice, so that nothing is created in the directory until the whole backup has been
+ * The file is read twice, so that nothing is created in the directory until all checksums have been
  * verified. */
 #include "base/failure.h"
 #include "coord/level.h"

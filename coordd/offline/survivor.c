@@ -5,6 +5,8 @@
 
 #include "base/failure.h"
 #include "coord/coord.h"
+#include "coord/level.h"
+#include "coord/primitive/cluster.h"
 #include "coordd/process/clock.h"
 #include "storage/state_view.h"
 
@@ -60,6 +62,10 @@ static bool apply_entry(struct survivor *survivor, const struct raft_entry *entr
                 "log entry %llu has a command that this version (%s) does not support; install the "
                 "version that the cluster ran",
                 (unsigned long long)entry->index, COORDD_VERSION);
+        if (command.operation == operation_cluster_raise &&
+            !offline_supports_level(((const struct level_raise_args *)command.args)->level,
+                                    survivor->next.directory->path, survivor->error))
+            return false;
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &survivor->arena, entry->index, entry->term, time_ms);
         coord_apply(&apply, &command);

@@ -1,12 +1,13 @@
-"""Restore refuses the backup of a cluster whose feature level this version does not support."""
+"""Restore and recover reject the data of a cluster whose feature level this version does not support."""
 
+import shutil
 import subprocess
 
 import pytest
 
 from tests.cluster.test_backup import coordd
 from tests.cluster.test_upgrade import NEXT, NEXT_LEVEL, run
-from tests.support.node import Node, binary
+from tests.support.node import Node, binary, until
 
 HEADER_SIZE = 64  # BACKUP_HEAD_SIZE in storage/backup.h
 
@@ -22,13 +23,35 @@ def backup_from(program, directory):
     return (directory / "backup").read_bytes()
 
 
+def assert_rejected(*arguments):
+    done = subprocess.run([binary(), *arguments], capture_output=True, text=True, timeout=120)
+    assert done.returncode == 1 and f"belongs to a cluster at level {NEXT_LEVEL}" in done.stderr, done.stderr
+
+
 @pytest.mark.parametrize("older_header", [False, True])
-def test_a_backup_of_a_higher_level_is_refused(tmp_path, older_header):
-    """The header has its own checksum, so a file can combine the header of one backup with the rows of another."""
+def test_a_backup_of_a_higher_level_is_rejected(tmp_path, older_header):
+    """The header has its own checksum, so a file can combine the header of one backup with the records of another."""
     supported, newer = backup_from(binary(), tmp_path / "supported"), backup_from(NEXT, tmp_path / "newer")
     file, data = tmp_path / "file", tmp_path / "restored"
     file.write_bytes((supported if older_header else newer)[:HEADER_SIZE] + newer[HEADER_SIZE:])
-    done = subprocess.run([binary(), "restore", file, "--data-dir", data], capture_output=True, text=True, timeout=120)
-    assert done.returncode == 1 and f"belongs to a cluster at level {NEXT_LEVEL}" in done.stderr, done
+    assert_rejected("restore", file, "--data-dir", data)
+    assert {path.name for path in data.glob("*")} <= {"LOCK"}
     file.write_bytes(supported)
     coordd("restore", file, "--data-dir", data)
+
+
+@pytest.mark.parametrize("only_in_log", [False, True])
+def test_a_survivor_of_a_higher_level_is_rejected(tmp_path, only_in_log):
+    node = Node(tmp_path).start()
+    node.stop()
+    state = node.data / "state-1"
+    older_state = shutil.copytree(state, tmp_path / "older")
+    run(NEXT, node.start)
+    try:
+        until(lambda: node.request("POST", "/v1/next/a")[0] == 200, "the level has risen")
+    finally:
+        node.stop()
+    if only_in_log:
+        shutil.copytree(older_state, state, dirs_exist_ok=True)
+    assert_rejected("recover", "--data-dir", node.data)
+    assert list(node.data.glob("state-*")) == [state]

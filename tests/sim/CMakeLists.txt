@@ -5,7 +5,8 @@ file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${C
 set(kept_sources backup ballast flush_mark frame next_state raftlog raftlog_measure raftlog_open raftlog_tail force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)
 list(TRANSFORM kept_sources PREPEND ${CMAKE_SOURCE_DIR}/storage/)
 list(TRANSFORM kept_sources APPEND .c)
-list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c)
+list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/coordd/offline/supported_level.c
+  ${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c)
 file(GLOB figure_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/api/metrics/*_metrics.c)
 list(APPEND node_sources ${figure_sources})
 foreach(source call/stream call/encoder call/release etcd/messages etcd/protobuf etcd/schema etcd/watch_frame metrics/figures metrics/busiest metrics/disk)
