@@ -1,4 +1,6 @@
-# Programs only: benchmarks are never tests. See README.md.
+# Benchmarks are never tests; only the way that they report results is tested. See README.md.
+add_pytests(bench full compute)
+
 find_library(ZOOKEEPER zookeeper_st)
 pkg_check_modules(NGHTTP2 QUIET IMPORTED_TARGET libnghttp2)
 if(ZOOKEEPER AND NGHTTP2_FOUND)

@@ -48,13 +48,14 @@ def list_s(options, store, expected):
 def update(options, store, prefix, count, clients):
     """Returns the updates per second, and the CPU time of one in microseconds, including work that follows the response."""
     command = generator(options, store, prefix, count, clients)
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         process.stdout.readline()
         wait_idle(store.pids)
         before = cpu_s(store.pids)
-        output = process.communicate()[0]
+        output, errors = process.communicate()
+    sys.stderr.write(errors)
     if process.returncode:
-        raise subprocess.CalledProcessError(process.returncode, command)
+        raise subprocess.CalledProcessError(process.returncode, command, stderr=errors)
     wait_idle(store.pids)
     return count / float(output.split()[1]), 1e6 * (cpu_s(store.pids) - before) / count
 
@@ -63,7 +64,9 @@ def peak_rate(options, store, count):
     """Returns None if a request of the burst fails, as it can on a slow machine. The other results remain valid."""
     try:
         return update(options, store, LEASES, count, PEAK_CLIENTS)[0]
-    except subprocess.CalledProcessError:
+    except subprocess.CalledProcessError as error:
+        if "a request failed:" not in error.stderr:
+            raise
         return None
 
 
