@@ -1,4 +1,4 @@
-/* See offline.h. This check is apart from offline.c because the simulator links it too. */
+/* See offline.h. This check is separate from offline.c because the simulator links it too. */
 #include "coordd/offline/offline.h"
 
 #include "base/failure.h"

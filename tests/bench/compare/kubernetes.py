@@ -61,7 +61,7 @@ def update(options, store, prefix, count, clients):
 
 
 def peak_rate(options, store, count):
-    """Returns None if a request of the burst fails, as it can on a slow machine. The other results remain valid."""
+    """Returns None if the store responds with an error, as it can on a slow machine. The other results remain valid."""
     try:
         return update(options, store, LEASES, count, PEAK_CLIENTS)[0]
     except subprocess.CalledProcessError as error:

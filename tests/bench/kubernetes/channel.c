@@ -97,6 +97,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      size_t name_size, const uint8_t *text, size_t size, uint8_t flags, void *unused)
 {
     (void)session, (void)frame, (void)flags, (void)unused;
+    /* compare/kubernetes.py recognizes this message. */
     if (size && slice_is(slice_of(name, name_size), "grpc-message"))
         fatal("a request failed: %.*s", (int)size, (const char *)text);
     return 0;
