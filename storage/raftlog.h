@@ -132,8 +132,9 @@ void raftlog_claim_spare(struct raftlog *log);
 /* Informs the log of how many unused bytes the state's file contains. They count as free space for the
  * state and can substitute for the ballast. */
 void raftlog_state_free(struct raftlog *log, uint64_t bytes);
-/* Checks the free disk space. Unlike raftlog_full, it takes none of it for the spare or the ballast. */
-void raftlog_measure_disk(struct raftlog *log);
+/* Informs the log that the state has taken disk space or released the ballast. It measures the free space
+ * without taking any, and the next raftlog_full checks the disk again, however recent its last check is. */
+void raftlog_disk_changed(struct raftlog *log);
 /* Returns the free disk space in bytes as of the last check. */
 uint64_t raftlog_disk_free(const struct raftlog *log);
 /* Returns true if the disk was full or had less than one segment free at the last check. The caller should

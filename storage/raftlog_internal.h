@@ -90,6 +90,8 @@ void raftlog_forget(struct raftlog *log, uint64_t index, uint64_t term);
 /* Returns true if the bytes from log->end to the end of the segment are what a torn write leaves. */
 bool raftlog_tail_is_torn(const struct raftlog *log, struct slice tail);
 
+/* Updates log->disk_free. */
+void raftlog_measure_disk(struct raftlog *log);
 /* Tries to create the spare segment and the ballast, and updates log->full. */
 void raftlog_provide(struct raftlog *log);
 

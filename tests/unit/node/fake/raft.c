@@ -96,9 +96,9 @@ FAKE(bool, raftlog_short, const struct raftlog *log)
     return log ? REAL(raftlog_short)(log) : fake.log.full;
 }
 
-FAKE(void, raftlog_measure_disk, struct raftlog *log)
+FAKE(void, raftlog_disk_changed, struct raftlog *log)
 {
-    if (log) REAL(raftlog_measure_disk)(log);
+    if (log) REAL(raftlog_disk_changed)(log);
 }
 
 FAKE(uint64_t, raftlog_disk_free, const struct raftlog *log)

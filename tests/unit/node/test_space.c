@@ -1,0 +1,71 @@
+// links: node_fake
+/* What a node with real storage reports about its disk when another program fills it. */
+#include "tests/unit/storage/storage_test.h"
+#include "tests/unit/node/fake/node.h"
+
+static char *directory;
+static struct node *node;
+
+static int start_node(void **state)
+{
+    (void)state;
+    fake_reset();
+    fake.clock.turn_ms = 100;
+    directory = temporary_directory();
+    node = fake_node_start(directory, FAKE_ELECTION_MS);
+    return 0;
+}
+
+static int stop_node(void **state)
+{
+    (void)state;
+    faults_clear();
+    fake_node_stop(node);
+    remove_tree(directory);
+    free(directory);
+    return 0;
+}
+
+/* Stops the clock, so that the periodic check of the disk does not run, and fails one commit. Its retry then
+ * finds `free_bytes` on the disk, and succeeds. */
+static void fail_and_retry_a_commit(int64_t free_bytes)
+{
+    fake.clock.turn_ms = 0;
+    while (state_committing(node->contents.state)) node_turn(node);
+    faults.free_bytes = 0;
+    rows_put(state_rows(node->contents.state), SLICE("~"), SLICE("value"));
+    node->disk.committing.due_ms = 0;
+    while (!node->disk.health.full) node_turn(node);
+    faults.free_bytes = free_bytes;
+    while (node->disk.committing.blocked) {
+        node->disk.committing.due_ms = node->disk.committing.failed_index = 0;
+        node_turn(node);
+    }
+    node_turn(node);
+}
+
+static void a_retry_that_needed_the_ballast_leaves_the_disk_full(void **state)
+{
+    (void)state;
+    fail_and_retry_a_commit(RAFTLOG_SEGMENT_BYTES);
+    assert_true(node->disk.health.full);
+}
+
+static void a_retry_after_space_was_freed_ends_the_shortage(void **state)
+{
+    (void)state;
+    fail_and_retry_a_commit((int64_t)10 * RAFTLOG_SEGMENT_BYTES);
+    assert_false(node->disk.health.full);
+    assert_true(exists(directory, "ballast"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_retry_that_needed_the_ballast_leaves_the_disk_full, start_node,
+                                        stop_node),
+        cmocka_unit_test_setup_teardown(a_retry_after_space_was_freed_ends_the_shortage, start_node,
+                                        stop_node),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
