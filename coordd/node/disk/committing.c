@@ -95,7 +95,10 @@ static void finish_commit(struct node *node)
     committing->failed = full;
     trim_log(node);
     /* A blocked node omits the periodic check (space_of), which would take the space that the retry needs. */
-    if (full || committing->blocked) raftlog_disk_changed(node->contents.log);
+    if (full || committing->blocked) {
+        raftlog_state_free(node->contents.log, state_space(node->contents.state).free_bytes);
+        raftlog_disk_changed(node->contents.log);
+    }
     bool staged = state_is_staged(node->contents.state);
     if (!full) {
         adapt_limit(committing, took_us);

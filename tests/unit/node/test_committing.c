@@ -159,6 +159,18 @@ static void a_failed_commit_frees_the_log_that_was_kept_for_other_members(void *
     assert_int_equal(fake.log.trimmed, 7);
 }
 
+/* A request can trigger the next check of the disk before the turn reports the free pages. */
+static void the_log_learns_how_many_free_pages_a_retry_has_left(void **state)
+{
+    struct node *node = *state;
+    fake.state.full = true;
+    commit(node, 1);
+    fake.state.full = false;
+    fake.state.space.free_bytes = 700;
+    commit(node, 1);
+    assert_int_equal(fake.log.state_free_bytes, 700);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +192,8 @@ int main(void)
                                         fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_failed_commit_frees_the_log_that_was_kept_for_other_members,
                                         open_node, fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(the_log_learns_how_many_free_pages_a_retry_has_left, open_node,
+                                        fake_node_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
