@@ -26,22 +26,25 @@ static int stop_node(void **state)
     return 0;
 }
 
-/* Stops the clock, so that the periodic check of the disk does not run, and fails one commit. Its retry then
- * finds `free_bytes` on the disk, and succeeds. */
+static void commit_with(int64_t free_bytes)
+{
+    faults.free_bytes = free_bytes;
+    node->disk.committing.due_ms = 0;
+    committing_tick(node);
+    while (state_committing(node->contents.state)) committing_poll(node);
+    disk_health_refresh(node);
+}
+
+/* Fails one commit. Its retry finds `free_bytes` on the disk, and succeeds. The node runs no turns meanwhile,
+ * so its clock stands still, and the periodic check of the disk never becomes due. */
 static void fail_and_retry_a_commit(int64_t free_bytes)
 {
-    fake.clock.turn_ms = 0;
-    while (state_committing(node->contents.state)) node_turn(node);
-    faults.free_bytes = 0;
+    while (state_committing(node->contents.state)) committing_poll(node);
     rows_put(state_rows(node->contents.state), SLICE("~"), SLICE("value"));
-    node->disk.committing.due_ms = 0;
-    while (!node->disk.health.full) node_turn(node);
-    faults.free_bytes = free_bytes;
-    while (node->disk.committing.blocked) {
-        node->disk.committing.due_ms = node->disk.committing.failed_index = 0;
-        node_turn(node);
-    }
-    node_turn(node);
+    commit_with(0);
+    assert_true(node->disk.health.full);
+    commit_with(free_bytes);
+    assert_false(node->disk.committing.blocked);
 }
 
 static void a_retry_that_needed_the_ballast_leaves_the_disk_full(void **state)
