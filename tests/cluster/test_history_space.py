@@ -55,10 +55,10 @@ def test_a_slow_download_does_not_enlarge_the_history(tmp_path):
 
 
 @contextmanager
-def without_small_member(tmp_path, size="200m"):
+def without_small_member(tmp_path, size="200m", *flags):
     """Yields a cluster whose member n3 has a small disk and is down."""
     with mounted(tmp_path / "disk", size) as disk:
-        cluster = Cluster(tmp_path, 3, "--log-keep-mb", "16")
+        cluster = Cluster(tmp_path, 3, "--log-keep-mb", "16", *flags)
         cluster.make("n3", *founding(cluster), data=disk / "data")
         with cluster:
             cluster.make_leader("n2")

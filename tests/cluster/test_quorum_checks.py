@@ -1,10 +1,11 @@
-"""The checks that protect the quorum do not count a member that responds but cannot write."""
+"""The checks that protect the quorum do not count a member that cannot write or has just stopped."""
 
 import re
 import subprocess
 
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
 from tests.cluster.test_history_space import without_small_member, write
+from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
 
 
@@ -26,7 +27,7 @@ def enlarge_disk(cluster, disk):
 
 
 def test_a_member_that_cannot_store_its_snapshot(tmp_path):
-    with without_small_member(tmp_path, "96m") as cluster:
+    with without_small_member(tmp_path, "96m", *STEADY) as cluster:
         write(cluster, range(200))
         cluster.restart("n3", ready=False)
         until(lambda: re.findall(r"pause_ms\D+(\d+)", cluster["n3"].log_text())[:2] == ["1000", "2000"], "the pause grows")
@@ -36,8 +37,33 @@ def test_a_member_that_cannot_store_its_snapshot(tmp_path):
 
 
 def test_a_member_with_a_full_disk(tmp_path):
-    with without_small_member(tmp_path) as cluster:
+    with without_small_member(tmp_path, "200m", *STEADY) as cluster:
         cluster.restart("n3")
         subprocess.run(["cp", "/dev/zero", "--sparse=never", tmp_path / "disk/filler"], stderr=subprocess.DEVNULL, check=False)
         assert_n2_is_needed(cluster, "has no free storage")
         enlarge_disk(cluster, tmp_path / "disk")
+
+
+def disconnect(cluster, name):
+    """The leader n1 has heard from the member within the election timeout, but knows that its connection has ended."""
+    cluster.make_leader("n1")
+    until(lambda: cluster.can_stop("n1") and not any(problems(cluster).values()), "all members are healthy")
+    cluster.kill9(name)
+    until(lambda: cluster.member(name, "n1")["link"] != "up", f"{name} is disconnected", pause_s=0.01)
+
+
+def test_a_voter_that_has_just_stopped(tmp_path):
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        disconnect(cluster, "n3")
+        assert not cluster.can_stop("n2", "n1")
+        assert cluster["n1"].request("DELETE", "/v1/cluster/members/n2")[2]["code"] == "quorum_at_risk"
+        assert cluster.ask("n1", "POST", "/v1/cluster/transfer?to=n3", 60)[2]["detail"] == "n3 does not respond"
+        assert cluster["n1"].request("DELETE", "/v1/cluster/members/n3")[0] == 200
+
+
+def test_an_observer_that_has_just_stopped(tmp_path):
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        cluster.join("o1", "n1", "--observer").wait_ready("o1")
+        disconnect(cluster, "o1")
+        answer = cluster.ask("n1", "POST", "/v1/cluster/members/o1/promote", 60)[2]
+        assert (answer.get("code"), answer.get("detail")) == ("learner_behind", "o1 does not respond")

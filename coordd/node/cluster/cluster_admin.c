@@ -103,7 +103,7 @@ static void reject(struct node *node, const struct cluster_request *call, enum r
 static void reject_for_problem(struct node *node, const struct cluster_request *call, enum outcome outcome,
                                const struct raft_member *member)
 {
-    const char *problem = quorum_problem_text(quorum_problem(node, member->node));
+    const char *problem = quorum_problem_text(quorum_problem_now(node, member->node));
     respond(node, call, outcome, NULL,
             (const char *)arena_printf(&node->turn, "%s %s", member->name, problem).data);
 }
@@ -308,8 +308,8 @@ static void transfer(struct node *node, struct cluster_request call)
         respond(node, &call, OUTCOME_OK, &result, "");
         return;
     }
-    if (to &&
-        quorum_problem(node, to->node) > PROBLEM_BEHIND) { /* The attempt would only pause all writes. */
+    /* An attempt to transfer to such a member would only pause all writes. */
+    if (to && quorum_problem_now(node, to->node) > PROBLEM_BEHIND) {
         reject_for_problem(node, &call, OUTCOME_TRANSFER_FAILED, to);
         return;
     }

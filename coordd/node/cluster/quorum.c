@@ -2,6 +2,7 @@
 #include "coordd/node/cluster/quorum.h"
 
 #include "coordd/node/context.h"
+#include "coordd/peers/peers.h"
 
 void quorum_tick(struct node *node)
 {
@@ -29,6 +30,12 @@ enum member_problem quorum_problem(const struct node *node, uint64_t id)
     return problem == PROBLEM_NONE && peer_info_is_full(node, id) ? PROBLEM_FULL : problem;
 }
 
+enum member_problem quorum_problem_now(const struct node *node, uint64_t id)
+{
+    bool connected = id == node->identity.node || peers_state(node->peers, id).up;
+    return connected ? quorum_problem(node, id) : PROBLEM_SILENT;
+}
+
 const char *quorum_problem_text(enum member_problem problem)
 {
     static const char *const texts[] = {[PROBLEM_NONE] = "",
@@ -53,7 +60,7 @@ bool quorum_remains(struct node *node, const struct raft_config *config, uint64_
         const struct raft_member *member = &config->members[i];
         voters += member->membership == RAFT_VOTER;
         if (member->membership != RAFT_VOTER || member->node == leaving) continue;
-        enum member_problem problem = quorum_problem(node, member->node);
+        enum member_problem problem = quorum_problem_now(node, member->node);
         if (problem <= tolerated)
             remaining++;
         else
@@ -68,5 +75,5 @@ bool quorum_remains(struct node *node, const struct raft_config *config, uint64_
 
 bool quorum_may_promote(const struct node *node, uint64_t id)
 {
-    return quorum_problem(node, id) <= quorum_problem(node, node->identity.node);
+    return quorum_problem_now(node, id) <= quorum_problem(node, node->identity.node);
 }

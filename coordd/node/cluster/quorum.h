@@ -23,7 +23,10 @@ enum member_problem {
 };
 
 void quorum_tick(struct node *node);
+/* A member is silent only after an election timeout, so a brief reconnection is not reported as an outage. */
 enum member_problem quorum_problem(const struct node *node, uint64_t id);
+/* Also counts a member as silent as soon as it disconnects. Use this before relying on the member. */
+enum member_problem quorum_problem_now(const struct node *node, uint64_t id);
 /* Returns a phrase that can follow the member's name, or "" for PROBLEM_NONE. */
 const char *quorum_problem_text(enum member_problem problem);
 /* Whether the voters of `config` other than `leaving` form its quorum. `reason` is valid for this turn, and

@@ -25,7 +25,7 @@ static uint64_t best_voter(const struct node *node, uint64_t flush_ms)
     uint64_t successor = 0, match = 0;
     for (size_t i = 0; i < count; i++) {
         struct peer_info peer = peer_info_of(node, peers[i].node);
-        bool eligible = quorum_problem(node, peers[i].node) == PROBLEM_NONE && !peer.clock.wrong &&
+        bool eligible = quorum_problem_now(node, peers[i].node) == PROBLEM_NONE && !peer.clock.wrong &&
                         peer.flush_ms <= flush_ms && (peer.flush_ms || flush_ms == ANY_MS);
         if (peers[i].membership != RAFT_VOTER || !eligible || (successor && peers[i].match <= match))
             continue;

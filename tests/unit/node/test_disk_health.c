@@ -156,6 +156,22 @@ static void a_full_map_counts_as_a_full_disk_until_it_grows(void **state)
     assert_false(node->disk.health.full || node->disk.health.map_full);
 }
 
+static struct peer_link_state only_n2_is_connected(const struct peers *peers, uint64_t to)
+{
+    (void)peers;
+    return (struct peer_link_state){.up = to == 2};
+}
+
+static void a_member_that_has_just_disconnected_is_no_successor(void **state)
+{
+    struct node *node = *state;
+    fake.network.link_state = only_n2_is_connected;
+    told[2].flush_ms = 2 * DISK_SLOW_MS;
+    fake.log.full = true;
+    flush(node, 2000 / TURN_MS + 1, 1);
+    assert_int_equal(fake.raft.transferred_to, 2);
+}
+
 static void where_all_are_full_leadership_stays(void **state)
 {
     struct node *node = *state;
@@ -177,6 +193,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_one_hands_over_to_who_has_room, open_node,
                                         fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_full_map_counts_as_a_full_disk_until_it_grows, open_node,
+                                        fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(a_member_that_has_just_disconnected_is_no_successor, open_node,
                                         fake_node_tear_down),
         cmocka_unit_test_setup_teardown(where_all_are_full_leadership_stays, open_node, fake_node_tear_down),
     };
