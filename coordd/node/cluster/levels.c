@@ -16,6 +16,7 @@
 #include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
+#include "coordd/node/request/session.h"
 #include "coordd/peers/peers.h"
 
 #include <stdio.h>
@@ -192,11 +193,16 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
 {
     uint64_t needed = needed_by(call), level = level_of(node->rows);
     if (needed <= level) return false;
-    if (node->now_ms < call->work.arrived_ms + node_hold_ms(node) && levels_coming(node, needed)) {
+    /* A node that joins or repairs itself begins at the oldest level. Only its session proves that it has
+     * caught up with the cluster. */
+    bool is_behind = !node->request.session.id || highest_known_level(node) >= needed;
+    if (node->now_ms < call->work.arrived_ms + node_hold_ms(node) &&
+        (is_behind || levels_coming(node, needed)))
         postponed_add(node, call);
-    } else {
+    else if (is_behind)
+        pending_refuse(node->pending, call, OUTCOME_STARTING, NO_SESSION_DETAIL);
+    else
         reject(node, call, needed, level);
-    }
     return true;
 }
 

@@ -27,6 +27,7 @@ static int open_node(void **state)
     struct node *node = *state;
     node->settings.level = LEVEL_NEWEST;
     node->now_ms = 10000;
+    node->request.session.id = 1;
     fake.raft.config = members;
     node->rows = rows_memory_new();
     levels_begin(node);
@@ -79,6 +80,34 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
     assert_int_equal(take_outcome(node), OUTCOME_CLUSTER_LEVEL);
 }
 
+/* Returns the outcome of a call that has waited for as long as the node holds calls. */
+static enum outcome outcome_after_waiting(struct node *node)
+{
+    struct call call = question(1);
+    call.work.arrived_ms = node->now_ms;
+    assert_true(levels_hold_or_reject(node, &call));
+    assert_ptr_equal(postponed_take_all(node).first, &call);
+    node->now_ms += node_hold_ms(node);
+    assert_true(levels_hold_or_reject(node, &call));
+    return take_outcome(node);
+}
+
+static void a_node_that_is_behind_the_cluster_sends_the_client_elsewhere(void **state)
+{
+    struct node *node = *state;
+    assert_int_equal(outcome_after_waiting(node), OUTCOME_CLUSTER_LEVEL);
+    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_NEWEST});
+    assert_int_equal(outcome_after_waiting(node), OUTCOME_STARTING);
+}
+
+static void a_node_without_a_session_does_not_know_the_level(void **state)
+{
+    struct node *node = *state;
+    memset(node->cluster.peer_infos.slots, 0, sizeof node->cluster.peer_infos.slots);
+    node->request.session.id = 0;
+    assert_int_equal(outcome_after_waiting(node), OUTCOME_STARTING);
+}
+
 /* It would get what nobody waits for. */
 static void but_not_that_of_a_client_that_has_gone(void **state)
 {
@@ -112,6 +141,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(they_wait_for_members_of_whom_nothing_was_heard, open_node,
                                         close_node),
         cmocka_unit_test_setup_teardown(they_go_on_when_it_has_risen, open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_node_that_is_behind_the_cluster_sends_the_client_elsewhere,
+                                        open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_node_without_a_session_does_not_know_the_level, open_node,
+                                        close_node),
         cmocka_unit_test_setup_teardown(but_not_that_of_a_client_that_has_gone, open_node, close_node),
         cmocka_unit_test_setup_teardown(a_new_link_makes_no_clock_right, open_node, close_node),
     };
