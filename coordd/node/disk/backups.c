@@ -10,6 +10,7 @@
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
 #include "storage/disk.h"
@@ -185,9 +186,19 @@ static void poll_stream(struct node *node)
         fail_download(node, backups->stream_call, progress.error);
 }
 
+/* The backup contains the current state, which may be newer than the one that admitted the call. */
+static bool reject_if_denied(struct node *node)
+{
+    const struct answer *denial = authorize_denial(node, node->disk.backups.calls.first);
+    if (denial) pending_reply(node->pending, take_first(node), denial, node->apply.index);
+    arena_reset(&node->arena);
+    return denial != NULL;
+}
+
 static void begin_backup(struct node *node)
 {
     char error[256] = "";
+    if (reject_if_denied(node)) return;
     struct state_space space = state_space(node->contents.state);
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
         !has_space(node, space.file_bytes - space.free_bytes + space.saved_bytes))

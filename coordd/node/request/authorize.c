@@ -113,10 +113,21 @@ static bool is_sensitive(const struct call *call)
                : operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") != 0;
 }
 
+const struct answer *authorize_denial(struct node *node, const struct call *call)
+{
+    struct apply apply;
+    if (!call->work.caller) return NULL;
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
+    apply.caller = call->work.caller;
+    return access_admits(&apply, call->work.operation, call->work.args) ? NULL : apply.answers.first;
+}
+
 bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
-    if (!node->request.authorization.on || call->work.admitted || is_checked_later(call)) return false;
+    if (call->work.admitted || is_checked_later(call)) return false;
+    /* A follower may not have learned yet that access control is on. */
+    if (!node->request.authorization.on) return call->work.caller && !node->leader.term && is_sensitive(call);
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
     apply.caller = call->work.caller;
     bool admits = access_admits(&apply, call->work.operation, call->work.args);

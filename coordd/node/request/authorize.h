@@ -28,6 +28,8 @@ void authorize_explain(struct node *node, const struct apply *apply);
 bool authorize_holds(struct node *node, struct call *call);
 /* Whether authorize_holds lets all calls pass. */
 bool authorize_is_ready(const struct node *node);
+/* Returns the error response if the local state forbids the call, or NULL. The caller resets node->arena. */
+const struct answer *authorize_denial(struct node *node, const struct call *call);
 /* Whether the call must be checked again after a read round, because the local state forbids it or because it
  * is too dangerous to allow on a stale state. A forbidden call then costs no log entry, and a permission that
  * was just granted is seen. */

@@ -3,6 +3,7 @@
  *
  * Renewals follow steps 2 and 3 in lib/coord/lease/README.md. Their conditions are checked again
  * after the round. */
+#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/read_index.h"
 
 #include "base/min_max.h"
@@ -337,13 +338,10 @@ static bool refuse_revision(struct node *node, const struct read_request *reques
 
 static void recheck_permission(struct node *node, struct call *call)
 {
-    struct apply apply;
-    begin_apply(node, &apply);
-    apply.caller = call->work.caller;
-    bool admits = access_admits(&apply, call->work.operation, call->work.args);
-    if (!admits) pending_reply(node->pending, call, apply.answers.first, node->apply.index);
+    const struct answer *denial = authorize_denial(node, call);
+    if (denial) pending_reply(node->pending, call, denial, node->apply.index);
     arena_reset(&node->arena);
-    if (!admits) return;
+    if (denial) return;
     call->work.needs_fresh_check = false;
     call->work.admitted = true;
     node_run_again(node);
@@ -443,12 +441,10 @@ static bool serve_request(struct node *node, struct read_request *request)
 }
 
 /* The leader waits only for the entries that were committed when the round began. Later entries are concurrent
- * with the request, so a steady stream of writes cannot delay it. */
+ * with the request, so a steady stream of writes cannot delay it. A response of the leader waits for the local state
+ * too, because this node checks the permission. */
 static bool is_ready(const struct node *node, const struct read_request *request)
 {
-    /* The leader's response need not wait for the local state, unless access control or `since` depends on
-     * it. This node's own events will show whether anything changes later. */
-    if (request->answer && !node->request.authorization.on && !request->call->work.since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
     bool confirmed = node->leader.term ? request->round && request->round <= raft_round_confirmed(node->raft)
                                        : request->confirmed;

@@ -1,8 +1,11 @@
-// links: node_fake
+// links: node_fake support
 /* Backups that nobody waits for, or not any more; and the thread that writes one. */
 #include "coordd/node/disk/backups.h"
 
+#include "coord/access/access.h"
+#include "coord/level.h"
 #include "coord/primitive/backup.h"
+#include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
 
 static int set_up(void **state)
@@ -108,6 +111,25 @@ static void it_needs_space_for_the_uncompressed_values(void **state)
     arena_free(&call.arena);
 }
 
+/* A stale backup was admitted by an older state, and would contain the newer one. */
+static void the_permission_is_checked_when_the_backup_begins(void **state)
+{
+    struct node *node = *state;
+    struct caller anonymous = {0};
+    struct call call = {.work.operation = operation_backup, .work.caller = &anonymous, .number = 1};
+    struct apply apply;
+    node->rows = rows_memory_new();
+    level_begin(node->rows, LEVEL_NEWEST);
+    assert_true(backups_take(node, &call));
+    apply_begin(&apply, node->rows, &node->arena, 7, 1, 0);
+    access_set_enabled(&apply, true);
+    backups_write(node);
+    assert_int_equal(call.response.outcome, OUTCOME_UNAUTHENTICATED);
+    assert_true(!fake.snapshots_begun && !node->disk.backups.calls.first);
+    arena_free(&call.arena);
+    rows_memory_free(node->rows);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +137,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_node_does_not_wait_for_the_thread, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_runs_full_ends_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_needs_space_for_the_uncompressed_values, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_permission_is_checked_when_the_backup_begins, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,52 @@
+"""A node that has no admin token, and has missed the activation of access control, gives anonymous clients nothing."""
+
+import subprocess
+
+import pytest
+
+from tests.cluster.test_disk_clock import mounted
+from tests.cluster.test_full_disk import pytestmark  # noqa: F401
+from tests.cluster.test_history_space import VALUE
+from tests.support.cluster import STEADY, Cluster
+from tests.support.node import until
+
+TOKEN = "an-admin-token-0123456789abcdef"
+
+
+def as_admin(cluster, method, path, body=None):
+    status, _, answer = cluster["n1"].request(method, path, body, {"Authorization": f"Bearer {TOKEN}"})
+    assert status < 300, answer
+    return answer
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    """The observer o1 is connected to the leader n1, but its disk is too small for the snapshot that it needs."""
+    token_file = tmp_path / "admin-token"
+    token_file.write_text(TOKEN)
+    token_file.chmod(0o600)
+    with mounted(tmp_path / "disk", "96m") as disk, Cluster(tmp_path, 1, *STEADY, "--log-keep-mb", "0") as nodes:
+        nodes.make("o1", "--join", nodes.address("n1"), "--observer", data=disk / "data")
+        nodes.launch("o1").wait_ready("o1")
+        nodes.stop("o1")
+        nodes.stop("n1")
+        nodes.make("n1", "--admin-token-file", str(token_file))
+        nodes.restart("n1")
+        as_admin(nodes, "PUT", "/v1/groups/g/members/m?ttl=1h")
+        for key in range(200):
+            as_admin(nodes, "PUT", f"/v1/kv/{key}", VALUE)
+        nodes.launch("o1")
+        until(lambda: "the snapshot cannot be received" in nodes["o1"].log_text(), "o1 is stuck")
+        yield nodes
+
+
+@pytest.mark.parametrize("method, path", [("GET", "/v1/snapshot"), ("GET", "/v1/groups/g/members"),
+                                          ("DELETE", "/v1/cluster/members/o1")])
+def test_a_request_that_waits_while_the_node_catches_up(cluster, tmp_path, method, path):
+    with cluster["o1"].client() as client:
+        client.send(method, path)
+        subprocess.run(["mount", "-o", "remount,size=900m", tmp_path / "disk"], check=True)
+        assert client.connection.getresponse().status in (401, 503)  # A slow node may not catch up in time.
+    assert len(as_admin(cluster, "GET", "/v1/cluster")["members"]) == 2
+    cluster.wait_ready("o1")
+    assert cluster["o1"].request(method, path)[0] == 401
