@@ -3,7 +3,6 @@
  *
  * Renewals follow steps 2 and 3 in lib/coord/lease/README.md. Their conditions are checked again
  * after the round. */
-#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/read_index.h"
 
 #include "base/min_max.h"
@@ -17,6 +16,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
