@@ -462,12 +462,23 @@ static void take_unresolved(struct node *node)
     }
 }
 
+/* A change of the cluster names its member, so it must not run long after its client has given up: a different
+ * node may have that name by then. Without a leader, read_index_reject ends the wait. */
+static bool drop_overdue_change(struct node *node, const struct read_request *request)
+{
+    if (request->kind != READ_CALL || request->call->work.operation->kind != OPERATION_CLUSTER) return false;
+    bool overdue = !node->leader.unknown_since_ms && node->now_ms >= request->arrived_ms + node_hold_ms(node);
+    if (!overdue && !request->call->abandoned) return false;
+    pending_refuse(node->pending, request->call, OUTCOME_STARTING, NO_SESSION_DETAIL);
+    return true;
+}
+
 void read_index_respond(struct node *node)
 {
     take_unresolved(node);
     CHAIN_EACH (request, &node->request.read_index.requests, link) {
         bool reads = request->kind == READ_CALL && call_is_read(request->call);
-        bool dropped = reads && reads_drop_abandoned(node, request->call);
+        bool dropped = reads ? reads_drop_abandoned(node, request->call) : drop_overdue_change(node, request);
         if (dropped || (is_ready(node, request) && serve_request(node, request))) discard(node, request);
     }
     take_unresolved(node);
