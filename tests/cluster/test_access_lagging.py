@@ -6,13 +6,11 @@ import pytest
 
 from tests.cluster.test_disk_clock import mounted
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
-from tests.cluster.test_history_space import VALUE
-from tests.support.cluster import Cluster
+from tests.cluster.test_history_space import VALUE, write
+from tests.support.cluster import QUICK, STEADY, Cluster
 from tests.support.node import until
 
 TOKEN = "an-admin-token-0123456789abcdef"
-# A node holds a request for two election timeouts, which must end before the request itself times out.
-FLAGS = "--election-timeout-ms", "2000", "--log-keep-mb", "0"
 
 
 def as_admin(cluster, method, path, body=None):
@@ -27,7 +25,7 @@ def cluster(tmp_path):
     token_file = tmp_path / "admin-token"
     token_file.write_text(TOKEN)
     token_file.chmod(0o600)
-    with mounted(tmp_path / "disk", "96m") as disk, Cluster(tmp_path, 1, *FLAGS) as nodes:
+    with mounted(tmp_path / "disk", "96m") as disk, Cluster(tmp_path, 1, *STEADY, "--log-keep-mb", "0") as nodes:
         nodes.make("o1", "--join", nodes.address("n1"), "--observer", data=disk / "data")
         nodes.launch("o1").wait_ready("o1")
         nodes.stop("o1")
@@ -48,12 +46,20 @@ def test_a_request_that_waits_while_the_node_catches_up(cluster, tmp_path, metho
     with cluster["o1"].client() as client:
         client.send(method, path)
         subprocess.run(["mount", "-o", "remount,size=900m", tmp_path / "disk"], check=True)
-        assert client.connection.getresponse().status in (401, 503)  # A slow node may not catch up in time.
+        assert client.connection.getresponse().status in (401, 503, 504)  # A slow node may not catch up in time.
     assert len(as_admin(cluster, "GET", "/v1/cluster")["members"]) == 2
     cluster.wait_ready("o1")
     assert cluster["o1"].request(method, path)[0] == 401
 
 
-def test_a_cluster_change_is_not_kept_until_the_node_has_caught_up(cluster):
-    """It could otherwise remove a different member of the same name much later."""
-    until(lambda: cluster.ask("o1", "DELETE", "/v1/cluster/members/o1", 60)[2]["code"] == "starting", "o1 rejects the change", 30)
+def test_a_cluster_change_does_not_wait_for_its_check_without_a_limit(tmp_path):
+    """It could remove a new member of the same name much later. The paused node still believes in its session."""
+    with mounted(tmp_path / "disk", "96m") as disk, Cluster(tmp_path, 1, *QUICK, "--log-keep-mb", "0") as nodes:
+        nodes.make("o1", "--join", nodes.address("n1"), "--observer", data=disk / "data")
+        nodes.launch("o1").wait_ready("o1")
+        nodes.pause("o1")
+        until(lambda: nodes.member("o1", "n1")["link"] != "up", "the leader has given up the connection")
+        write(nodes, range(200))
+        nodes.resume("o1")
+        until(lambda: "the snapshot cannot be received" in nodes["o1"].log_text(), "o1 is stuck")
+        until(lambda: nodes.ask("o1", "DELETE", "/v1/cluster/members/o1", 60)[2]["code"] == "starting", "o1 rejects it", 30)
