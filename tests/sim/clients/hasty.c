@@ -48,19 +48,23 @@ static struct sim_node *leader(void)
  * an election only to the last heartbeat that a quorum acknowledged, so each change of leader counts two
  * heartbeat intervals more. */
 static uint64_t leaderless_ms[UNTIL_MS / TICK_MS + 1];
+/* The part of that time in which there was a leader, but no quorum responded to it. */
+static uint64_t quorumless_ms[UNTIL_MS / TICK_MS + 1];
 
 static void count_leaderless_time(const struct sim_node *sim, bool changed)
 {
     static size_t tick;
-    static bool worked;
+    static bool worked, lacked_quorum;
     static uint64_t total_ms;
     total_ms += changed ? 2 * HEARTBEAT_MS : 0;
     while (tick < world.now_ms / TICK_MS) {
         total_ms += worked ? 0 : TICK_MS;
         leaderless_ms[++tick] = total_ms;
+        quorumless_ms[tick] = quorumless_ms[tick - 1] + (lacked_quorum ? TICK_MS : 0);
     }
     /* A scheme can cut off the only follower, and a leader without a quorum can expire nothing. */
     bool has_quorum = sim && sim->node->now_ms <= sim->node->status.heard_ms + 2 * (uint64_t)HEARTBEAT_MS;
+    lacked_quorum = sim && !has_quorum;
     worked =
         has_quorum && sim->busy_until_ms < world.now_ms + HEARTBEAT_MS && !raft_transferring(sim->node->raft);
 }
@@ -103,8 +107,9 @@ static void look(void)
         if (touched_ms < since_ms) touched_ms = since_ms;
         bool judged = row.kind == LEASE_NAMED || row.kind == LEASE_OWN || row.kind == LEASE_DELAY;
         if (judged) check_on_time(&row, touched_ms);
-        if (!judged || row.ttl_ms > TTL_MAX_MS || world.now_ms < touched_ms + TIMES * row.ttl_ms + 3000)
-            continue;
+        if (!judged || row.ttl_ms > TTL_MAX_MS || touched_ms > world.now_ms) continue;
+        uint64_t paused_ms = quorumless_ms[world.now_ms / TICK_MS] - quorumless_ms[touched_ms / TICK_MS];
+        if (world.now_ms < touched_ms + TIMES * row.ttl_ms + 3000 + paused_ms) continue;
         sim_fail(
             "lease L%llx, of %llu ms, lives on %llu ms after anybody may have renewed it, as leaders change",
             (unsigned long long)row.id, (unsigned long long)row.ttl_ms,
