@@ -166,7 +166,7 @@ static void a_member_that_has_just_disconnected_is_no_successor(void **state)
 {
     struct node *node = *state;
     fake.network.link_state = only_n2_is_connected;
-    told[2].flush_ms = 2 * DISK_SLOW_MS;
+    told[2].flush_ms = DISK_SLOW_MS + 1;
     fake.log.full = true;
     flush(node, 2000 / TURN_MS + 1, 1);
     assert_int_equal(fake.raft.transferred_to, 2);
