@@ -493,7 +493,11 @@ static bool tick_forwarded(struct node *node, struct cluster_request *call)
     if (was_removed(node, call)) return true;
     bool is_query = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
     bool unsent = call->forwarded_to == 0;
-    if (node_open_term(node) && (unsent || (is_query && call->forwarded_to != node->status.leader))) {
+    bool overdue = node->now_ms >= call->since_ms + 2 * node_hold_ms(node);
+    /* A change must not begin after its client has given up: a different member may have the name by then. */
+    bool too_late = unsent && !is_query && (overdue || call->call->abandoned);
+    if (node_open_term(node) && !too_late &&
+        (unsent || (is_query && call->forwarded_to != node->status.leader))) {
         if (node->leader.term) {
             struct cluster_request retry = *call;
             retry.number = 0;
@@ -503,7 +507,7 @@ static bool tick_forwarded(struct node *node, struct cluster_request *call)
         forward(node, call);
     }
     bool removed_without_leader = node->leader.unknown_since_ms && members_removed(node);
-    if (node->now_ms < call->since_ms + 2 * node_hold_ms(node) && !removed_without_leader) return false;
+    if (!overdue && !too_late && !removed_without_leader) return false;
     if (call->operation == operation_cluster_get && !node_open_term(node))
         get_view(node, call);
     else if (unsent || is_query)
