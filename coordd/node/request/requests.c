@@ -131,7 +131,7 @@ void requests_reject_overdue(struct node *node)
     } else if (session_is_late(node)) {
         read_index_reject(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
     } else {
-        read_index_reject(node, OUTCOME_NO_QUORUM, "the lease was not renewed", false);
+        read_index_reject(node, OUTCOME_NO_QUORUM, "a quorum did not confirm the request in time", false);
     }
 }
 
