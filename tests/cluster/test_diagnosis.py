@@ -3,6 +3,7 @@
 import json
 import subprocess
 import tarfile
+from contextlib import ExitStack
 
 import pytest
 
@@ -90,14 +91,17 @@ def test_an_outage_is_recorded_once_across_leaders_and_doctor_needs_no_quorum(tm
 
 
 def test_every_command_shows_that_the_disks_are_full(tmp_path):
-    with mounted(tmp_path / "disk", "256m") as disk:
+    """Each node has its own disk. On a shared one, the ballast that two nodes release is free space for the third."""
+    with ExitStack() as mounts:
         cluster = Cluster(tmp_path, 3, *STEADY)
-        for name in cluster.founders:
-            cluster.make(name, *founding(cluster), data=disk / name)
+        disks = {name: mounts.enter_context(mounted(tmp_path / f"{name}-disk", "96m")) for name in cluster.founders}
+        for name, disk in disks.items():
+            cluster.make(name, *founding(cluster), data=disk / "data")
         with cluster:
             view = wait_problem(cluster, "n2", "disk_low", "n1", "n2", "n3")
             assert all(each["disk"] and each["data_bytes"] for each in view["members"])
-            fill(disk)
+            for disk in disks.values():
+                fill(disk)
 
             def all_full():
                 cluster.ask("n1", "PUT", "/v1/kv/k", body=b"x" * 100_000)
