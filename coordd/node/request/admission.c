@@ -32,7 +32,7 @@ static bool is_open(const struct node *node, const struct admission_lane *lane)
 /* The estimate is computed again, because the commands before this one may have been measured meanwhile. */
 static void admit(struct node *node, struct ticket *ticket)
 {
-    ticket->since_ms = node->now_ms;
+    ticket->admitted_ms = node->now_ms;
     ticket->charged_us = costs_estimate_us(node, &ticket->class);
     lane_of(node, ticket)->in_flight_us += ticket->charged_us;
 }
@@ -49,7 +49,7 @@ bool admission_request(struct node *node, struct ticket *ticket, const struct ca
     struct admission *admission = &node->request.admission;
     *ticket = (struct ticket){
         .class = costs_of_command(node, call->work.operation, call->work.args, call->request.size),
-        .since_ms = node->now_ms};
+        .requested_ms = node->now_ms};
     struct admission_lane *lane = lane_of(node, ticket);
     ticket->item.cost_us = costs_estimate_us(node, &ticket->class);
     if (!lane->waiting.count && is_open(node, lane)) {
@@ -98,7 +98,7 @@ struct ticket *admission_next(struct node *node)
 static uint64_t overdue_ms(const struct admission *admission)
 {
     const struct ticket *oldest = admission->rejectable.first;
-    return oldest ? oldest->since_ms + ADMISSION_WAIT_MS : UINT64_MAX;
+    return oldest ? oldest->requested_ms + ADMISSION_WAIT_MS : UINT64_MAX;
 }
 
 struct ticket *admission_excess(const struct node *node)
@@ -129,7 +129,7 @@ struct ticket *admission_take_any(struct node *node)
 static void rest_if_slow(struct node *node, const struct ticket *ticket, uint64_t took_ms)
 {
     struct admission_lane *lane = lane_of(node, ticket);
-    uint64_t ended_ms = node->now_ms + took_ms, flight_ms = ended_ms - ticket->since_ms;
+    uint64_t ended_ms = node->now_ms + took_ms, flight_ms = ended_ms - ticket->admitted_ms;
     if (!ticket->class.heavy || !lane->waiting.count || flight_ms <= SLOW_MS) return;
     uint64_t rest_ms = lesser(flight_ms - SLOW_MS, lesser(REST_FACTOR * took_ms, REST_MS_MAX));
     lane->rests_until_ms = larger(lane->rests_until_ms, ended_ms + rest_ms);

@@ -22,7 +22,7 @@ struct ticket {
     struct fair_item item;
     CHAIN_LINK(ticket) by_age;
     struct cost_class class;
-    uint64_t since_ms;   /* When it began to wait, and later when it was admitted. */
+    uint64_t requested_ms, admitted_ms;
     uint64_t charged_us; /* Its share of the lane's window; 0 until it is admitted. */
     size_t bytes;        /* Its share of the lane's waiting bytes. */
 };
