@@ -113,13 +113,17 @@ static bool is_sensitive(const struct call *call)
                : operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") != 0;
 }
 
+static bool is_admitted(struct node *node, const struct call *call, struct apply *apply)
+{
+    apply_begin(apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
+    apply->caller = call->work.caller;
+    return access_admits(apply, call->work.operation, call->work.args);
+}
+
 const struct answer *authorize_denial(struct node *node, const struct call *call)
 {
     struct apply apply;
-    if (!call->work.caller) return NULL;
-    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
-    apply.caller = call->work.caller;
-    return access_admits(&apply, call->work.operation, call->work.args) ? NULL : apply.answers.first;
+    return !call->work.caller || is_admitted(node, call, &apply) ? NULL : apply.answers.first;
 }
 
 bool authorize_needs_read_index(struct node *node, const struct call *call)
@@ -128,9 +132,7 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
     if (call->work.admitted || is_checked_later(call)) return false;
     /* A follower may not have learned yet that access control is on. */
     if (!node->request.authorization.on) return call->work.caller && !node->leader.term && is_sensitive(call);
-    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
-    apply.caller = call->work.caller;
-    bool admits = access_admits(&apply, call->work.operation, call->work.args);
+    bool admits = is_admitted(node, call, &apply);
     arena_reset(&node->arena);
     return !admits || (apply.restricted && is_sensitive(call));
 }
