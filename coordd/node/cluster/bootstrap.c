@@ -239,6 +239,15 @@ static bool may_bootstrap(const struct node *node)
     return true;
 }
 
+/* The configuration that follows a member's greeting can be lost. An announcement asks for it again. */
+static void request_lost_configuration(struct node *node, const struct wire_founding *founding)
+{
+    const struct bootstrap *bootstrap = node->cluster.bootstrap;
+    if (bootstrap->cluster.member_count || node->now_ms < bootstrap->member_greeted_ms + RESEND_MS) return;
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX && bootstrap->greeters[i]; i++)
+        node_send(node, bootstrap->greeters[i], WIRE_FOUNDING, founding);
+}
+
 static void announce_choice(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
@@ -257,10 +266,7 @@ static void announce_choice(struct node *node)
     for (size_t i = 0; i < named->member_count; i++)
         if (bootstrap->founders[i].node && node->settings.level >= FOUNDING_LEVEL)
             node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
-    /* The configuration that follows a member's greeting can be lost. The announcement asks for it again. */
-    if (bootstrap->cluster.member_count || node->now_ms < bootstrap->member_greeted_ms + RESEND_MS) return;
-    for (size_t i = 0; i < RAFT_MEMBERS_MAX && bootstrap->greeters[i]; i++)
-        node_send(node, bootstrap->greeters[i], WIRE_FOUNDING, &founding);
+    request_lost_configuration(node, &founding);
 }
 
 /* --- waiting for a cluster --- */
