@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "coord/store/key.h"
+#include "coord/store/row_number.h"
 
 enum { CRC_SIZE = 4 };
 
@@ -79,9 +80,8 @@ bool chunk_take_row(struct slice *chunk, struct slice *key, struct slice *value)
         return false;
     if (key->size > 1 || key->data[0] != KEY_LEVEL) return true;
     /* The level is the only row that a commit of the new state interprets. */
-    struct slice rest = *value;
     uint64_t level;
-    return take_u64be(&rest, &level) && level && !rest.size;
+    return row_number_decode(*value, &level);
 }
 
 bool chunk_take_end(struct slice chunk, uint64_t *rows, uint64_t *digest)

@@ -3,6 +3,7 @@
 #include "base/buffer.h"
 #include "base/check.h"
 #include "coord/store/key.h"
+#include "coord/store/row_number.h"
 
 static uint64_t mix(uint64_t hash, struct slice bytes)
 {
@@ -47,7 +48,7 @@ uint64_t rows_number(struct rows *rows, struct slice key)
 {
     struct slice value;
     uint64_t number = 0;
-    if (rows_get(rows, key, &value)) CHECK(take_u64be(&value, &number) && number && !value.size);
+    if (rows_get(rows, key, &value)) CHECK(row_number_decode(value, &number));
     return number;
 }
 
