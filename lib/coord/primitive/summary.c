@@ -62,7 +62,8 @@ struct members {
     uint64_t in[MEMBER_STATES + 1];
 };
 static const struct field member_fields[] = {
-    FIELD(1, UINT, members, in[MEMBER_ALIVE], "alive", .about = "Number of alive members."),
+    FIELD(1, UINT, members, in[MEMBER_ALIVE], "alive",
+          .about = "Number of alive members, including those that are recovered or draining."),
     FIELD(2, UINT, members, in[MEMBER_SUSPECT], "suspect", .about = "Number of suspect members."),
     FIELD(3, UINT, members, in[MEMBER_FAILED], "failed",
           .about = "Number of failed members that are still listed."),
