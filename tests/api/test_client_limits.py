@@ -9,6 +9,7 @@ import time
 import pytest
 
 from conftest import Raw
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 
@@ -75,10 +76,7 @@ def test_answers_count_as_well(own_node, tmp_path):
 
 def test_so_many_connections_are_a_clients(own_node, tmp_path):
     """By who it is, not by where it comes from. What is served all the same is served."""
-    secret = tmp_path / "admin"
-    secret.write_text("a" * 40)
-    secret.chmod(0o600)
-    node = own_node("--client-connections-max", "2", "--admin-token-file", str(secret))
+    node = own_node("--client-connections-max", "2", *admin_token_flags(tmp_path, "a" * 40))
 
     def ask(connection, token, method="GET", path="/v1/kv/a", body=b""):
         return connection.request(method, path, [f"Authorization: Bearer {token}"], body).reply()

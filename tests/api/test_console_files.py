@@ -4,6 +4,7 @@ import http.client
 import secrets
 from contextlib import closing
 
+from tests.support.admin import admin_token_flags
 from tests.support.node import TOP, until
 
 TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
@@ -62,9 +63,7 @@ def test_other_sites_may_link_to_the_console_but_to_nothing_else(client):
 
 
 def test_the_files_need_no_token_and_no_quota(own_node, tmp_path):
-    (tmp_path / "admin").write_text(secrets.token_hex(32))
-    (tmp_path / "admin").chmod(0o600)
-    node = own_node("--admin-token-file", str(tmp_path / "admin"), "--client-requests-per-second", "2")
+    node = own_node(*admin_token_flags(tmp_path, secrets.token_hex(32)), "--client-requests-per-second", "2")
     assert f"console=http://localhost:{node.port}/ui/" in node.log_text()
     with node.client() as client:
         assert {client.request("GET", path)[0] for path in FILES} == {200}

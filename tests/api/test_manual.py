@@ -7,6 +7,7 @@ import secrets
 from contextlib import closing, suppress
 from urllib.parse import urldefrag, urljoin
 
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Node, until
 from tests.tidy.links import anchors
@@ -88,9 +89,7 @@ def test_the_method_and_the_host_are_checked(node):
 
 
 def test_the_manual_needs_no_token(tmp_path):
-    (tmp_path / "admin").write_text(secrets.token_hex(32))
-    (tmp_path / "admin").chmod(0o600)
-    with Node(tmp_path, "--admin-token-file", str(tmp_path / "admin")) as node:
+    with Node(tmp_path, *admin_token_flags(tmp_path, secrets.token_hex(32))) as node:
         assert [node.request("GET", path)[0] for path in ("/v1/locks", "/llms.txt", "/guide/locks.md")] == [401, 200, 200]
 
 

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 
@@ -29,9 +30,7 @@ class Caller:
 @pytest.fixture
 def admin(own_node, tmp_path):
     token = secrets.token_hex(32)
-    (tmp_path / "admin").write_text(token)
-    (tmp_path / "admin").chmod(0o600)
-    return Caller(own_node("--admin-token-file", str(tmp_path / "admin")), token)
+    return Caller(own_node(*admin_token_flags(tmp_path, token)), token)
 
 
 def nonzero(counts):

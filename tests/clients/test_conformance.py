@@ -8,6 +8,7 @@ import pytest
 
 from tests.clients.driver import LANGUAGES, LONG, Driver, eventually, missing_tools, together
 from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream, success
+from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
 from tests.support.node import Node
@@ -497,13 +498,11 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
     server, (cert, key) = authority.certificate("n1", names="IP:127.0.0.1"), authority.certificate("alice")
     successor = authority.certificate("bob")
     admin, (plain, secure) = "an-admin-token-that-is-long-enough-0123456789", free_ports(2)
-    (tmp_path / "admin").write_text(admin)
-    (tmp_path / "admin").chmod(0o600)
     as_admin = {"Authorization": f"Bearer {admin}"}
     url, me = f"https://127.0.0.1:{secure}", {"operation": "auth.me", "arguments": {}}
     node = Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},127.0.0.1:{secure},unix:{tmp_path}/socket",
                 "--tls-cert", str(server[0]), "--tls-key", str(server[1]), "--tls-client-ca", str(authority.ca),
-                "--admin-token-file", str(tmp_path / "admin"))
+                *admin_token_flags(tmp_path, admin))
 
     def identity(client):
         return str(client.do("call", **me))

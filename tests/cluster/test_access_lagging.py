@@ -7,6 +7,7 @@ import pytest
 from tests.cluster.test_disk_clock import mounted
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
 from tests.cluster.test_history_space import VALUE, write
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import QUICK, STEADY, Cluster
 from tests.support.node import until
 
@@ -22,15 +23,12 @@ def as_admin(cluster, method, path, body=None):
 @pytest.fixture
 def cluster(tmp_path):
     """The observer o1 is connected to the leader n1, but its disk is too small for the snapshot that it needs."""
-    token_file = tmp_path / "admin-token"
-    token_file.write_text(TOKEN)
-    token_file.chmod(0o600)
     with mounted(tmp_path / "disk", "96m") as disk, Cluster(tmp_path, 1, *STEADY, "--log-keep-mb", "0") as nodes:
         nodes.make("o1", "--join", nodes.address("n1"), "--observer", data=disk / "data")
         nodes.launch("o1").wait_ready("o1")
         nodes.stop("o1")
         nodes.stop("n1")
-        nodes.make("n1", "--admin-token-file", str(token_file))
+        nodes.make("n1", *admin_token_flags(tmp_path, TOKEN))
         nodes.restart("n1")
         as_admin(nodes, "PUT", "/v1/groups/g/members/m?ttl=1h")
         for key in range(200):

@@ -1,5 +1,6 @@
 """A change of the cluster that reaches a follower while no leader responds."""
 
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import until
 
@@ -9,10 +10,7 @@ ADMIN = {"Authorization": "Bearer " + TOKEN}
 
 def test_a_removal_does_not_begin_after_its_client_has_given_up(tmp_path):
     """The admin token needs no read round, and with this election timeout the node waits longer than the request."""
-    token_file = tmp_path / "admin-token"
-    token_file.write_text(TOKEN)
-    token_file.chmod(0o600)
-    with Cluster(tmp_path, 3, *STEADY, "--admin-token-file", str(token_file), proxied=True) as cluster:
+    with Cluster(tmp_path, 3, *STEADY, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
         leader, isolated, other = cluster.roles()
         peer = f"127.0.0.1:{free_ports(1)[0]}"
 

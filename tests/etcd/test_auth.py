@@ -4,6 +4,7 @@ import pytest
 
 from tests.etcd.http2 import Connection
 from tests.etcd.servers import EtcdNode
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 ADMIN = "an-admin-token-for-tests"
@@ -17,9 +18,7 @@ DENIED = ("PERMISSION_DENIED", "etcdserver: permission denied")
 def guarded(tmp_path_factory):
     """A node with access control."""
     directory = tmp_path_factory.mktemp("guarded")
-    (directory / "admin").write_text(ADMIN)
-    (directory / "admin").chmod(0o600)
-    with EtcdNode(directory, "--admin-token-file", str(directory / "admin")) as node:
+    with EtcdNode(directory, *admin_token_flags(directory, ADMIN)) as node:
         yield node
 
 

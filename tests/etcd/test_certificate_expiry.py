@@ -11,6 +11,7 @@ import pytest
 from tests.etcd.servers import EtcdNode, metric
 from tests.etcd.test_auth import ADMIN, as_admin
 from tests.etcd.test_lock import contenders, key_of, start
+from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.node import read_answer, readable, until
 
@@ -24,13 +25,11 @@ def test_waits_streams_and_connections_end(tmp_path):
     authority = Authority(tmp_path, "ours")
     certificate, key = authority.certificate("node", names="DNS:localhost,IP:127.0.0.1")
     renewed = authority.certificate("alice")
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
     with contextlib.ExitStack() as stack:
         enter = stack.enter_context
         node = enter(EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate),
                               "--tls-key", str(key),
-                              "--tls-client-ca", str(authority.ca), "--admin-token-file", str(tmp_path / "admin")))
+                              "--tls-client-ca", str(authority.ca), *admin_token_flags(tmp_path, ADMIN)))
         port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
         as_admin(node, "PUT", "/v1/auth/policies/cert:alice", {"rules": [{"path": "/*", "may": ["read", "use"]}]})
         as_admin(node, "POST", "/v1/locks/a/acquire?mode=shared&ttl=1h")

@@ -19,6 +19,7 @@ from tests.etcd.client import prefix_range
 from tests.etcd.http2 import Connection, data_frames, frame, header_frames, message, number
 from tests.etcd.servers import EtcdCluster, has_all_arrived, metric
 from tests.etcd.small_node import full_capacity
+from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import until
@@ -46,9 +47,7 @@ def tls_flags(authority):
 
 @pytest.fixture
 def admin_flags(tmp_path):
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
-    return "--admin-token-file", str(tmp_path / "admin")
+    return admin_token_flags(tmp_path, ADMIN)
 
 
 def negotiate(port, authority, protocols):

@@ -8,6 +8,7 @@ import pytest
 
 from tests.etcd.client import prefix_range
 from tests.etcd.servers import environment_without_etcd_settings
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 ADMIN = "an-admin-token-for-tests"
@@ -142,9 +143,7 @@ def test_contenders_on_three_nodes_exclude_each_other(cluster):
 
 
 def test_a_policy_that_hides_the_holder_does_not_grant_the_lock(own_node, tmp_path):
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
-    node, as_admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    node, as_admin = own_node(*admin_token_flags(tmp_path, ADMIN)), {"Authorization": f"Bearer {ADMIN}"}
 
     def allow(path):
         rules = [{"path": path, "may": ["read", "use"]}]

@@ -10,6 +10,7 @@ import pytest
 from tests.etcd.servers import EtcdCluster, EtcdNode, metric
 from tests.etcd.test_auth import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
 from tests.etcd.test_lock import contenders, key_of, start
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY
 from tests.support.issuer import Issuer
 from tests.support.node import until
@@ -25,9 +26,7 @@ def without_rule(error):
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory):
     directory = tmp_path_factory.mktemp("guarded")
-    (directory / "admin").write_text(ADMIN)
-    (directory / "admin").chmod(0o600)
-    with EtcdNode(directory, "--admin-token-file", str(directory / "admin")) as node:
+    with EtcdNode(directory, *admin_token_flags(directory, ADMIN)) as node:
         yield node
 
 

@@ -13,6 +13,7 @@ from tests.etcd.http2 import Connection, data_frames, frame, header_frames, mess
 from tests.etcd.messages import METHODS
 from tests.etcd.servers import metric
 from tests.etcd.small_node import MEMORY, MIB, SmallNode
+from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.node import until
 
@@ -145,9 +146,7 @@ def test_some_of_many_half_received_requests_complete(small_node, tmp_path, prot
 
 @pytest.fixture
 def admin_flags(tmp_path):
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
-    return "--admin-token-file", str(tmp_path / "admin")
+    return admin_token_flags(tmp_path, ADMIN)
 
 
 def test_an_idle_stream_needs_a_credential(own_node, admin_flags):

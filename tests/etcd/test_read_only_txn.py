@@ -4,6 +4,7 @@ import pytest
 
 from tests.etcd.client import EtcdError
 from tests.etcd.servers import metric
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 
@@ -57,9 +58,8 @@ def test_an_idempotency_key_still_replays_the_response(node):
 
 
 def test_it_needs_permission_for_what_it_reads(own_node, tmp_path):
-    (tmp_path / "admin").write_text("an-admin-token-for-tests")
-    (tmp_path / "admin").chmod(0o600)
-    node, admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": "Bearer an-admin-token-for-tests"}
+    token = "an-admin-token-for-tests"
+    node, admin = own_node(*admin_token_flags(tmp_path, token)), {"Authorization": f"Bearer {token}"}
     node.request("PUT", "/v1/auth/policies/anonymous", {"rules": [{"path": "/kv/open*", "may": ["read"]}]}, admin)
     for key in ("open", "secret"):
         assert node.request("PUT", f"/v1/kv/{key}", key, admin)[0] == 201

@@ -10,6 +10,7 @@ import pytest
 from tests.etcd.client import EtcdError, prefix_range, to_json
 from tests.etcd.messages import METHODS
 from tests.etcd.servers import metric
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 from tests.support.short_history import shorten_history
 from tests.support.stream import Stream
@@ -302,9 +303,7 @@ def test_a_shutdown_ends_streams_with_an_error_after_which_clients_resume(own_no
 
 
 def test_policies_apply(own_node, tmp_path):
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
-    node, as_admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    node, as_admin = own_node(*admin_token_flags(tmp_path, ADMIN)), {"Authorization": f"Bearer {ADMIN}"}
     node.request("PUT", "/v1/auth/policies/app", {"rules": [{"path": "/kv/app/public/*", "may": ["read"]}]}, as_admin)
     token = node.request("POST", "/v1/auth/tokens", {"name": "app", "policies": ["app"]}, as_admin)[2]["token"]
     with node.grpc(token=ADMIN) as admin, node.grpc(token=token) as client, watch(client, **prefix_range(b"app/")) as stream:

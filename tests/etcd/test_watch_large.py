@@ -11,6 +11,7 @@ import pytest
 from tests.etcd.client import prefix_range
 from tests.etcd.servers import EtcdNode, metric
 from tests.etcd.test_watch import ADMIN, create, put_together, watch
+from tests.support.admin import admin_token_flags
 from tests.support.node import until
 from tests.support.stream import Stream
 from tests.support.short_history import shorten_history
@@ -169,9 +170,7 @@ def test_clients_that_do_not_read_their_initial_state_take_bounded_memory(node):
 
 
 def test_a_bookmark_ends_a_revision_whose_remaining_events_are_no_longer_permitted(own_node, tmp_path):
-    (tmp_path / "admin").write_text(ADMIN)
-    (tmp_path / "admin").chmod(0o600)
-    node, as_admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    node, as_admin = own_node(*admin_token_flags(tmp_path, ADMIN)), {"Authorization": f"Bearer {ADMIN}"}
 
     def permit(path):
         assert node.request("PUT", "/v1/auth/policies/app", {"rules": [{"path": path, "may": ["read"]}]}, as_admin)[0] < 300

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from tests.api.test_access import ADMIN, ask, bearer, make_token
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
 from tests.support.issuer import Issuer
 from tests.support.node import Node, read_answer, until
@@ -14,10 +15,7 @@ RULES = ("/*", "read use")
 
 @pytest.fixture(scope="module")
 def admin_flags(tmp_path_factory):
-    file = tmp_path_factory.mktemp("admin") / "token"
-    file.write_text(ADMIN)
-    file.chmod(0o600)
-    return "--admin-token-file", str(file)
+    return admin_token_flags(tmp_path_factory.mktemp("admin"), ADMIN)
 
 
 @pytest.fixture(scope="module")
