@@ -450,7 +450,10 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             at = &call->next;
             continue;
         }
-        if (call->index == entry->index && call->term == entry->term) {
+        if (call->index < entry->index) { /* A snapshot has replaced the entry at that index. */
+            respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
+                    "the leader changed; check GET /v1/cluster for the result");
+        } else if (call->term == entry->term) {
             struct cluster_changed result = change_result(node, call);
             respond(node, call, OUTCOME_OK, &result, "");
         } else {

@@ -1,0 +1,43 @@
+"""Requests whose fate is decided only after a partition has healed."""
+
+from tests.cluster.test_history_space import VALUE
+from tests.cluster.test_watch import first_index
+from tests.support.cluster import QUICK, Cluster, free_ports
+from tests.support.node import read_answer, until
+
+TOKEN = "an-admin-token-0123456789abcdef"
+ADMIN = {"Authorization": "Bearer " + TOKEN}
+
+
+def succeed(node, method, path, body=None):
+    status, _, result = node.request(method, path, body, ADMIN)
+    assert status < 300, result
+    return result
+
+
+def observer(node_id):
+    return {"name": "o1", "id": node_id, "peer": f"127.0.0.1:{free_ports(1)[0]}", "observer": True}
+
+
+def flush(node):
+    """These writes follow whatever the node has kept to the leader, and into the log."""
+    for _ in range(2):
+        succeed(node, "PUT", "/v1/kv/after", "x")
+
+
+def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
+    with Cluster(tmp_path, 3, *QUICK, "--log-keep-mb", "0", proxied=True) as cluster:
+        old, *others = cluster.roles()
+        succeed(cluster[old], "PUT", "/v1/kv/before", "x")
+        for name in others:
+            cluster.proxy.set(name, old, hold=True)
+        with cluster[old].client() as client:
+            client.send("POST", "/v1/cluster/members", observer("aaaa"))
+            new = cluster.wait_leader(among=others)
+            written = succeed(cluster[new], "PUT", "/v1/kv/large", VALUE)["revision"]
+            until(lambda: succeed(cluster[new], "PUT", "/v1/kv/large", VALUE) and first_index(cluster, new) > written,
+                  "the change has left the log")
+            cluster.proxy.heal()
+            flush(cluster[old])
+            status, _, result = read_answer(client.connection)
+        assert status != 503 or not cluster.member("o1", new), result
