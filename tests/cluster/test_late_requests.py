@@ -2,6 +2,7 @@
 
 from tests.cluster.test_history_space import VALUE
 from tests.cluster.test_watch import first_index
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import QUICK, Cluster, free_ports
 from tests.support.node import read_answer, until
 
@@ -41,3 +42,22 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
             flush(cluster[old])
             status, _, result = read_answer(client.connection)
         assert status != 503 or not cluster.member("o1", new), result
+
+
+def test_a_delayed_removal_spares_a_new_member_of_the_same_name(tmp_path):
+    """The follower has forwarded the request. With these timeouts, the connection that holds it stays open."""
+    flags = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000", *admin_token_flags(tmp_path, TOKEN)
+    with Cluster(tmp_path, 3, *flags, proxied=True) as cluster:
+        leader, follower, _ = cluster.roles()
+        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
+        flush(cluster[follower])
+        cluster.proxy.set(follower, leader, hold=True)
+        assert cluster.ask(follower, "DELETE", "/v1/cluster/members/o1", 60, headers=ADMIN)[0] == 504
+
+        succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
+        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
+        cluster.proxy.heal()
+        flush(cluster[follower])
+        members = succeed(cluster[leader], "GET", "/v1/cluster")["members"]
+        assert [int(member["id"], 16) for member in members if member["name"] == "o1"] == [0xBBBB]
+        succeed(cluster[follower], "DELETE", "/v1/cluster/members/o1")

@@ -288,6 +288,9 @@ static void change_named(struct node *node, struct cluster_request call)
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
         respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+    else if (args->member && args->member != member->node)
+        respond(node, &call, OUTCOME_CHANGE_PENDING, NULL,
+                "a different member has taken this name; send the request again if it is meant for that one");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
@@ -379,6 +382,18 @@ static void route(struct node *node, struct cluster_request call)
 void cluster_admin_open(struct node *node, uint64_t last_number)
 {
     node->cluster.admin.last_number = last_number;
+}
+
+void cluster_admin_prepare(struct node *node, struct call *call)
+{
+    const struct operation *operation = call->work.operation;
+    if (operation != operation_cluster_remove && operation != operation_cluster_promote) return;
+    const struct cluster_name_args *args = call->work.args;
+    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
+    if (!member || args->member || level_of(node->rows) < MEMBER_ID_LEVEL) return;
+    struct cluster_name_args *bound = arena_alloc(&call->arena, sizeof *bound);
+    *bound = (struct cluster_name_args){args->name, member->node};
+    call->work.args = bound;
 }
 
 void cluster_admin_take(struct node *node, struct call *call)
