@@ -1,9 +1,11 @@
 """Requests whose fate is decided only after a partition has healed."""
 
+import pytest
+
 from tests.cluster.test_history_space import VALUE
 from tests.cluster.test_watch import first_index
 from tests.support.admin import admin_token_flags
-from tests.support.cluster import QUICK, Cluster, free_ports
+from tests.support.cluster import QUICK, STEADY, Cluster, free_ports
 from tests.support.node import read_answer, until
 
 TOKEN = "an-admin-token-0123456789abcdef"
@@ -61,3 +63,24 @@ def test_a_delayed_removal_spares_a_new_member_of_the_same_name(tmp_path):
         members = succeed(cluster[leader], "GET", "/v1/cluster")["members"]
         assert [int(member["id"], 16) for member in members if member["name"] == "o1"] == [0xBBBB]
         succeed(cluster[follower], "DELETE", "/v1/cluster/members/o1")
+
+
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_write_is_not_proposed_after_its_client_has_given_up(tmp_path, role):
+    """The leader's entry is lost, and the follower has not sent the write. With this election timeout it keeps it for 6 s."""
+    with Cluster(tmp_path, 3, *STEADY, proxied=True) as cluster:
+        isolated = cluster.roles()[role == "follower"]
+        others = [name for name in cluster.founders if name != isolated]
+        flush(cluster[isolated])
+        cluster.proxy.split(others, [isolated])
+        if role == "follower":
+            until(lambda: cluster.standing(isolated)[0] is None, "the isolated node has no leader")
+        with cluster[isolated].client() as client:
+            client.send("PUT", "/v1/kv/key", "old")
+            assert read_answer(client.connection)[0] in (503, 504)
+
+        leader = cluster[cluster.wait_leader(among=others)]
+        succeed(leader, "PUT", "/v1/kv/key", "new")
+        cluster.proxy.heal()
+        flush(cluster[isolated])
+        assert succeed(leader, "GET", "/v1/kv/key") == "new"

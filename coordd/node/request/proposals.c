@@ -40,6 +40,9 @@ enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 
  * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
 enum { STREAM_BYTES_MAX = 4 * 1024 * 1024 };
 
+/* For this long after its arrival, a command is sent even if its client has disconnected. */
+enum { ABANDONED_MS = 1000 };
+
 /* A message is filled up to its batch size, and then takes one more command. */
 _Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a command must fit into an entry");
 _Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
@@ -197,10 +200,23 @@ static bool batch_is_full(const struct node *node)
            PROPOSED_BYTES_MAX;
 }
 
+/* Fails the next commands whose clients have given up, and returns whether a command can then be sent. Such
+ * a command could overwrite what its client has written since, or outlive its idempotency key. */
+static bool has_next_to_send(struct node *node)
+{
+    const struct proposals *proposals = &node->request.proposals;
+    while (stream_takes_next(proposals)) {
+        const struct call *call = proposals->queued.first->call;
+        if (!call || node->now_ms < call->work.arrived_ms + ABANDONED_MS || !call->abandoned) return true;
+        fail_proposal(node, proposals->queued.first, OUTCOME_NO_LEADER, "");
+    }
+    return false;
+}
+
 static void propose_here(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
-    while (stream_takes_next(proposals) && !batch_is_full(node) && !raft_transferring(node->raft)) {
+    while (has_next_to_send(node) && !batch_is_full(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = proposals->queued.first;
         const char *refusal =
             proposal->call ? space_refusal(node, proposal->operation, proposal->args) : NULL;
@@ -220,7 +236,7 @@ static void propose_here(struct node *node)
 static struct proposal *extend_stream(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
-    if (!stream_takes_next(proposals)) return NULL;
+    if (!has_next_to_send(node)) return NULL;
     mark_sent(node, proposals->queued.first, proposals->term, proposals->next++);
     return proposals->sent.last;
 }
@@ -303,7 +319,7 @@ static void send_to_leader(struct node *node)
         proposals->session = node->request.session.id;
         proposals->next = 1;
     }
-    if (!stream_takes_next(proposals)) return;
+    if (!has_next_to_send(node)) return;
     proposals->activity_ms = node->now_ms;
     presence_announce(node);
     for (struct proposal *at = extend_stream(node); at;) at = send_frame(node, at, true);
