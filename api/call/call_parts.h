@@ -98,7 +98,7 @@ struct call_work {
     bool wait_expired;          /* The wait has ended, so the next read determines the response. */
     uint64_t unchanged_through; /* No event up to this revision concerned the object that the call reads. */
     bool admitted;              /* A check against the newest state has confirmed the caller's permission. */
-    bool needs_fresh_check;     /* The local state denies the call, so the newest state must decide. */
+    bool needs_fresh_check;     /* The local state may be too old to decide on the call. */
     unsigned skipped_pages;     /* pages of a list that were skipped because they were empty */
     uint64_t first_page_revision; /* the revision at which the first page was skipped */
     struct watch_request *hold;   /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */

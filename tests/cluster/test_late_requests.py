@@ -10,6 +10,7 @@ from tests.support.node import read_answer, until
 
 TOKEN = "an-admin-token-0123456789abcdef"
 ADMIN = {"Authorization": "Bearer " + TOKEN}
+PATIENT = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000"  # A connection whose frames are held stays open.
 
 
 def succeed(node, method, path, body=None):
@@ -46,23 +47,42 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
         assert status != 503 or not cluster.member("o1", new), result
 
 
-def test_a_delayed_removal_spares_a_new_member_of_the_same_name(tmp_path):
-    """The follower has forwarded the request. With these timeouts, the connection that holds it stays open."""
-    flags = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000", *admin_token_flags(tmp_path, TOKEN)
-    with Cluster(tmp_path, 3, *flags, proxied=True) as cluster:
+@pytest.mark.parametrize("repeated", [False, True])
+def test_a_delayed_removal_spares_a_new_member_of_the_same_name(tmp_path, repeated):
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
         leader, follower, _ = cluster.roles()
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
+        if repeated:
+            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
         flush(cluster[follower])
         cluster.proxy.set(follower, leader, hold=True)
         assert cluster.ask(follower, "DELETE", "/v1/cluster/members/o1", 60, headers=ADMIN)[0] == 504
 
-        succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
+        if not repeated:
+            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
         cluster.proxy.heal()
         flush(cluster[follower])
         members = succeed(cluster[leader], "GET", "/v1/cluster")["members"]
         assert [int(member["id"], 16) for member in members if member["name"] == "o1"] == [0xBBBB]
         succeed(cluster[follower], "DELETE", "/v1/cluster/members/o1")
+        assert cluster[follower].request("DELETE", "/v1/cluster/members/o1", None, ADMIN)[2]["code"] == "member_not_found"
+
+
+def test_a_client_does_not_retry_a_removal_that_met_a_new_member(tmp_path):
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
+        leader, follower, _ = cluster.roles()
+        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
+        flush(cluster[follower])
+        cluster.proxy.both(follower, leader, hold=True)
+        with cluster[follower].client() as client:
+            client.send("DELETE", "/v1/cluster/members/o1", None, ADMIN)
+            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
+            succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
+            succeed(cluster[follower], "GET", "/v1/kv/after?consistency=stale")  # The node has taken the earlier request too.
+            cluster.proxy.heal()
+            problem = read_answer(client.connection)[2]
+        assert problem["code"] in ("change_refused", "outcome_unknown"), problem  # A slow node answers after the timeout.
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])

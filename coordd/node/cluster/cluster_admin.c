@@ -289,7 +289,7 @@ static void change_named(struct node *node, struct cluster_request call)
     else if (!member)
         respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
     else if (args->member && args->member != member->node)
-        respond(node, &call, OUTCOME_CHANGE_PENDING, NULL,
+        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
                 "a different member has taken this name; send the request again if it is meant for that one");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
@@ -343,6 +343,16 @@ static void perform(struct node *node, struct cluster_request call)
 
 /* --- forwarding --- */
 
+static bool names_member(const struct operation *operation)
+{
+    return operation == operation_cluster_remove || operation == operation_cluster_promote;
+}
+
+static const struct raft_member *named_member(const struct node *node, const struct cluster_name_args *args)
+{
+    return cluster_view_find_member(raft_config_in_force(node->raft), args->name);
+}
+
 static void forward(struct node *node, struct cluster_request *call)
 {
     node->payload.size = 0;
@@ -351,19 +361,18 @@ static void forward(struct node *node, struct cluster_request *call)
     struct wire_call wire = {call->number, call->operation->code, args};
     call->forwarded_to = node->status.leader;
     if (call->operation == operation_cluster_remove) {
-        const struct cluster_name_args *name_args = call->args;
-        const struct raft_member *member =
-            cluster_view_find_member(raft_config_in_force(node->raft), name_args->name);
+        const struct raft_member *member = named_member(node, call->args);
         if (member) call->member = *member;
         call->removes = member != NULL;
     }
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
+/* A change that names no member is not forwarded, because a member may have the name when it arrives. */
 static void route(struct node *node, struct cluster_request call)
 {
     bool leader = node_open_term(node) != 0;
-    if (node->leader.term) {
+    if (node->leader.term || (names_member(call.operation) && !named_member(node, call.args))) {
         perform(node, call);
     } else if (call.operation == operation_cluster_get &&
                (!leader || node->disk.saving.blocked || (call.call && call.call->request.stale))) {
@@ -384,12 +393,17 @@ void cluster_admin_open(struct node *node, uint64_t last_number)
     node->cluster.admin.last_number = last_number;
 }
 
+bool cluster_admin_needs_read_index(const struct node *node, const struct call *call)
+{
+    return names_member(call->work.operation) && !node->leader.term && !call->work.admitted &&
+           !named_member(node, call->work.args);
+}
+
 void cluster_admin_prepare(struct node *node, struct call *call)
 {
-    const struct operation *operation = call->work.operation;
-    if (operation != operation_cluster_remove && operation != operation_cluster_promote) return;
+    if (!names_member(call->work.operation)) return;
     const struct cluster_name_args *args = call->work.args;
-    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
+    const struct raft_member *member = named_member(node, args);
     if (!member || args->member || level_of(node->rows) < MEMBER_ID_LEVEL) return;
     struct cluster_name_args *bound = arena_alloc(&call->arena, sizeof *bound);
     *bound = (struct cluster_name_args){args->name, member->node};

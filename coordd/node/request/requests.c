@@ -105,7 +105,8 @@ void requests_calls(struct node *node, struct call_chain calls)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
         else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        else if ((call->work.needs_fresh_check = authorize_needs_read_index(node, call)))
+        else if ((call->work.needs_fresh_check =
+                      authorize_needs_read_index(node, call) || cluster_admin_needs_read_index(node, call)))
             read_index_add_call(node, call);
         else if (!time_barrier_holds(node, call))
             submit_by_kind(node, call);
