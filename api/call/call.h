@@ -23,10 +23,7 @@
 #include "api/call/dispatcher.h"
 #include "api/call/problem.h"
 
-enum {
-    CALL_TIMEOUT_MS = 5 * 1000, /* the node's time for a response, in addition to the requested wait */
-    STREAM_CHUNKS_PER_WRITE = 16,
-};
+enum { STREAM_CHUNKS_PER_WRITE = 16 };
 
 #define CERTIFICATE_EXPIRED_DETAIL "the client certificate has expired; connect again with a new certificate"
 

@@ -11,6 +11,8 @@
 
 #include <stdatomic.h>
 
+enum { CALL_TIMEOUT_MS = 5 * 1000 }; /* the node's time for a response, in addition to the requested wait */
+
 /* What the client requested. It is constant after submission, and so is everything that it points to, so
  * both threads may read it. COMMAND, QUERY and STREAM mark the fields for only one kind of operation. */
 struct call_request {

@@ -10,8 +10,6 @@
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/proposals.h"
 
-enum { REQUEST_TIMEOUT_MS = 5000 }; /* Equals CALL_TIMEOUT_MS, after which a client gets a 504. */
-
 static bool has_lasted(const struct node *node, uint64_t since_ms, uint64_t duration_ms)
 {
     return since_ms && node->now_ms >= since_ms + duration_ms;
@@ -19,7 +17,7 @@ static bool has_lasted(const struct node *node, uint64_t since_ms, uint64_t dura
 
 static uint64_t stall_timeout_ms(const struct node *node)
 {
-    return node_hold_ms(node) > REQUEST_TIMEOUT_MS ? node_hold_ms(node) : REQUEST_TIMEOUT_MS;
+    return node_hold_ms(node) > CALL_TIMEOUT_MS ? node_hold_ms(node) : CALL_TIMEOUT_MS;
 }
 
 /* Commands are applied in the order in which they were sent, so one that is stuck blocks all later ones. This
