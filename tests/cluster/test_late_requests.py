@@ -86,7 +86,7 @@ def test_a_client_does_not_retry_a_removal_that_met_a_new_member(tmp_path):
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_a_write_is_not_proposed_after_its_client_has_given_up(tmp_path, role):
+def test_a_write_is_not_proposed_after_its_timeout(tmp_path, role):
     """The leader's entry is lost, and the follower has not sent the write. With this election timeout it keeps it for 6 s."""
     with Cluster(tmp_path, 3, *STEADY, proxied=True) as cluster:
         isolated = cluster.roles()[role == "follower"]

@@ -40,9 +40,6 @@ enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 
  * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
 enum { STREAM_BYTES_MAX = 4 * 1024 * 1024 };
 
-/* For this long after its arrival, a command is sent even if its client has disconnected. */
-enum { ABANDONED_MS = 1000 };
-
 /* A message is filled up to its batch size, and then takes one more command. */
 _Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a command must fit into an entry");
 _Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
@@ -200,14 +197,15 @@ static bool batch_is_full(const struct node *node)
            PROPOSED_BYTES_MAX;
 }
 
-/* Fails the next commands whose clients have given up, and returns whether a command can then be sent. Such
- * a command could overwrite what its client has written since, or outlive its idempotency key. */
+/* Fails the next commands that have timed out, because they could overwrite what their clients have written
+ * since. Returns whether a command can then be sent. Until its timeout, a command is sent even without a client,
+ * which may have released a lock and exited. */
 static bool has_next_to_send(struct node *node)
 {
     const struct proposals *proposals = &node->request.proposals;
     while (stream_takes_next(proposals)) {
         const struct call *call = proposals->queued.first->call;
-        if (!call || node->now_ms < call->work.arrived_ms + ABANDONED_MS || !call->abandoned) return true;
+        if (!call || node->now_ms < call->work.arrived_ms + CALL_TIMEOUT_MS || !call->abandoned) return true;
         fail_proposal(node, proposals->queued.first, OUTCOME_NO_LEADER, "");
     }
     return false;

@@ -20,7 +20,7 @@ enum {
  * so a command can safely be sent again after a frame was lost.
  *
  * If a command is still not applied when an entry of a later term is, it can never be applied. Only then
- * is it proposed again as a new command, unless its client has given up. */
+ * is it proposed again as a new command, unless it has timed out. */
 struct proposal {
     CHAIN_LINK(proposal) link;
     const struct operation *operation;
