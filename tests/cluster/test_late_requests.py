@@ -79,10 +79,12 @@ def test_a_client_does_not_retry_a_removal_that_met_a_new_member(tmp_path):
             client.send("DELETE", "/v1/cluster/members/o1", None, ADMIN)
             succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
             succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
+            cluster.proxy.set(follower, leader, hold=False)
             succeed(cluster[follower], "GET", "/v1/kv/after?consistency=stale")  # The node has taken the earlier request too.
             cluster.proxy.heal()
-            problem = read_answer(client.connection)[2]
-        assert problem["code"] in ("change_refused", "outcome_unknown"), problem  # A slow node answers after the timeout.
+            status, _, result = read_answer(client.connection)
+        # The follower reports success if it sees the old member's removal first, and a slow node times out.
+        assert status in (422, 504) or (status == 200 and int(result["id"], 16) == 0xAAAA), result
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
