@@ -2,6 +2,7 @@
 #include "coordd/node/node.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/applying.h"
@@ -163,13 +164,14 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 
 /* During a shutdown, waits are cancelled through the log, so that no client is granted a lock after it was
  * notified that the node is stopping. Proposed commands get their responses when they are applied. A
- * leader then transfers its leadership. The whole sequence has a time limit. */
+ * leader then transfers its leadership. The time limit of this sequence must stay below the watchdog's. */
 static bool still_has_work(struct node *node)
 {
     bool others = raft_config_in_force(node->raft)->member_count > 1;
     bool in_flight = node->request.proposals.count > 0 || pending_waiting(node->pending) > 0;
     if (node->disk.saving.blocked) return true;
-    if (node->now_ms >= node->stopping_ms + node_hold_ms(node) / 2 && (others || !in_flight)) return false;
+    uint64_t limit_ms = lesser(node_hold_ms(node) / 2, CALL_TIMEOUT_MS);
+    if (node->now_ms >= node->stopping_ms + limit_ms && (others || !in_flight)) return false;
     if (in_flight || raft_transferring(node->raft)) return true;
     if (!others || !node->leader.term || node->leader.succession.tried_at_shutdown) return false;
     succession_at_shutdown(node);
