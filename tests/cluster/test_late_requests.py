@@ -10,7 +10,7 @@ from tests.support.node import read_answer, until
 
 TOKEN = "an-admin-token-0123456789abcdef"
 ADMIN = {"Authorization": "Bearer " + TOKEN}
-PATIENT = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000"  # A connection whose frames are held stays open.
+OBSERVER = "/v1/cluster/members/o1"
 
 
 def succeed(node, method, path, body=None):
@@ -47,44 +47,79 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
         assert status != 503 or not cluster.member("o1", new), result
 
 
-@pytest.mark.parametrize("repeated", [False, True])
-def test_a_delayed_removal_spares_a_new_member_of_the_same_name(tmp_path, repeated):
-    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
+@pytest.fixture
+def patient(tmp_path):
+    """A cluster with the observer o1. With these timeouts, a connection whose frames are held stays open."""
+    flags = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000", *admin_token_flags(tmp_path, TOKEN)
+    with Cluster(tmp_path, 3, *flags, proxied=True) as cluster:
         leader, follower, _ = cluster.roles()
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
-        if repeated:
-            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
         flush(cluster[follower])
+        yield cluster, leader, follower
+
+
+def replace_observer(node):
+    succeed(node, "DELETE", OBSERVER)
+    succeed(node, "POST", "/v1/cluster/members", observer("bbbb"))
+
+
+def observer_ids(node):
+    return [int(member["id"], 16) for member in succeed(node, "GET", "/v1/cluster")["members"] if member["name"] == "o1"]
+
+
+def read_stale(node):
+    return succeed(node, "GET", "/v1/kv/after?consistency=stale")
+
+
+def test_a_delayed_removal_spares_a_new_member_of_the_same_name(patient):
+    cluster, leader, follower = patient
+    with cluster[follower].client() as client:
+        # The follower's read round gets through, and the forwarded removal does not.
+        cluster.proxy.set(leader, follower, hold=True)
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        for _ in range(3):
+            read_stale(cluster[follower])
+            cluster.proxy.stats()
         cluster.proxy.set(follower, leader, hold=True)
-        assert cluster.ask(follower, "DELETE", "/v1/cluster/members/o1", 60, headers=ADMIN)[0] == 504
+        cluster.proxy.set(leader, follower, hold=False)
+        for value in "12":
+            succeed(cluster[leader], "PUT", "/v1/kv/after", "round " + value)
+            until(lambda value=value: read_stale(cluster[follower]) == "round " + value, "the follower is current")
 
-        if not repeated:
-            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
-        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
+        cluster.proxy.set(leader, follower, hold=True)
+        replace_observer(cluster[leader])
+        cluster.proxy.set(follower, leader, hold=False)
+        succeed(cluster[leader], "PUT", "/v1/kv/after", "x")
         cluster.proxy.heal()
-        flush(cluster[follower])
-        members = succeed(cluster[leader], "GET", "/v1/cluster")["members"]
-        assert [int(member["id"], 16) for member in members if member["name"] == "o1"] == [0xBBBB]
-        succeed(cluster[follower], "DELETE", "/v1/cluster/members/o1")
-        assert cluster[follower].request("DELETE", "/v1/cluster/members/o1", None, ADMIN)[2]["code"] == "member_not_found"
+        status, _, result = read_answer(client.connection)
+    # Clients would retry a 503. The follower reports success if it sees the old member's removal first.
+    assert status in (422, 504) or (status == 200 and int(result["id"], 16) == 0xAAAA), result
+    flush(cluster[follower])
+    assert observer_ids(cluster[leader]) == [0xBBBB]
 
 
-def test_a_client_does_not_retry_a_removal_that_met_a_new_member(tmp_path):
-    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
-        leader, follower, _ = cluster.roles()
-        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
-        flush(cluster[follower])
-        cluster.proxy.both(follower, leader, hold=True)
-        with cluster[follower].client() as client:
-            client.send("DELETE", "/v1/cluster/members/o1", None, ADMIN)
-            succeed(cluster[leader], "DELETE", "/v1/cluster/members/o1")
-            succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
-            cluster.proxy.set(follower, leader, hold=False)
-            succeed(cluster[follower], "GET", "/v1/kv/after?consistency=stale")  # The node has taken the earlier request too.
-            cluster.proxy.heal()
-            status, _, result = read_answer(client.connection)
-        # The follower reports success if it sees the old member's removal first, and a slow node times out.
-        assert status in (422, 504) or (status == 200 and int(result["id"], 16) == 0xAAAA), result
+def test_a_repeated_removal_spares_a_new_member_of_the_same_name(patient):
+    cluster, leader, follower = patient
+    succeed(cluster[follower], "DELETE", OBSERVER)
+    assert cluster[follower].request("DELETE", OBSERVER, None, ADMIN)[2]["code"] == "member_not_found"
+    cluster.proxy.set(follower, leader, hold=True)
+    assert cluster.ask(follower, "DELETE", OBSERVER, 60, headers=ADMIN)[0] == 504
+    succeed(cluster[leader], "POST", "/v1/cluster/members", observer("bbbb"))
+    cluster.proxy.heal()
+    flush(cluster[follower])
+    assert observer_ids(cluster[leader]) == [0xBBBB]
+
+
+def test_a_lagging_follower_removes_the_member_that_has_the_name_now(patient):
+    cluster, leader, follower = patient
+    cluster.proxy.set(leader, follower, hold=True)
+    replace_observer(cluster[leader])
+    with cluster[follower].client() as client:
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        read_stale(cluster[follower])
+        cluster.proxy.heal()
+        status, _, result = read_answer(client.connection)
+    assert status == 504 or (status == 200 and int(result["id"], 16) == 0xBBBB), result
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])

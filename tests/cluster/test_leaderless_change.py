@@ -1,36 +1,21 @@
 """A change of the cluster that reaches a follower while no leader responds."""
 
+from tests.cluster.test_late_requests import ADMIN, TOKEN, flush, observer, observer_ids
 from tests.support.admin import admin_token_flags
-from tests.support.cluster import STEADY, Cluster, free_ports
+from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
 
-TOKEN = "an-admin-token-0123456789abcdef"
-ADMIN = {"Authorization": "Bearer " + TOKEN}
 
-
-def test_a_removal_does_not_begin_after_its_client_has_given_up(tmp_path):
+def test_a_change_does_not_begin_after_its_client_has_given_up(tmp_path):
     """The admin token needs no read round, and with this election timeout the node waits longer than the request."""
     with Cluster(tmp_path, 3, *STEADY, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
         leader, isolated, other = cluster.roles()
-        peer = f"127.0.0.1:{free_ports(1)[0]}"
-
-        def as_admin(name, method, path, body=None):
-            status, _, result = cluster[name].request(method, path, body, ADMIN)
-            assert status < 300, result
-            return result
-
-        as_admin(leader, "POST", "/v1/cluster/members", {"name": "o1", "id": "aaaa", "peer": peer, "observer": True})
         cluster.proxy.split([leader, other], [isolated])
         until(lambda: cluster.standing(isolated)[0] is None, "the isolated node has no leader")
-        assert cluster.ask(isolated, "DELETE", "/v1/cluster/members/o1", 60, headers=ADMIN)[0] in (503, 504)
-
-        as_admin(leader, "DELETE", "/v1/cluster/members/o1")
-        as_admin(leader, "POST", "/v1/cluster/members", {"name": "o1", "id": "bbbb", "peer": peer, "observer": True})
+        assert cluster.ask(isolated, "POST", "/v1/cluster/members", 60, body=observer("aaaa"), headers=ADMIN)[0] in (503, 504)
         cluster.proxy.heal()
-        for _ in range(2):  # These follow a forwarded removal to the leader, and into the log.
-            as_admin(isolated, "PUT", "/v1/kv/after", "x")
-        members = as_admin(leader, "GET", "/v1/cluster")["members"]
-        assert [int(member["id"], 16) for member in members if member["name"] == "o1"] == [0xBBBB]
+        flush(cluster[isolated])
+        assert not observer_ids(cluster[leader])
 
 
 def test_the_error_of_an_unconfirmed_change_does_not_mention_a_lease(tmp_path):

@@ -395,26 +395,24 @@ void cluster_admin_open(struct node *node, uint64_t last_number)
 
 bool cluster_admin_needs_read_index(const struct node *node, const struct call *call)
 {
-    return names_member(call->work.operation) && !node->leader.term && !call->work.admitted &&
-           !named_member(node, call->work.args);
+    return names_member(call->work.operation) && !node->leader.term && !call->work.admitted;
 }
 
-void cluster_admin_prepare(struct node *node, struct call *call)
+/* Adds the ID of the member that has the name now, in case the request is delayed on its way to the leader. */
+static const void *with_member_id(const struct node *node, struct call *call)
 {
-    if (!names_member(call->work.operation)) return;
-    const struct cluster_name_args *args = call->work.args;
-    const struct raft_member *member = named_member(node, args);
-    if (!member || args->member || level_of(node->rows) < MEMBER_ID_LEVEL) return;
-    struct cluster_name_args *bound = arena_alloc(&call->arena, sizeof *bound);
-    *bound = (struct cluster_name_args){args->name, member->node};
-    call->work.args = bound;
+    const struct raft_member *member = named_member(node, call->work.args);
+    struct cluster_name_args *args = arena_alloc(&call->arena, sizeof *args);
+    *args = *(const struct cluster_name_args *)call->work.args;
+    args->member = member ? member->node : 0;
+    return args;
 }
 
 void cluster_admin_take(struct node *node, struct call *call)
 {
+    const void *args = names_member(call->work.operation) ? with_member_id(node, call) : call->work.args;
     call->work.wait = CALL_AWAITS_CLUSTER;
-    route(node,
-          (struct cluster_request){.operation = call->work.operation, .call = call, .args = call->work.args});
+    route(node, (struct cluster_request){.operation = call->work.operation, .call = call, .args = args});
 }
 
 void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)

@@ -31,9 +31,7 @@ struct cluster_admin {
 
 /* Forwarded requests are numbered from last_number + 1. */
 void cluster_admin_open(struct node *node, uint64_t last_number);
-/* Binds a removal or a promotion to the member that has the name now, in case the request is delayed. */
-void cluster_admin_prepare(struct node *node, struct call *call);
-/* Whether the call names a member that this node does not know, perhaps only because it is behind. */
+/* Whether this node must catch up with the leader first, to learn which member the call names. */
 bool cluster_admin_needs_read_index(const struct node *node, const struct call *call);
 void cluster_admin_take(struct node *node, struct call *call);
 /* Adds a node that has asked to join. No client waits for the result. */

@@ -98,7 +98,6 @@ void requests_calls(struct node *node, struct call_chain calls)
         held_prepare(call);
         authorize_identify(node, call);
         authorize_prepare(node, call);
-        cluster_admin_prepare(node, call);
         if (is_blocked(node, call))
             pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, space_detail(SPACE_DISK_FULL));
         else if (node->stopping)
