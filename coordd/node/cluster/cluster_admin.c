@@ -288,6 +288,7 @@ static void change_named(struct node *node, struct cluster_request call)
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
         respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): an addition never gets here
     else if (args->member && args->member != member->node)
         respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
                 "a different member has taken this name; send the request again if it is meant for that one");
