@@ -42,6 +42,7 @@ struct call_request {
     bool since_given;
     uint64_t since;
     uint64_t since_time_ms; /* Unless it is 0, the node derives `since` from this wall-clock time. */
+    uint64_t member_id; /* If it is not 0, a removal or promotion applies only to the member with this ID. */
     enum stream_form form;
     bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
     struct slice address; /* The client's address for the audit log; empty if access control is off. */

@@ -11,6 +11,7 @@ from tests.support.node import read_answer, until
 TOKEN = "an-admin-token-0123456789abcdef"
 ADMIN = {"Authorization": "Bearer " + TOKEN}
 OBSERVER = "/v1/cluster/members/o1"
+PATIENT = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000"  # A connection whose frames are held stays open.
 
 
 def succeed(node, method, path, body=None):
@@ -49,9 +50,8 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
 
 @pytest.fixture
 def patient(tmp_path):
-    """A cluster with the observer o1. With these timeouts, a connection whose frames are held stays open."""
-    flags = "--heartbeat-ms", "1000", "--election-timeout-ms", "10000", *admin_token_flags(tmp_path, TOKEN)
-    with Cluster(tmp_path, 3, *flags, proxied=True) as cluster:
+    """A cluster with the observer o1."""
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
         leader, follower, _ = cluster.roles()
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
         flush(cluster[follower])

@@ -279,11 +279,20 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
         reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
 }
 
+/* Returns the member that a removal or a promotion names, unless the client has asked for another ID. */
+static const struct raft_member *named_member(const struct node *node, const struct cluster_request *call)
+{
+    const struct cluster_name_args *args = call->args;
+    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
+    uint64_t id = call->call ? call->call->request.member_id : 0;
+    return member && (!id || id == member->node) ? member : NULL;
+}
+
 static void change_named(struct node *node, struct cluster_request call)
 {
     const struct cluster_name_args *args = call.args;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = cluster_view_find_member(config, args->name);
+    const struct raft_member *member = named_member(node, &call);
     if (!member && !is_settled(node))
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
@@ -349,11 +358,6 @@ static bool names_member(const struct operation *operation)
     return operation == operation_cluster_remove || operation == operation_cluster_promote;
 }
 
-static const struct raft_member *named_member(const struct node *node, const struct cluster_name_args *args)
-{
-    return cluster_view_find_member(raft_config_in_force(node->raft), args->name);
-}
-
 static void forward(struct node *node, struct cluster_request *call)
 {
     node->payload.size = 0;
@@ -362,7 +366,7 @@ static void forward(struct node *node, struct cluster_request *call)
     struct wire_call wire = {call->number, call->operation->code, args};
     call->forwarded_to = node->status.leader;
     if (call->operation == operation_cluster_remove) {
-        const struct raft_member *member = named_member(node, call->args);
+        const struct raft_member *member = named_member(node, call);
         if (member) call->member = *member;
         call->removes = member != NULL;
     }
@@ -373,7 +377,7 @@ static void forward(struct node *node, struct cluster_request *call)
 static void route(struct node *node, struct cluster_request call)
 {
     bool leader = node_open_term(node) != 0;
-    if (node->leader.term || (names_member(call.operation) && !named_member(node, call.args))) {
+    if (node->leader.term || (names_member(call.operation) && !named_member(node, &call))) {
         perform(node, call);
     } else if (call.operation == operation_cluster_get &&
                (!leader || node->disk.saving.blocked || (call.call && call.call->request.stale))) {
@@ -400,20 +404,22 @@ bool cluster_admin_needs_read_index(const struct node *node, const struct call *
 }
 
 /* Adds the ID of the member that has the name now, in case the request is delayed on its way to the leader. */
-static const void *with_member_id(const struct node *node, struct call *call)
+static const void *with_member_id(const struct node *node, const struct cluster_request *call)
 {
-    const struct raft_member *member = named_member(node, call->work.args);
-    struct cluster_name_args *args = arena_alloc(&call->arena, sizeof *args);
-    *args = *(const struct cluster_name_args *)call->work.args;
+    const struct raft_member *member = named_member(node, call);
+    struct cluster_name_args *args = arena_alloc(&call->call->arena, sizeof *args);
+    *args = *(const struct cluster_name_args *)call->args;
     args->member = member ? member->node : 0;
     return args;
 }
 
 void cluster_admin_take(struct node *node, struct call *call)
 {
-    const void *args = names_member(call->work.operation) ? with_member_id(node, call) : call->work.args;
+    struct cluster_request request = {
+        .operation = call->work.operation, .call = call, .args = call->work.args};
+    if (names_member(request.operation)) request.args = with_member_id(node, &request);
     call->work.wait = CALL_AWAITS_CLUSTER;
-    route(node, (struct cluster_request){.operation = call->work.operation, .call = call, .args = args});
+    route(node, request);
 }
 
 void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)
