@@ -5,6 +5,7 @@
  * only when it cannot append to its log at all. */
 #include "coordd/node/readiness.h"
 
+#include "base/min_max.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/authorize.h"
@@ -17,7 +18,7 @@ static bool has_lasted(const struct node *node, uint64_t since_ms, uint64_t dura
 
 static uint64_t stall_timeout_ms(const struct node *node)
 {
-    return node_hold_ms(node) > CALL_TIMEOUT_MS ? node_hold_ms(node) : CALL_TIMEOUT_MS;
+    return larger(node_hold_ms(node), CALL_TIMEOUT_MS);
 }
 
 /* Commands are applied in the order in which they were sent, so one that is stuck blocks all later ones. This

@@ -7,17 +7,10 @@ import pytest
 from tests.cluster.test_disk_clock import mounted
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
 from tests.cluster.test_history_space import VALUE, write
+from tests.cluster.test_late_requests import TOKEN, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import QUICK, STEADY, Cluster
 from tests.support.node import until
-
-TOKEN = "an-admin-token-0123456789abcdef"
-
-
-def as_admin(cluster, method, path, body=None):
-    status, _, answer = cluster["n1"].request(method, path, body, {"Authorization": f"Bearer {TOKEN}"})
-    assert status < 300, answer
-    return answer
 
 
 @pytest.fixture
@@ -30,9 +23,9 @@ def cluster(tmp_path):
         nodes.stop("n1")
         nodes.make("n1", *admin_token_flags(tmp_path, TOKEN))
         nodes.restart("n1")
-        as_admin(nodes, "PUT", "/v1/groups/g/members/m?ttl=1h")
+        succeed(nodes["n1"], "PUT", "/v1/groups/g/members/m?ttl=1h")
         for key in range(200):
-            as_admin(nodes, "PUT", f"/v1/kv/{key}", VALUE)
+            succeed(nodes["n1"], "PUT", f"/v1/kv/{key}", VALUE)
         nodes.launch("o1")
         until(lambda: "the snapshot cannot be received" in nodes["o1"].log_text(), "o1 is stuck")
         yield nodes
@@ -45,7 +38,7 @@ def test_a_request_that_waits_while_the_node_catches_up(cluster, tmp_path, metho
         client.send(method, path)
         subprocess.run(["mount", "-o", "remount,size=900m", tmp_path / "disk"], check=True)
         assert client.connection.getresponse().status in (401, 503, 504)  # A slow node may not catch up in time.
-    assert len(as_admin(cluster, "GET", "/v1/cluster")["members"]) == 2
+    assert len(succeed(cluster["n1"], "GET", "/v1/cluster")["members"]) == 2
     cluster.wait_ready("o1")
     assert cluster["o1"].request(method, path)[0] == 401
 
