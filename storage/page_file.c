@@ -39,6 +39,7 @@ void page_file_extend(struct page_file *file, uint64_t last)
 
 void page_remember(struct page_file *file, uint64_t number, const void *bytes)
 {
+    (void)atomic_load(&file->ended_reads); /* This is a barrier; see page_file.h. */
     file->blocks[number / PAGES_PER_BLOCK]->sums[number % PAGES_PER_BLOCK] = page_sum(bytes, file->page_size);
 }
 

@@ -4,14 +4,15 @@
  * memory. They are taken when the file is opened and verified as a whole (page_survey.h), and from the bytes that each
  * commit writes (page_commit.h).
  *
- * Only the committing thread changes this struct. Other threads may meanwhile verify the pages that their read
- * transactions pin, because LMDB does not write those. */
+ * Only the committing thread changes the checksums and roots. Other threads may meanwhile verify the pages that their
+ * read transactions pin, because LMDB does not write those. */
 #ifndef COORDD_STORAGE_PAGE_FILE_H
 #define COORDD_STORAGE_PAGE_FILE_H
 
 #include "storage/page_format.h"
 
 #include <setjmp.h>
+#include <stdatomic.h>
 
 enum table { TABLE_FREE, TABLE_MAIN, TABLE_ROWS, TABLE_ABOUT, TABLE_NODES, TABLE_PIECES, TABLES };
 
@@ -35,6 +36,9 @@ struct page_file {
         uint64_t sums[PAGES_PER_BLOCK];
         uint8_t uses[PAGES_PER_BLOCK];
     } * blocks[PAGE_BLOCKS];
+    /* Another thread increments this before it ends its read transaction. That orders its reads of the checksums
+     * before their replacement, which LMDB's table of readers does not, because it has no memory barriers. */
+    atomic_uint ended_reads;
     /* While this is set, damage is described in `damage` and jumps here, instead of stopping the node. */
     jmp_buf *on_damage;
     char damage[200];

@@ -75,6 +75,7 @@ void state_view_close(struct state_view *view)
     staged_reader_free(&view->staged);
     unpacker_free(&view->unpacker);
     page_reader_free(&view->pages);
+    atomic_fetch_add(&view->stored->file->ended_reads, 1);
     mdb_txn_abort(view->txn);
     atomic_fetch_sub(&view->stored->views, 1);
     free(view);
