@@ -42,6 +42,13 @@ foreach(source ${unit_tests})
   endif()
 endforeach()
 
+# These use several threads, so the full tier also runs them under TSan.
+add_custom_target(threaded_units)
+foreach(name backup_stream capacity mailbox quota snapshot_streaming state_commit state_view worker)
+  add_dependencies(threaded_units test_${name})
+  set_property(TEST unit.test_${name} APPEND PROPERTY LABELS threads)
+endforeach()
+
 # The commit of each release, and where cluster.released.COMMIT builds it.
 file(STRINGS released/versions.txt released_versions)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS released/versions.txt)

@@ -44,7 +44,9 @@ build() {
     local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
-    build-tsan) options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) optimization=-O0 ;; # Its tests mostly wait.
+    build-tsan) # Its tests mostly wait.
+        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim threaded_units) optimization=-O0
+        ;;
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
         targets=(fuzz)
@@ -116,6 +118,7 @@ slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget
 compute() {
     run compute build -L full -L compute -E '^(cluster\.released\.|sim\.seeds$)' -FA released
     run asan-compute build-asan -L quick -L compute -E "$slow_with_asan"
+    run tsan-compute build-tsan -L threads
     step build-fuzz build build-fuzz
 }
 

@@ -21,6 +21,7 @@ int main(void) { struct CMUnitTest all[] = {cmocka_unit_test(needs_root)}; retur
 @pytest.fixture(autouse=True)
 def tests(project):
     project.add_tests(*TESTS)
+    project.append("CMakeLists.txt", "set_property(TEST unit.a APPEND PROPERTY LABELS threads)\n")
 
 
 def add_pytest(project, name, text):
@@ -31,8 +32,8 @@ def add_pytest(project, name, text):
 def test_each_test_runs_once_and_the_timing_tests_run_last_even_after_a_failure(project):
     project.append("build/deploy.sh", "false")
     status, output = project.run("bash .ci/run")
-    assert (status, output.splitlines()[-1]) == (1, "12 passed, 1 failed"), output
-    assert len(set(project.ran)) == len(project.ran) == 12 and project.ran[-1] == "build cluster.a.timing"
+    assert (status, output.splitlines()[-1]) == (1, "13 passed, 1 failed"), output
+    assert len(set(project.ran)) == len(project.ran) == 13 and project.ran[-1] == "build cluster.a.timing"
 
 
 def test_every_kind_of_skip_fails_until_it_is_listed(project):
