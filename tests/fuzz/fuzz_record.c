@@ -1,18 +1,24 @@
-/* Bytes as records of every shape that the operations have, and as a configuration of Raft. What decodes has
- * one form only, and can be said in JSON (but for choices: a number out of a table's range is the table's
- * business). */
+/* Bytes as records of every shape that the operations have, and as a configuration of Raft. What decodes can
+ * be said in JSON (but for choices: a number out of a table's range is the table's business). Except for results,
+ * it also has one form only. */
 #include "base/check.h"
 #include "coord/operation.h"
 #include "raft/raft.h"
 
-static void try(const struct record *record, struct slice bytes)
+/* A result can show one member as two fields, such as `attempt` and `attempts`. Its encoding always has both. */
+static void try(const struct record *record, struct slice bytes, bool may_have_aliases)
 {
     struct arena arena = {0};
     struct buffer again = {0};
     void *data = arena_alloc(&arena, record->size);
     if (record_decode(record, data, bytes, &arena)) {
         record_encode(record, data, &again);
-        CHECK(slice_equal(bytes, buffer_slice(&again)));
+        if (may_have_aliases) {
+            CHECK(record_decode(record, data, buffer_slice(&again), &arena));
+            try(record, buffer_slice(&again), false);
+        } else {
+            CHECK(slice_equal(bytes, buffer_slice(&again)));
+        }
         void *copy = record_copy(record, data, &arena, NULL, NULL);
         CHECK(copy);
     }
@@ -27,8 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const struct operation *operation = &primitives[p]->operations[i];
-            try(operation->args, bytes);
-            if (operation->result) try(operation->result, bytes);
+            try(operation->args, bytes, false);
+            if (operation->result) try(operation->result, bytes, true);
         }
     if (raft_config_decode(bytes, &config)) {
         struct buffer again = {0};
