@@ -279,28 +279,27 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
         reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
 }
 
-/* Returns the member that a removal or a promotion names, unless the client has asked for another ID. */
-static const struct raft_member *named_member(const struct node *node, const struct cluster_request *call)
+/* Returns the member that a removal or a promotion names, unless the request is meant for another ID. */
+static const struct raft_member *named_member(const struct node *node, const struct cluster_name_args *args)
 {
-    const struct cluster_name_args *args = call->args;
     const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
-    uint64_t id = call->call ? call->call->request.member_id : 0;
-    return member && (!id || id == member->node) ? member : NULL;
+    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): an addition never gets here
+    return member && (!args->member || args->member == member->node) ? member : NULL;
 }
 
+/* A replaced member gets no retryable error, because a retry by name would change its successor. */
 static void change_named(struct node *node, struct cluster_request call)
 {
     const struct cluster_name_args *args = call.args;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = named_member(node, &call);
-    if (!member && !is_settled(node))
+    const struct raft_member *member = named_member(node, args);
+    if (!member && cluster_view_find_member(config, args->name))
+        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
+                "a different member has taken this name; send the request again if it is meant for that one");
+    else if (!member && !is_settled(node))
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
         respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
-    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): an addition never gets here
-    else if (args->member && args->member != member->node)
-        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
-                "a different member has taken this name; send the request again if it is meant for that one");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
@@ -366,7 +365,7 @@ static void forward(struct node *node, struct cluster_request *call)
     struct wire_call wire = {call->number, call->operation->code, args};
     call->forwarded_to = node->status.leader;
     if (call->operation == operation_cluster_remove) {
-        const struct raft_member *member = named_member(node, call);
+        const struct raft_member *member = named_member(node, call->args);
         if (member) call->member = *member;
         call->removes = member != NULL;
     }
@@ -377,7 +376,7 @@ static void forward(struct node *node, struct cluster_request *call)
 static void route(struct node *node, struct cluster_request call)
 {
     bool leader = node_open_term(node) != 0;
-    if (node->leader.term || (names_member(call.operation) && !named_member(node, &call))) {
+    if (node->leader.term || (names_member(call.operation) && !named_member(node, call.args))) {
         perform(node, call);
     } else if (call.operation == operation_cluster_get &&
                (!leader || node->disk.saving.blocked || (call.call && call.call->request.stale))) {
@@ -403,13 +402,15 @@ bool cluster_admin_needs_read_index(const struct node *node, const struct call *
     return names_member(call->work.operation) && !node->leader.term && !call->work.admitted;
 }
 
-/* Adds the ID of the member that has the name now, in case the request is delayed on its way to the leader. */
-static const void *with_member_id(const struct node *node, const struct cluster_request *call)
+/* Adds the ID that the client has given, or else that of the member that has the name now, in case the request is
+ * delayed on its way to the leader. */
+static const void *with_member_id(const struct node *node, struct call *call)
 {
-    const struct raft_member *member = named_member(node, call);
-    struct cluster_name_args *args = arena_alloc(&call->call->arena, sizeof *args);
-    *args = *(const struct cluster_name_args *)call->args;
-    args->member = member ? member->node : 0;
+    const struct cluster_name_args *given = call->work.args;
+    struct cluster_name_args *args = arena_alloc(&call->arena, sizeof *args);
+    *args = (struct cluster_name_args){given->name, call->request.member_id};
+    const struct raft_member *member = named_member(node, args);
+    if (member) args->member = member->node;
     return args;
 }
 
@@ -417,7 +418,7 @@ void cluster_admin_take(struct node *node, struct call *call)
 {
     struct cluster_request request = {
         .operation = call->work.operation, .call = call, .args = call->work.args};
-    if (names_member(request.operation)) request.args = with_member_id(node, &request);
+    if (names_member(request.operation)) request.args = with_member_id(node, call);
     call->work.wait = CALL_AWAITS_CLUSTER;
     route(node, request);
 }
