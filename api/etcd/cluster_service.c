@@ -12,11 +12,14 @@
     RPC_STATUS(FAILED_PRECONDITION,                                                                          \
                "etcdserver: can only promote a learner member which is in sync with leader")
 #define UNHEALTHY RPC_STATUS(UNAVAILABLE, "etcdserver: unhealthy cluster")
+#define CHANGE_PENDING RPC_STATUS(UNAVAILABLE, "coordd: another membership change is in progress")
 
 struct member_request {
     const struct operation *change; /* NULL for MemberList */
     uint64_t id;
     bool stale;
+    bool permitted; /* The caller may list the members, whatever the native API would decide. */
+    bool repeated;  /* The change was refused once. */
     struct etcd_member *members;
     size_t count;
 };
@@ -51,12 +54,17 @@ static void send_members(struct rpc *rpc, const struct call *call)
 
 /* --- changes --- */
 
+static void list(struct rpc *rpc);
+
 static void changed(struct rpc *rpc, const struct call *call, void *context)
 {
     struct member_request *request = rpc_state(rpc);
     struct etcd_member *member = context;
     if (call->response.outcome == OUTCOME_MEMBER_NOT_FOUND) {
         rpc_finish(rpc, MEMBER_NOT_FOUND);
+    } else if (call->response.outcome == OUTCOME_CHANGE_REFUSED && !request->repeated) {
+        request->repeated = true;
+        list(rpc); /* A new list shows whether the reason is that the member has been replaced. */
     } else if (call->response.outcome == OUTCOME_LEARNER_BEHIND) {
         rpc_finish(rpc, LEARNER_BEHIND);
     } else if (call->response.outcome == OUTCOME_QUORUM_AT_RISK) {
@@ -74,16 +82,17 @@ static void changed(struct rpc *rpc, const struct call *call, void *context)
     }
 }
 
-static void submit_change(struct rpc *rpc, const struct member_request *request)
+/* A list that is not committed may be rolled back, so it is no reason for a final refusal. */
+static void submit_change(struct rpc *rpc, const struct member_request *request, bool committed)
 {
     struct etcd_member *member = NULL;
     bool transfers = request->change == operation_cluster_transfer;
     for (size_t i = 0; i < request->count; i++)
         if (request->members[i].id == request->id) member = &request->members[i];
     if (!member || (transfers && member->is_learner)) {
-        rpc_finish(rpc, transfers ? BAD_TRANSFEREE : MEMBER_NOT_FOUND);
+        rpc_finish(rpc, !committed ? CHANGE_PENDING : transfers ? BAD_TRANSFEREE : MEMBER_NOT_FOUND);
     } else if (request->change == operation_cluster_promote && !member->is_learner) {
-        rpc_finish(rpc, NOT_A_LEARNER);
+        rpc_finish(rpc, !committed ? CHANGE_PENDING : NOT_A_LEARNER);
     } else {
         struct call *call = rpc_call_new(rpc, request->change);
         struct slice name = arena_copy(&call->arena, member->name);
@@ -116,17 +125,17 @@ static void listed(struct rpc *rpc, const struct call *call, void *context)
     if (!request->stale && !view->leader.size) /* The node has fallen back on its own view. */
         rpc_finish(rpc, ETCD_NO_LEADER);
     else if (request->change)
-        submit_change(rpc, request);
+        submit_change(rpc, request, view->change_index <= view->commit_index);
     else
         send_members(rpc, call);
 }
 
-static void list(struct rpc *rpc, bool permitted)
+static void list(struct rpc *rpc)
 {
     static const struct caller server = {.kind = CALLER_ADMIN};
     struct member_request *request = rpc_state(rpc);
     struct call *call = rpc_call_new(rpc, operation_cluster_get);
-    if (permitted) call->request.caller = &server;
+    if (request->permitted) call->request.caller = &server;
     call->request.stale = request->stale;
     rpc_submit(rpc, call, listed, request);
 }
@@ -136,8 +145,10 @@ static void list(struct rpc *rpc, bool permitted)
 static void identified(struct rpc *rpc, const struct call *call, void *context)
 {
     const struct auth_me *me = call->response.outcome == OUTCOME_OK ? call->response.result : NULL;
+    struct member_request *request = rpc_state(rpc);
     (void)context;
-    list(rpc, me && me->rules.count && !slice_is(me->identity, ACCESS_ANONYMOUS));
+    request->permitted = me && me->rules.count && !slice_is(me->identity, ACCESS_ANONYMOUS);
+    list(rpc);
 }
 
 static void start(struct rpc *rpc, struct member_request request)
@@ -146,7 +157,7 @@ static void start(struct rpc *rpc, struct member_request request)
     if (rpc_credential_size(rpc))
         rpc_identify(rpc, identified);
     else
-        list(rpc, false);
+        list(rpc);
 }
 
 /* --- methods --- */

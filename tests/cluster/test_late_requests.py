@@ -71,26 +71,40 @@ def read_stale(node):
     return succeed(node, "GET", "/v1/kv/after?consistency=stale")
 
 
+def allow_round_trip(cluster, leader, follower):
+    """Delivers the follower's held frames and the leader's replies. Both directions are held before and afterwards."""
+    cluster.proxy.set(follower, leader, hold=False)
+    for _ in range(3):
+        read_stale(cluster[follower])
+        cluster.proxy.stats()
+    cluster.proxy.set(follower, leader, hold=True)
+    cluster.proxy.set(leader, follower, hold=False)
+    for value in "12":
+        succeed(cluster[leader], "PUT", "/v1/kv/after", "round " + value)
+        until(lambda value=value: read_stale(cluster[follower]) == "round " + value, "the follower is current")
+    cluster.proxy.set(leader, follower, hold=True)
+
+
+def replace_observer_before_delivery(cluster, leader, follower):
+    """The leader gets the follower's held frames after the replacement, and before the follower learns of it."""
+    replace_observer(cluster[leader])
+    cluster.proxy.set(follower, leader, hold=False)
+    succeed(cluster[leader], "PUT", "/v1/kv/after", "x")
+    cluster.proxy.heal()
+
+
+def hold_link(cluster, leader, follower):
+    cluster.proxy.set(leader, follower, hold=True)
+    cluster.proxy.set(follower, leader, hold=True)
+
+
 def test_a_delayed_removal_spares_a_new_member_of_the_same_name(patient):
     cluster, leader, follower = patient
     with cluster[follower].client() as client:
-        # The follower's read round gets through, and the forwarded removal does not.
-        cluster.proxy.set(leader, follower, hold=True)
+        hold_link(cluster, leader, follower)
         client.send("DELETE", OBSERVER, None, ADMIN)
-        for _ in range(3):
-            read_stale(cluster[follower])
-            cluster.proxy.stats()
-        cluster.proxy.set(follower, leader, hold=True)
-        cluster.proxy.set(leader, follower, hold=False)
-        for value in "12":
-            succeed(cluster[leader], "PUT", "/v1/kv/after", "round " + value)
-            until(lambda value=value: read_stale(cluster[follower]) == "round " + value, "the follower is current")
-
-        cluster.proxy.set(leader, follower, hold=True)
-        replace_observer(cluster[leader])
-        cluster.proxy.set(follower, leader, hold=False)
-        succeed(cluster[leader], "PUT", "/v1/kv/after", "x")
-        cluster.proxy.heal()
+        allow_round_trip(cluster, leader, follower)  # The read round gets through, and the forwarded removal does not.
+        replace_observer_before_delivery(cluster, leader, follower)
         status, _, result = read_answer(client.connection)
     # Clients would retry a 503. The follower reports success if it sees the old member's removal first.
     assert status in (422, 504) or (status == 200 and int(result["id"], 16) == 0xAAAA), result
