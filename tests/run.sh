@@ -45,7 +45,8 @@ build() {
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
     build-tsan) # Its tests mostly wait.
-        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim threaded_units) optimization=-O0
+        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) optimization=-O0
+        [ "$tier" = campaign ] || targets+=(threaded_units)
         ;;
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
