@@ -80,7 +80,7 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         dispatch_call(node, from, data);
         break;
     case WIRE_ANSWER:
-        if (!read_index_receive_response(node, data)) cluster_admin_receive_response(node, data);
+        if (!read_index_receive_response(node, data)) cluster_forward_receive_response(node, data);
         break;
     default:
         break;
@@ -173,7 +173,7 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
             {"from", node_member_name(node, frame->from)});
     } else if (kind == WIRE_JOIN || kind == WIRE_JOIN_OBSERVER) {
         if (members_accept_join(node, frame->from, data))
-            cluster_admin_add_joiner(node, frame->from, data, kind == WIRE_JOIN_OBSERVER);
+            cluster_forward_add_joiner(node, frame->from, data, kind == WIRE_JOIN_OBSERVER);
     } else if (kind == WIRE_FOUNDING) {
         members_send_configuration(node, frame->from);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */

@@ -131,6 +131,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     proposals_send(node);
     read_index_send(node);
     members_tick(node);
+    cluster_forward_tick(node);
     cluster_admin_tick(node);
     levels_tick(node);
     reports_broadcast(node);

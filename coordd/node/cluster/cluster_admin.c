@@ -1,9 +1,8 @@
-/* The leader runs the operations on the cluster itself. Other nodes forward them to the leader and relay
- * its response. The response to a membership change is sent when its entry has been applied. */
+/* The leader runs the operations on the cluster itself. The response to a membership change is sent when its
+ * entry has been applied. */
 #include "coordd/node/cluster/cluster_admin.h"
 
 #include "base/memory.h"
-#include "coord/level.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_view.h"
@@ -19,8 +18,8 @@
 
 /* --- responses --- */
 
-static void respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
-                    const void *result, const char *detail)
+void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
+                           const void *result, const char *detail)
 {
     const struct record *shape = result ? call->operation->result : NULL;
     if (call->call) {
@@ -48,19 +47,18 @@ static void keep_pending(struct node *node, struct cluster_request call)
 {
     struct cluster_request *kept = memory_new(sizeof *kept);
     *kept = call;
-    kept->since_ms = node->now_ms;
     kept->next = node->cluster.admin.first;
     node->cluster.admin.first = kept;
 }
 
 /* --- queries --- */
 
-static void get_view(struct node *node, const struct cluster_request *call)
+void cluster_admin_get_view(struct node *node, const struct cluster_request *call)
 {
     struct cluster_member members[RAFT_MEMBERS_MAX];
     struct cluster_view result = cluster_view_build(node, members);
     if (call->call) health_diagnose(node, call->call->work.caller, &result);
-    respond(node, call, OUTCOME_OK, &result, "");
+    cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
 }
 
 static void can_stop(struct node *node, const struct cluster_request *call)
@@ -68,9 +66,9 @@ static void can_stop(struct node *node, const struct cluster_request *call)
     const struct cluster_can_stop_args *args = call->args;
     struct cluster_can_stop result;
     if (cluster_view_can_stop(node, args->node, &result))
-        respond(node, call, OUTCOME_OK, &result, "");
+        cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
     else
-        respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        cluster_admin_respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
 }
 
 /* --- membership changes and leadership transfers --- */
@@ -79,23 +77,24 @@ static void reject(struct node *node, const struct cluster_request *call, enum r
 {
     switch (why) {
     case RAFT_CHANGE_PENDING:
-        respond(node, call, OUTCOME_CHANGE_PENDING, NULL, "");
+        cluster_admin_respond(node, call, OUTCOME_CHANGE_PENDING, NULL, "");
         break;
     case RAFT_BEHIND:
-        respond(node, call, OUTCOME_LEARNER_BEHIND, NULL, "");
+        cluster_admin_respond(node, call, OUTCOME_LEARNER_BEHIND, NULL, "");
         break;
     case RAFT_NO_QUORUM:
-        respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
+        cluster_admin_respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
         break;
     case RAFT_INVALID_CHANGE:
-        respond(node, call, OUTCOME_CHANGE_REFUSED, NULL,
-                "a cluster has at most 7 voters and 9 members, and its last voter cannot be removed");
+        cluster_admin_respond(
+            node, call, OUTCOME_CHANGE_REFUSED, NULL,
+            "a cluster has at most 7 voters and 9 members, and its last voter cannot be removed");
         break;
     case RAFT_ACCEPTED:
     case RAFT_NOT_LEADER:
     case RAFT_NOT_READY:
     case RAFT_TRANSFERRING:
-        respond(node, call, OUTCOME_NO_LEADER, NULL, "leadership is changing");
+        cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL, "leadership is changing");
         break;
     }
 }
@@ -104,11 +103,11 @@ static void reject_for_problem(struct node *node, const struct cluster_request *
                                const struct raft_member *member)
 {
     const char *problem = quorum_problem_text(quorum_problem_now(node, member->node));
-    respond(node, call, outcome, NULL,
-            (const char *)arena_printf(&node->turn, "%s %s", member->name, problem).data);
+    cluster_admin_respond(node, call, outcome, NULL,
+                          (const char *)arena_printf(&node->turn, "%s %s", member->name, problem).data);
 }
 
-static struct cluster_changed change_result(struct node *node, const struct cluster_request *call)
+struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call)
 {
     const struct raft_member *member = &call->member;
     return (struct cluster_changed){.name = arena_printf(&node->turn, "%s", member->name),
@@ -136,7 +135,7 @@ static void propose_change(struct node *node, struct cluster_request call, const
 }
 
 /* Whether the configuration in force is committed and applied on this node. */
-static bool is_settled(const struct node *node)
+bool cluster_admin_is_settled(const struct node *node)
 {
     return node->status.change_index <= node->apply.index;
 }
@@ -145,13 +144,13 @@ static bool is_settled(const struct node *node)
  * configuration is committed. */
 static void respond_already_done(struct node *node, struct cluster_request call)
 {
-    if (!is_settled(node)) {
+    if (!cluster_admin_is_settled(node)) {
         reject(node, &call, RAFT_CHANGE_PENDING);
         return;
     }
     call.index = node->status.change_index;
-    struct cluster_changed result = change_result(node, &call);
-    respond(node, &call, OUTCOME_OK, &result, "");
+    struct cluster_changed result = cluster_admin_change_result(node, &call);
+    cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
 }
 
 static void copy_text(char *text, size_t capacity, struct slice from)
@@ -179,7 +178,7 @@ static void remove_member(struct node *node, struct cluster_request call, struct
     memset(&next.members[next.member_count], 0, sizeof next.members[0]);
     struct slice reason;
     if (is_relied_on(node, &call.member) && !quorum_remains(node, &next, call.member.node, &reason))
-        respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
+        cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
     else
         propose_change(node, call, &next);
 }
@@ -232,8 +231,9 @@ static void add_member(struct node *node, struct cluster_request call)
     const struct raft_member *member = &call.member;
     size_t slot = next.member_count;
     if (!parse_new_member(call.args, &call.member)) {
-        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
-                "id must be a nonzero number of up to 16 hex digits, and peer must be HOST:PORT");
+        cluster_admin_respond(
+            node, &call, OUTCOME_CHANGE_REFUSED, NULL,
+            "id must be a nonzero number of up to 16 hex digits, and peer must be HOST:PORT");
         return;
     }
     bool joining = is_join_request(&call);
@@ -250,8 +250,8 @@ static void add_member(struct node *node, struct cluster_request call)
         /* A joining node may take the name of an old member, and the address of one that is unreachable. */
         bool replaceable = joining && (same_name || is_unreachable(node, each->node));
         if (each->node == member->node || (!replaceable && (same_name || same_address))) {
-            respond(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
-                    "remove the old member first (DELETE /v1/cluster/members/NAME)");
+            cluster_admin_respond(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
+                                  "remove the old member first (DELETE /v1/cluster/members/NAME)");
             return;
         }
     }
@@ -280,7 +280,8 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
 }
 
 /* Returns the member that a removal or a promotion names, unless the request is meant for another ID. */
-static const struct raft_member *named_member(const struct node *node, const struct cluster_name_args *args)
+const struct raft_member *cluster_admin_named_member(const struct node *node,
+                                                     const struct cluster_name_args *args)
 {
     const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
     // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): an addition never gets here
@@ -292,14 +293,15 @@ static void change_named(struct node *node, struct cluster_request call)
 {
     const struct cluster_name_args *args = call.args;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = named_member(node, args);
+    const struct raft_member *member = cluster_admin_named_member(node, args);
     if (!member && cluster_view_find_member(config, args->name))
-        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
-                "a different member has taken this name; send the request again if it is meant for that one");
-    else if (!member && !is_settled(node))
+        cluster_admin_respond(
+            node, &call, OUTCOME_CHANGE_REFUSED, NULL,
+            "a different member has taken this name; send the request again if it is meant for that one");
+    else if (!member && !cluster_admin_is_settled(node))
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
-        respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        cluster_admin_respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
@@ -312,12 +314,12 @@ static void transfer(struct node *node, struct cluster_request call)
     const struct raft_member *to =
         args->to.size ? cluster_view_find_member(raft_config_in_force(node->raft), args->to) : NULL;
     if (args->to.size && !to) {
-        respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        cluster_admin_respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
         return;
     }
     if (to && to->node == node->identity.node) {
         struct cluster_transferred result = {slice_text(to->name), node->status.term};
-        respond(node, &call, OUTCOME_OK, &result, "");
+        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
         return;
     }
     /* An attempt to transfer to such a member would only pause all writes. */
@@ -327,19 +329,19 @@ static void transfer(struct node *node, struct cluster_request call)
     }
     enum raft_refusal why = raft_transfer(node->raft, to ? to->node : 0);
     if (why != RAFT_ACCEPTED) {
-        respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
-                why == RAFT_TRANSFERRING ? "a leadership transfer is already in progress"
-                                         : "the target is not a voter, or is unreachable");
+        cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
+                              why == RAFT_TRANSFERRING ? "a leadership transfer is already in progress"
+                                                       : "the target is not a voter, or is unreachable");
         return;
     }
     call.transfer_term = node->status.term;
     keep_pending(node, call);
 }
 
-static void perform(struct node *node, struct cluster_request call)
+void cluster_admin_perform(struct node *node, struct cluster_request call)
 {
     if (call.operation == operation_cluster_get)
-        get_view(node, &call);
+        cluster_admin_get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
         can_stop(node, &call);
     else if (call.operation == operation_cluster_add)
@@ -348,88 +350,6 @@ static void perform(struct node *node, struct cluster_request call)
         transfer(node, call);
     else
         change_named(node, call);
-}
-
-/* --- forwarding --- */
-
-static bool names_member(const struct operation *operation)
-{
-    return operation == operation_cluster_remove || operation == operation_cluster_promote;
-}
-
-static void forward(struct node *node, struct cluster_request *call)
-{
-    node->payload.size = 0;
-    record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
-    struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {call->number, call->operation->code, args};
-    call->forwarded_to = node->status.leader;
-    if (call->operation == operation_cluster_remove) {
-        const struct raft_member *member = named_member(node, call->args);
-        if (member) call->member = *member;
-        call->removes = member != NULL;
-    }
-    node_send(node, node->status.leader, WIRE_CALL, &wire);
-}
-
-/* A change that names no member is not forwarded, because a member may have the name when it arrives. */
-static void route(struct node *node, struct cluster_request call)
-{
-    bool leader = node_open_term(node) != 0;
-    if (node->leader.term || (names_member(call.operation) && !named_member(node, call.args))) {
-        perform(node, call);
-    } else if (call.operation == operation_cluster_get &&
-               (!leader || node->disk.saving.blocked || (call.call && call.call->request.stale))) {
-        get_view(node, &call); /* Report this node's own view. A blocked node receives no frames. */
-    } else if (call.call) {
-        call.number = ++node->cluster.admin.last_number;
-        if (leader) forward(node, &call);
-        keep_pending(node, call);
-    } else if (leader && !call.from) {
-        forward(node, &call);
-    } else if (call.from) {
-        respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
-    }
-}
-
-void cluster_admin_open(struct node *node, uint64_t last_number)
-{
-    node->cluster.admin.last_number = last_number;
-}
-
-bool cluster_admin_needs_read_index(const struct node *node, const struct call *call)
-{
-    return names_member(call->work.operation) && !node->leader.term && !call->work.admitted;
-}
-
-/* Adds the ID that the client has given, or else that of the member that has the name now, in case the request is
- * delayed on its way to the leader. */
-static const void *with_member_id(const struct node *node, struct call *call)
-{
-    const struct cluster_name_args *given = call->work.args;
-    struct cluster_name_args *args = arena_alloc(&call->arena, sizeof *args);
-    *args = (struct cluster_name_args){given->name, call->request.member_id};
-    const struct raft_member *member = named_member(node, args);
-    if (member) args->member = member->node;
-    return args;
-}
-
-void cluster_admin_take(struct node *node, struct call *call)
-{
-    struct cluster_request request = {
-        .operation = call->work.operation, .call = call, .args = call->work.args};
-    if (names_member(request.operation)) request.args = with_member_id(node, call);
-    call->work.wait = CALL_AWAITS_CLUSTER;
-    route(node, request);
-}
-
-void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)
-{
-    struct cluster_add_args args = {.name = join->name,
-                                    .id = cluster_view_format_id(node, from),
-                                    .peer = join->address,
-                                    .observer = observer};
-    route(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
 }
 
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire)
@@ -441,9 +361,9 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
         .operation = operation, .from = wire->number ? from : 0, .remote_number = wire->number, .args = args};
     if (!record_decode(operation->args, args, wire->args, &node->turn)) return;
     if (node->leader.term)
-        perform(node, call);
+        cluster_admin_perform(node, call);
     else
-        respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
+        cluster_admin_respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
 }
 
 /* --- completing requests --- */
@@ -455,28 +375,6 @@ static void drop(struct cluster_request **at)
     free(call);
 }
 
-void cluster_admin_receive_response(struct node *node, const struct wire_answer *wire)
-{
-    for (struct cluster_request **at = &node->cluster.admin.first; *at; at = &(*at)->next) {
-        struct cluster_request *call = *at;
-        if (!call->call || !call->number || call->number != wire->number) continue;
-        const struct record *shape = wire->shape == WIRE_RESULT ? call->operation->result : NULL;
-        void *result = shape ? arena_alloc(&call->call->arena, shape->size) : NULL;
-        if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return;
-        if (result && call->operation == operation_cluster_get) {
-            if (!((struct cluster_view *)result)->level) cluster_view_add_peer_info(node, result);
-            cluster_view_complete(node, result);
-            health_diagnose(node, call->call->work.caller, result);
-        }
-        struct answer response = {
-            .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
-        if (response.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
-        pending_reply(node->pending, call->call, &response, wire->revision);
-        drop(at);
-        return;
-    }
-}
-
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
 {
     for (struct cluster_request **at = &node->cluster.admin.first; *at;) {
@@ -486,14 +384,14 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             continue;
         }
         if (call->index < entry->index) { /* A snapshot has replaced the entry at that index. */
-            respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
-                    "the leader changed; check GET /v1/cluster for the result");
+            cluster_admin_respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
+                                  "the leader changed; check GET /v1/cluster for the result");
         } else if (call->term == entry->term) {
-            struct cluster_changed result = change_result(node, call);
-            respond(node, call, OUTCOME_OK, &result, "");
+            struct cluster_changed result = cluster_admin_change_result(node, call);
+            cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
         } else {
-            respond(node, call, OUTCOME_NO_LEADER, NULL,
-                    "the leader changed before the request was committed; send it again");
+            cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL,
+                                  "the leader changed before the request was committed; send it again");
         }
         drop(at);
     }
@@ -506,54 +404,13 @@ static bool tick_transfer(struct node *node, const struct cluster_request *call)
     bool finished = node->status.term > call->transfer_term && leader && leader != node->identity.node;
     if (finished) {
         struct cluster_transferred result = {slice_text(node_member_name(node, leader)), node->status.term};
-        respond(node, call, OUTCOME_OK, &result, "");
+        cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
     } else if (node->leader.term && !raft_transferring(node->raft)) {
-        respond(node, call, OUTCOME_TRANSFER_FAILED, NULL,
-                "the target did not take over in time, so the leader has not changed");
+        cluster_admin_respond(node, call, OUTCOME_TRANSFER_FAILED, NULL,
+                              "the target did not take over in time, so the leader has not changed");
         finished = true;
     }
     return finished;
-}
-
-/* A leader that removes itself may exit before it has sent the response, so the configuration is checked
- * for the result. */
-static bool was_removed(struct node *node, struct cluster_request *call)
-{
-    if (!call->removes || !is_settled(node) || node_member(node, call->member.node)) return false;
-    call->index = node->status.change_index;
-    struct cluster_changed result = change_result(node, call);
-    respond(node, call, OUTCOME_OK, &result, "");
-    return true;
-}
-
-static bool tick_forwarded(struct node *node, struct cluster_request *call)
-{
-    if (was_removed(node, call)) return true;
-    bool is_query = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
-    bool unsent = call->forwarded_to == 0;
-    bool overdue = node->now_ms >= call->since_ms + 2 * node_hold_ms(node);
-    /* A change must not begin after its client has given up: a different member may have the name by then. */
-    bool too_late = unsent && !is_query && (overdue || call->call->abandoned);
-    if (node_open_term(node) && !too_late &&
-        (unsent || (is_query && call->forwarded_to != node->status.leader))) {
-        if (node->leader.term) {
-            struct cluster_request retry = *call;
-            retry.number = 0;
-            perform(node, retry);
-            return true;
-        }
-        forward(node, call);
-    }
-    bool removed_without_leader = node->leader.unknown_since_ms && members_removed(node);
-    if (!overdue && !too_late && !removed_without_leader) return false;
-    if (call->operation == operation_cluster_get && !node_open_term(node))
-        get_view(node, call);
-    else if (unsent || is_query)
-        respond(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
-    else
-        respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
-                "the leader did not respond; check GET /v1/cluster for the result");
-    return true;
 }
 
 void cluster_admin_tick(struct node *node)
@@ -562,10 +419,7 @@ void cluster_admin_tick(struct node *node)
     node->cluster.admin.first = NULL;
     for (struct cluster_request *next; calls; calls = next) {
         next = calls->next;
-        bool finished = calls->transfer_term ? tick_transfer(node, calls)
-                        : calls->number      ? tick_forwarded(node, calls)
-                                             : false;
-        if (finished) {
+        if (calls->transfer_term && tick_transfer(node, calls)) {
             free(calls);
         } else {
             calls->next = node->cluster.admin.first;
@@ -578,8 +432,8 @@ void cluster_admin_end(struct node *node, enum outcome outcome)
 {
     while (node->cluster.admin.first) {
         struct cluster_request *call = node->cluster.admin.first;
-        bool begun = call->index || call->forwarded_to || call->transfer_term;
-        respond(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
+        bool begun = call->index || call->transfer_term;
+        cluster_admin_respond(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
         drop(&node->cluster.admin.first);
     }
 }

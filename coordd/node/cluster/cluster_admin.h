@@ -1,8 +1,9 @@
-/* The operations under /v1/cluster. The leader runs them, and other nodes forward them to it. */
+/* The operations under /v1/cluster. The leader runs them, and other nodes forward them (cluster_forward.h). */
 #ifndef COORDD_NODE_CLUSTER_CLUSTER_ADMIN_H
 #define COORDD_NODE_CLUSTER_CLUSTER_ADMIN_H
 
 #include "api/call/mailbox.h"
+#include "coord/primitive/cluster.h"
 #include "coordd/node/wire.h"
 #include "raft/raft.h"
 
@@ -26,21 +27,23 @@ struct cluster_request {
 
 struct cluster_admin {
     struct cluster_request *first;
-    uint64_t last_number;
 };
 
-/* Forwarded requests are numbered from last_number + 1. */
-void cluster_admin_open(struct node *node, uint64_t last_number);
-/* Whether this node must catch up with the leader first, to learn which member the call names. */
-bool cluster_admin_needs_read_index(const struct node *node, const struct call *call);
-void cluster_admin_take(struct node *node, struct call *call);
-/* Adds a node that has asked to join. No client waits for the result. */
-void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer);
+/* Runs a request. A follower may do so only if the request names no member that it knows. */
+void cluster_admin_perform(struct node *node, struct cluster_request call);
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire);
-void cluster_admin_receive_response(struct node *node, const struct wire_answer *wire);
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry);
 void cluster_admin_tick(struct node *node);
 /* Fails all requests. Those that may already have had an effect end with an unknown outcome. */
 void cluster_admin_end(struct node *node, enum outcome outcome);
+
+/* cluster_forward.c shares these. */
+void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
+                           const void *result, const char *detail);
+void cluster_admin_get_view(struct node *node, const struct cluster_request *call);
+struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call);
+bool cluster_admin_is_settled(const struct node *node);
+const struct raft_member *cluster_admin_named_member(const struct node *node,
+                                                     const struct cluster_name_args *args);
 
 #endif

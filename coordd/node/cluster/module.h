@@ -5,6 +5,7 @@
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/bootstrap.h"
 #include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/cluster_forward.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/health.h"
 #include "coordd/node/cluster/incarnation.h"
@@ -22,6 +23,7 @@ struct cluster_module {
     struct members members;
     struct addresses addresses;
     struct cluster_admin admin;
+    struct cluster_forward forward;
     struct peer_infos peer_infos;
     struct reports reports;
     struct repair repair;

@@ -77,7 +77,7 @@ uint64_t read_index_next_ms(const struct node *node);
 void read_index_receive(struct node *node, uint64_t from, const struct wire_read_index *wire);
 void read_index_receive_call(struct node *node, uint64_t from, const struct operation *operation,
                              const struct wire_call *wire);
-/* A follower receives these two. The second returns false if the response belongs to cluster_admin.c. */
+/* A follower receives these two. The second returns false if the response belongs to cluster_forward.c. */
 void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *reply);
 bool read_index_receive_response(struct node *node, const struct wire_answer *wire);
 

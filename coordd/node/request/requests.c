@@ -13,7 +13,7 @@
 #include "coordd/node/request/follower_streams.h"
 #include "coordd/node/request/holders.h"
 #include "coordd/process/log.h"
-#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/cluster_forward.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
@@ -82,7 +82,7 @@ static void submit_by_kind(struct node *node, struct call *call)
     if (call->work.operation->kind == OPERATION_COMMAND && !call->request.read_only)
         submit_command(node, call);
     else if (call->work.operation->kind == OPERATION_CLUSTER)
-        cluster_admin_take(node, call);
+        cluster_forward_take(node, call);
     else if (call->work.operation->kind == OPERATION_STREAM)
         watches_open(node->watches, call);
     else
@@ -105,7 +105,7 @@ void requests_calls(struct node *node, struct call_chain calls)
         else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
         else if ((call->work.needs_fresh_check =
-                      authorize_needs_read_index(node, call) || cluster_admin_needs_read_index(node, call)))
+                      authorize_needs_read_index(node, call) || cluster_forward_needs_read_index(node, call)))
             read_index_add_call(node, call);
         else if (!time_barrier_holds(node, call))
             submit_by_kind(node, call);

@@ -71,6 +71,9 @@ static void count_all(const struct node *node, size_t *held)
     }
     for (const struct cluster_request *request = node->cluster.admin.first; request; request = request->next)
         count(held, request->call, CALL_AWAITS_CLUSTER);
+    for (const struct cluster_request *request = node->cluster.forward.first; request;
+         request = request->next)
+        count(held, request->call, CALL_AWAITS_CLUSTER);
 }
 
 void judge_calls_held(const struct sim_node *sim)
