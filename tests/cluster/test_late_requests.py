@@ -93,15 +93,10 @@ def replace_observer_before_delivery(cluster, leader, follower):
     cluster.proxy.heal()
 
 
-def hold_link(cluster, leader, follower):
-    cluster.proxy.set(leader, follower, hold=True)
-    cluster.proxy.set(follower, leader, hold=True)
-
-
 def test_a_delayed_removal_spares_a_new_member_of_the_same_name(patient):
     cluster, leader, follower = patient
     with cluster[follower].client() as client:
-        hold_link(cluster, leader, follower)
+        cluster.proxy.both(leader, follower, hold=True)
         client.send("DELETE", OBSERVER, None, ADMIN)
         allow_round_trip(cluster, leader, follower)  # The read round gets through, and the forwarded removal does not.
         replace_observer_before_delivery(cluster, leader, follower)

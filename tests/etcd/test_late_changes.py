@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, hold_link, observer, observer_ids,
-                                              read_stale, replace_observer, replace_observer_before_delivery, succeed)
+from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, observer, observer_ids, read_stale,
+                                              replace_observer, replace_observer_before_delivery, succeed)
 from tests.etcd.http2 import Connection, message
 from tests.etcd.servers import EtcdCluster
 from tests.support.node import until
@@ -41,7 +41,7 @@ def test_a_change_by_id_spares_a_new_member_of_the_same_name(patient, method):
 @pytest.mark.parametrize("method", ["MemberRemove", "MemberPromote"])
 def test_a_change_that_reaches_the_leader_after_the_replacement_finds_no_member(patient, method):
     cluster, leader, follower = patient
-    hold_link(cluster, leader, follower)
+    cluster.proxy.both(leader, follower, hold=True)
     with Connection(cluster[follower].etcd_port) as raw:
         stream = raw.start(method, message(method, ID=0xAAAA))
         raw.ping()

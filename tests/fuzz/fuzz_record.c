@@ -5,25 +5,24 @@
 #include "coord/operation.h"
 #include "raft/raft.h"
 
-/* A result can show one member as two fields, such as `attempt` and `attempts`. Its encoding always has both. */
-static void try(const struct record *record, struct slice bytes, bool may_have_aliases)
+/* A result can show one member as two fields, such as `attempt` and `attempts`. Its encoding always has both.
+ * Returns whether the bytes decode. */
+static bool try(const struct record *record, struct slice bytes, bool may_have_aliases)
 {
     struct arena arena = {0};
     struct buffer again = {0};
     void *data = arena_alloc(&arena, record->size);
-    if (record_decode(record, data, bytes, &arena)) {
+    bool decodes = record_decode(record, data, bytes, &arena);
+    if (decodes) {
         record_encode(record, data, &again);
-        if (may_have_aliases) {
-            CHECK(record_decode(record, data, buffer_slice(&again), &arena));
-            try(record, buffer_slice(&again), false);
-        } else {
-            CHECK(slice_equal(bytes, buffer_slice(&again)));
-        }
+        struct slice encoded = buffer_slice(&again);
+        CHECK(may_have_aliases ? try(record, encoded, false) : slice_equal(bytes, encoded));
         void *copy = record_copy(record, data, &arena, NULL, NULL);
         CHECK(copy);
     }
     buffer_free(&again);
     arena_free(&arena);
+    return decodes;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
