@@ -19,6 +19,7 @@ struct member_request {
     uint64_t id;
     bool stale;
     bool permitted; /* The caller may list the members, whatever the native API would decide. */
+    bool confirmed; /* A linearizable read has preceded the list. */
     bool repeated;  /* The change was refused once. */
     struct etcd_member *members;
     size_t count;
@@ -52,16 +53,42 @@ static void send_members(struct rpc *rpc, const struct call *call)
                       .members = {.items = request->members, .count = request->count}});
 }
 
+static void list(struct rpc *rpc);
+
+static void confirmed(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct member_request *request = context;
+    request->confirmed = true;
+    if (call->response.outcome == OUTCOME_OK)
+        list(rpc);
+    else
+        rpc_fail_call(rpc, call);
+}
+
+/* A list needs no quorum, so it may come from a deposed leader, unless it follows a linearizable read. A change
+ * does not begin with that read, because a removal may be what restores the quorum. */
+static void list_confirmed(struct rpc *rpc)
+{
+    rpc_submit(rpc, rpc_call_new(rpc, operation_by_name(SLICE("auth.me"))), confirmed, rpc_state(rpc));
+}
+
 /* --- changes --- */
 
-static void list(struct rpc *rpc);
+static void refuse(struct rpc *rpc, struct rpc_status status)
+{
+    const struct member_request *request = rpc_state(rpc);
+    if (request->confirmed)
+        rpc_finish(rpc, status);
+    else
+        list_confirmed(rpc);
+}
 
 static void changed(struct rpc *rpc, const struct call *call, void *context)
 {
     struct member_request *request = rpc_state(rpc);
     struct etcd_member *member = context;
     if (call->response.outcome == OUTCOME_MEMBER_NOT_FOUND) {
-        rpc_finish(rpc, MEMBER_NOT_FOUND);
+        rpc_finish(rpc, request->change == operation_cluster_transfer ? BAD_TRANSFEREE : MEMBER_NOT_FOUND);
     } else if (call->response.outcome == OUTCOME_CHANGE_REFUSED && !request->repeated) {
         request->repeated = true;
         list(rpc); /* A new list shows whether the reason is that the member has been replaced. */
@@ -82,17 +109,16 @@ static void changed(struct rpc *rpc, const struct call *call, void *context)
     }
 }
 
-/* A list that is not committed may be rolled back, so it is no reason for a final refusal. */
-static void submit_change(struct rpc *rpc, const struct member_request *request, bool committed)
+static void submit_change(struct rpc *rpc, const struct member_request *request)
 {
     struct etcd_member *member = NULL;
     bool transfers = request->change == operation_cluster_transfer;
     for (size_t i = 0; i < request->count; i++)
         if (request->members[i].id == request->id) member = &request->members[i];
     if (!member || (transfers && member->is_learner)) {
-        rpc_finish(rpc, !committed ? CHANGE_PENDING : transfers ? BAD_TRANSFEREE : MEMBER_NOT_FOUND);
+        refuse(rpc, transfers ? BAD_TRANSFEREE : MEMBER_NOT_FOUND);
     } else if (request->change == operation_cluster_promote && !member->is_learner) {
-        rpc_finish(rpc, !committed ? CHANGE_PENDING : NOT_A_LEARNER);
+        refuse(rpc, NOT_A_LEARNER);
     } else {
         struct call *call = rpc_call_new(rpc, request->change);
         struct slice name = arena_copy(&call->arena, member->name);
@@ -124,8 +150,12 @@ static void listed(struct rpc *rpc, const struct call *call, void *context)
         request->members[i] = convert_member(&members[i], rpc_arena(rpc));
     if (!request->stale && !view->leader.size) /* The node has fallen back on its own view. */
         rpc_finish(rpc, ETCD_NO_LEADER);
+    else if (request->change && view->change_index > view->commit_index) /* The list may be rolled back. */
+        rpc_finish(rpc, CHANGE_PENDING);
     else if (request->change)
-        submit_change(rpc, request, view->change_index <= view->commit_index);
+        submit_change(rpc, request);
+    else if (!request->stale && !request->confirmed)
+        list_confirmed(rpc);
     else
         send_members(rpc, call);
 }

@@ -1,4 +1,6 @@
-"""Changes of the cluster that are delayed while their member is replaced."""
+"""Changes of the cluster that meet an outdated or an uncommitted list of members."""
+
+from contextlib import ExitStack
 
 import pytest
 
@@ -6,7 +8,7 @@ from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_tri
                                               replace_observer, replace_observer_before_delivery, succeed)
 from tests.etcd.http2 import Connection, message
 from tests.etcd.servers import EtcdCluster
-from tests.support.node import until
+from tests.support.node import read_answer, until
 
 NOT_FOUND = "NOT_FOUND", "etcdserver: member not found"
 
@@ -46,7 +48,7 @@ def test_a_change_that_reaches_the_leader_after_the_replacement_finds_no_member(
         stream = raw.start(method, message(method, ID=0xAAAA))
         raw.ping()
         allow_round_trip(cluster, leader, follower)  # The member list.
-        allow_round_trip(cluster, leader, follower)  # The read round.
+        allow_round_trip(cluster, leader, follower)  # The leader's view.
         replace_observer_before_delivery(cluster, leader, follower)
         status = raw.status(stream)
     assert observer_ids(cluster[leader]) == [0xBBBB]
@@ -62,6 +64,7 @@ def test_a_member_is_not_reported_as_gone_before_its_removal_is_committed(patien
         client.send("DELETE", OBSERVER)
         until(lambda: not observer_ids(cluster[leader]), "the leader has proposed the removal")
         assert raw.call("MemberRemove", ID=0xAAAA)[0] == "UNAVAILABLE"
+        assert raw.call("MoveLeader", targetID=0xAAAA)[0] == "UNAVAILABLE"
         cluster.proxy.heal()
         succeed(cluster[leader], "PUT", "/v1/kv/after", "committed")
         assert raw.call("MemberRemove", ID=0xAAAA) == NOT_FOUND
@@ -82,6 +85,33 @@ def test_a_member_is_not_reported_as_a_voter_before_its_promotion_is_committed(t
             cluster.proxy.heal()
             flush(cluster[leader])
             assert raw.call("MemberPromote", ID=observer_ids(cluster[leader])[0])[0] == "FAILED_PRECONDITION"
+
+
+def test_a_deposed_leader_gives_no_final_response_from_its_old_members(patient):
+    """The old leader does not hear that its transfer has succeeded."""
+    cluster, old, new = patient
+    others = cluster.roles()[1:]
+    flush(cluster[new])
+    for name in others:
+        cluster.proxy.set(name, old, hold=True)
+    with ExitStack() as stack:
+        transfer, *clients = (stack.enter_context(cluster[old].client()) for _ in range(6))
+        transfer.send("POST", f"/v1/cluster/transfer?to={new}")
+        assert cluster.wait_leader(among=others) == new
+        succeed(cluster[new], "DELETE", OBSERVER)
+        succeed(cluster[new], "POST", "/v1/cluster/members", {**observer("bbbb"), "name": "o2"})
+        raw = stack.enter_context(Connection(cluster[old].etcd_port))
+        requests = [("POST", "/v1/cluster/members/o2/promote"), ("GET", "/v1/cluster/can-stop?node=o2"),
+                    ("POST", "/v1/cluster/members", observer("aaaa")), ("POST", f"/v1/cluster/transfer?to={old}"),
+                    ("POST", "/v1/cluster/members", {**observer("cccc"), "name": "o1"})]
+        for client, request in zip(clients, requests):
+            client.send(*request)
+        removal = raw.start("MemberRemove", message("MemberRemove", ID=0xBBBB))
+        listing = raw.start("MemberList", message("MemberList", linearizable=True))
+        statuses = [read_answer(client.connection)[0] for client in clients]
+        assert set(statuses) <= {503, 504}, statuses
+        assert raw.status(removal)[0] == raw.status(listing)[0] == "UNAVAILABLE"
+        cluster.proxy.heal()
 
 
 def test_a_refusal_with_another_reason_is_reported(tmp_path):

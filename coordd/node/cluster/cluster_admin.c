@@ -51,6 +51,42 @@ static void keep_pending(struct node *node, struct cluster_request call)
     node->cluster.admin.first = kept;
 }
 
+struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
+                                                   uint64_t change_index)
+{
+    const struct raft_member *member = &call->member;
+    return (struct cluster_changed){.name = arena_printf(&node->turn, "%s", member->name),
+                                    .id = cluster_view_format_id(node, member->node),
+                                    .role = slice_text(call->removes ? "removed" : cluster_view_role(member)),
+                                    .peer = arena_printf(&node->turn, "%s", member->address),
+                                    .change_index = change_index};
+}
+
+/* Whether the request comes from an empty node that wants to join, and not from an operator. */
+static bool is_join_request(const struct cluster_request *call)
+{
+    return !call->call && !call->from;
+}
+
+/* Holds a final response that no log entry confirms, until a quorum has confirmed the leader and its configuration.
+ * A deposed leader would otherwise deny a new member. A follower gets here only after a read round of its own.
+ * `detail` must be a constant. */
+static void respond_when_confirmed(struct node *node, struct cluster_request call, enum outcome outcome,
+                                   const char *detail)
+{
+    if (!node->leader.term || is_join_request(&call)) {
+        cluster_admin_respond(node, &call, outcome, NULL, detail);
+        return;
+    }
+    call.term = node->leader.term;
+    call.held.round = raft_read(node->raft);
+    call.held.change_index = node->status.change_index;
+    call.held.outcome = outcome;
+    call.held.detail = detail;
+    keep_pending(node, call);
+    node_run_again(node); /* A single voter gets no frame that would begin the next turn. */
+}
+
 /* --- queries --- */
 
 void cluster_admin_get_view(struct node *node, const struct cluster_request *call)
@@ -68,7 +104,7 @@ static void can_stop(struct node *node, const struct cluster_request *call)
     if (cluster_view_can_stop(node, args->node, &result))
         cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
     else
-        cluster_admin_respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond_when_confirmed(node, *call, OUTCOME_MEMBER_NOT_FOUND, "");
 }
 
 /* --- membership changes and leadership transfers --- */
@@ -86,8 +122,8 @@ static void reject(struct node *node, const struct cluster_request *call, enum r
         cluster_admin_respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
         break;
     case RAFT_INVALID_CHANGE:
-        cluster_admin_respond(
-            node, call, OUTCOME_CHANGE_REFUSED, NULL,
+        respond_when_confirmed(
+            node, *call, OUTCOME_CHANGE_REFUSED,
             "a cluster has at most 7 voters and 9 members, and its last voter cannot be removed");
         break;
     case RAFT_ACCEPTED:
@@ -105,16 +141,6 @@ static void reject_for_problem(struct node *node, const struct cluster_request *
     const char *problem = quorum_problem_text(quorum_problem_now(node, member->node));
     cluster_admin_respond(node, call, outcome, NULL,
                           (const char *)arena_printf(&node->turn, "%s %s", member->name, problem).data);
-}
-
-struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call)
-{
-    const struct raft_member *member = &call->member;
-    return (struct cluster_changed){.name = arena_printf(&node->turn, "%s", member->name),
-                                    .id = cluster_view_format_id(node, member->node),
-                                    .role = slice_text(call->removes ? "removed" : cluster_view_role(member)),
-                                    .peer = arena_printf(&node->turn, "%s", member->address),
-                                    .change_index = call->index};
 }
 
 static void propose_change(struct node *node, struct cluster_request call, const struct raft_config *next)
@@ -144,13 +170,10 @@ bool cluster_admin_is_settled(const struct node *node)
  * configuration is committed. */
 static void respond_already_done(struct node *node, struct cluster_request call)
 {
-    if (!cluster_admin_is_settled(node)) {
+    if (cluster_admin_is_settled(node))
+        respond_when_confirmed(node, call, OUTCOME_OK, "");
+    else
         reject(node, &call, RAFT_CHANGE_PENDING);
-        return;
-    }
-    call.index = node->status.change_index;
-    struct cluster_changed result = cluster_admin_change_result(node, &call);
-    cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
 }
 
 static void copy_text(char *text, size_t capacity, struct slice from)
@@ -181,12 +204,6 @@ static void remove_member(struct node *node, struct cluster_request call, struct
         cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
     else
         propose_change(node, call, &next);
-}
-
-/* Whether the request comes from an empty node that wants to join, and not from an operator. */
-static bool is_join_request(const struct cluster_request *call)
-{
-    return !call->call && !call->from;
 }
 
 /* Whether the member has been disconnected for longer than a brief interruption. */
@@ -250,8 +267,8 @@ static void add_member(struct node *node, struct cluster_request call)
         /* A joining node may take the name of an old member, and the address of one that is unreachable. */
         bool replaceable = joining && (same_name || is_unreachable(node, each->node));
         if (each->node == member->node || (!replaceable && (same_name || same_address))) {
-            cluster_admin_respond(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
-                                  "remove the old member first (DELETE /v1/cluster/members/NAME)");
+            respond_when_confirmed(node, call, OUTCOME_MEMBER_EXISTS,
+                                   "remove the old member first (DELETE /v1/cluster/members/NAME)");
             return;
         }
     }
@@ -301,7 +318,7 @@ static void change_named(struct node *node, struct cluster_request call)
     else if (!member && !cluster_admin_is_settled(node))
         reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
-        cluster_admin_respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
@@ -314,12 +331,12 @@ static void transfer(struct node *node, struct cluster_request call)
     const struct raft_member *to =
         args->to.size ? cluster_view_find_member(raft_config_in_force(node->raft), args->to) : NULL;
     if (args->to.size && !to) {
-        cluster_admin_respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
         return;
     }
     if (to && to->node == node->identity.node) {
-        struct cluster_transferred result = {slice_text(to->name), node->status.term};
-        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
+        call.member = *to;
+        respond_when_confirmed(node, call, OUTCOME_OK, "");
         return;
     }
     /* An attempt to transfer to such a member would only pause all writes. */
@@ -387,7 +404,7 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             cluster_admin_respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
                                   "the leader changed; check GET /v1/cluster for the result");
         } else if (call->term == entry->term) {
-            struct cluster_changed result = cluster_admin_change_result(node, call);
+            struct cluster_changed result = cluster_admin_change_result(node, call, call->index);
             cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
         } else {
             cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL,
@@ -413,13 +430,33 @@ static bool tick_transfer(struct node *node, const struct cluster_request *call)
     return finished;
 }
 
+/* Returns true when the response is sent. */
+static bool tick_held(struct node *node, const struct cluster_request *call)
+{
+    if (node->leader.term != call->term) {
+        reject(node, call, RAFT_NOT_LEADER);
+    } else if (raft_round_confirmed(node->raft) < call->held.round ||
+               node->apply.index < call->held.change_index) {
+        return false;
+    } else if (call->held.outcome != OUTCOME_OK) {
+        cluster_admin_respond(node, call, call->held.outcome, NULL, call->held.detail);
+    } else if (call->operation == operation_cluster_transfer) {
+        struct cluster_transferred result = {slice_text(call->member.name), call->term};
+        cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
+    } else {
+        struct cluster_changed result = cluster_admin_change_result(node, call, call->held.change_index);
+        cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
+    }
+    return true;
+}
+
 void cluster_admin_tick(struct node *node)
 {
     struct cluster_request *calls = node->cluster.admin.first;
     node->cluster.admin.first = NULL;
     for (struct cluster_request *next; calls; calls = next) {
         next = calls->next;
-        if (calls->transfer_term && tick_transfer(node, calls)) {
+        if (calls->held.round ? tick_held(node, calls) : calls->transfer_term && tick_transfer(node, calls)) {
             free(calls);
         } else {
             calls->next = node->cluster.admin.first;

@@ -9,7 +9,7 @@
 
 struct node;
 
-/* An operation that waits for its entry, for a leadership transfer, or for the leader's response. */
+/* An operation that waits for its entry, a leadership transfer, a read round or the leader's response. */
 struct cluster_request {
     struct cluster_request *next;
     const struct operation *operation;
@@ -23,6 +23,12 @@ struct cluster_request {
     bool removes;
     uint64_t transfer_term; /* The term in which leadership is being transferred, or 0. */
     uint64_t since_ms;
+    struct {
+        uint64_t round; /* The read round that must confirm the response, or 0. */
+        uint64_t change_index;
+        enum outcome outcome;
+        const char *detail;
+    } held;
 };
 
 struct cluster_admin {
@@ -41,7 +47,8 @@ void cluster_admin_end(struct node *node, enum outcome outcome);
 void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
                            const void *result, const char *detail);
 void cluster_admin_get_view(struct node *node, const struct cluster_request *call);
-struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call);
+struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
+                                                   uint64_t change_index);
 bool cluster_admin_is_settled(const struct node *node);
 const struct raft_member *cluster_admin_named_member(const struct node *node,
                                                      const struct cluster_name_args *args);

@@ -133,8 +133,7 @@ static bool was_removed(struct node *node, struct cluster_request *call)
 {
     if (!call->removes || !cluster_admin_is_settled(node) || node_member(node, call->member.node))
         return false;
-    call->index = node->status.change_index;
-    struct cluster_changed result = cluster_admin_change_result(node, call);
+    struct cluster_changed result = cluster_admin_change_result(node, call, node->status.change_index);
     cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
     return true;
 }
