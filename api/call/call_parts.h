@@ -42,7 +42,7 @@ struct call_request {
     bool since_given;
     uint64_t since;
     uint64_t since_time_ms; /* Unless it is 0, the node derives `since` from this wall-clock time. */
-    uint64_t member_id; /* If it is not 0, a removal or promotion applies only to the member with this ID. */
+    uint64_t member_id; /* If it is not 0, a change of the cluster applies only to the member with this ID. */
     enum stream_form form;
     bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
     struct slice address; /* The client's address for the audit log; empty if access control is off. */
@@ -107,6 +107,7 @@ struct call_work {
     struct watch_request *hold;   /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */
     uint64_t ttls_from_ms;        /* the remaining TTLs in the result count from this time or a later one */
     uint64_t issuers_revision;    /* the revision of the issuers against which its JWT was verified */
+    uint64_t named_member; /* CLUSTER: the ID of the member that had the name when the call arrived, or 0 */
 };
 
 /* The CLOCK_BOOTTIME at which the call first reached each stage in the node, or 0. The API thread also reads these
@@ -143,6 +144,7 @@ struct call {
     size_t excess_bytes;    /* the part of that size that its body does not account for */
     size_t write_bytes;     /* as reported to capacity_count_write */
     _Atomic bool abandoned; /* No client waits for the response any more. The node reads this too. */
+    _Atomic bool hung_up;   /* CLUSTER: The client has disconnected, or has only closed its sending side. */
     /* The node sets this to the time of the latest entry of a command that takes several, which extends the
      * call's deadline. It is 0 for any other call. */
     _Atomic uint64_t progress_ms;

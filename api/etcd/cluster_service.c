@@ -122,12 +122,11 @@ static void submit_change(struct rpc *rpc, const struct member_request *request)
     } else {
         struct call *call = rpc_call_new(rpc, request->change);
         struct slice name = arena_copy(&call->arena, member->name);
-        if (transfers) {
+        if (transfers)
             ((struct cluster_transfer_args *)call->request.args)->to = name;
-        } else {
+        else
             ((struct cluster_name_args *)call->request.args)->name = name;
-            call->request.member_id = request->id; /* The list may be outdated by now. */
-        }
+        call->request.member_id = request->id; /* The list may be outdated by now. */
         rpc_submit(rpc, call, changed, member);
     }
 }

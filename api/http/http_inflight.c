@@ -64,7 +64,7 @@ static void abandon(struct request *request)
 static bool needs_hangups(const struct request *request)
 {
     if (request->guest) return request->guest_waits;
-    if (request->batch) return true;
+    if (request->batch || request->exchange.operation->kind == OPERATION_CLUSTER) return true;
     return call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation);
 }
 
@@ -98,6 +98,8 @@ static void handle_hangup(struct request *request, uint32_t events)
     else if (request->batch)
         batch_shorten_deadline(request->batch,
                                loop_now_ms(request->connection->loop) + HALF_CLOSED_TIMEOUT_MS);
+    else if (exchange->call && exchange->operation->kind == OPERATION_CLUSTER)
+        exchange->call->hung_up = true;
     else
         call_shorten_deadline(exchange, loop_now_ms(request->connection->loop) + HALF_CLOSED_TIMEOUT_MS);
 }

@@ -77,6 +77,7 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         read_index_receive_reply(node, data);
         break;
     case WIRE_CALL:
+    case WIRE_CHANGE:
         dispatch_call(node, from, data);
         break;
     case WIRE_ANSWER:
@@ -100,6 +101,7 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
     case WIRE_READ_INDEX_REPLY:
     case WIRE_RENEWAL_REPLY:
     case WIRE_CALL:
+    case WIRE_CHANGE:
     case WIRE_ANSWER:
         dispatch_request(node, from, kind, data);
         break;

@@ -72,6 +72,13 @@ static const struct field call_fields[] = {
 };
 static const struct record call_record = RECORD("wire_call", wire_call, call_fields);
 
+static const struct field change_fields[] = {
+    FIELD(1, UINT, wire_call, number, "number"), FIELD(2, UINT, wire_call, code, "code"),
+    FIELD(3, TEXT, wire_call, args, "args"),     FIELD(4, UINT, wire_call, member, "member"),
+    FIELD(5, UINT, wire_call, term, "term"),
+};
+static const struct record change_record = RECORD("wire_change", wire_call, change_fields);
+
 static const struct field answer_fields[] = {
     FIELD(1, UINT, wire_answer, number, "number"), FIELD(2, UINT, wire_answer, outcome, "outcome"),
     FIELD(3, UINT, wire_answer, shape, "shape"),   FIELD(4, UINT, wire_answer, revision, "revision"),
@@ -290,6 +297,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_RENEWAL_REPLY] = &renewal_reply_record,
         [WIRE_FREE_SPACE] = &free_space_record,
         [WIRE_HEALTH] = &cluster_health_record,
+        [WIRE_CHANGE] = &change_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

@@ -49,7 +49,8 @@ enum wire_kind {
     WIRE_PRESENCE,         /* A follower confirms that its waiting clients are connected. */
     WIRE_RENEWAL_REPLY,    /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
     WIRE_FREE_SPACE,       /* The space that the sender has for a snapshot (request/history_space.h). */
-    WIRE_HEALTH            /* The sender's struct cluster_health. */
+    WIRE_HEALTH,           /* The sender's struct cluster_health. */
+    WIRE_CHANGE            /* Like WIRE_CALL, for a change of the cluster. It adds two conditions. */
 };
 
 struct wire_proposal {
@@ -104,6 +105,9 @@ struct wire_read_index_reply {
 struct wire_call {
     uint64_t number, code;
     struct slice args; /* The encoded arguments. */
+    /* Only in WIRE_CHANGE, and 0 if there is no such condition: */
+    uint64_t member; /* The ID that the named member must have. */
+    uint64_t term;   /* The term that the leader must be in. */
 };
 
 enum wire_shape { WIRE_NOTHING, WIRE_RESULT, WIRE_REFUSAL };

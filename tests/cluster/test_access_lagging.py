@@ -53,4 +53,4 @@ def test_a_cluster_change_does_not_wait_for_its_check_without_a_limit(tmp_path):
         write(nodes, range(200))
         nodes.resume("o1")
         until(lambda: "the snapshot cannot be received" in nodes["o1"].log_text(), "o1 is stuck")
-        until(lambda: nodes.ask("o1", "DELETE", "/v1/cluster/members/o1", 60)[2]["code"] == "starting", "o1 rejects it", 30)
+        until(lambda: nodes.ask("o1", "DELETE", "/v1/cluster/members/o2", 60)[2]["code"] == "starting", "o1 rejects it", 30)

@@ -1,5 +1,7 @@
 """Requests whose fate is decided only after a partition has healed."""
 
+import socket
+
 import pytest
 
 from tests.cluster.test_history_space import VALUE
@@ -49,9 +51,10 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
 
 
 @pytest.fixture
-def patient(tmp_path):
-    """A cluster with the observer o1."""
-    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
+def patient(tmp_path, request):
+    """A cluster with the observer o1. The parameter has further flags."""
+    flags = getattr(request, "param", ())
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), *flags, proxied=True) as cluster:
         leader, follower, _ = cluster.roles()
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
         flush(cluster[follower])
@@ -93,18 +96,71 @@ def replace_observer_before_delivery(cluster, leader, follower):
     cluster.proxy.heal()
 
 
+@pytest.mark.parametrize("patient", [(), ("--max-level", "5")], indirect=True, ids=["newest", "held back"])
 def test_a_delayed_removal_spares_a_new_member_of_the_same_name(patient):
     cluster, leader, follower = patient
     with cluster[follower].client() as client:
         cluster.proxy.both(leader, follower, hold=True)
         client.send("DELETE", OBSERVER, None, ADMIN)
-        allow_round_trip(cluster, leader, follower)  # The read round gets through, and the forwarded removal does not.
+        allow_round_trip(cluster, leader, follower)  # The leader's view gets through, and the removal does not.
         replace_observer_before_delivery(cluster, leader, follower)
         status, _, result = read_answer(client.connection)
     # Clients would retry a 503. The follower reports success if it sees the old member's removal first.
     assert status in (422, 504) or (status == 200 and int(result["id"], 16) == 0xAAAA), result
     flush(cluster[follower])
     assert observer_ids(cluster[leader]) == [0xBBBB]
+
+
+def test_a_delayed_transfer_is_not_meant_for_a_new_member_of_the_same_name(patient):
+    cluster, leader, follower = patient
+    with cluster[follower].client() as client:
+        cluster.proxy.both(leader, follower, hold=True)
+        client.send("POST", "/v1/cluster/transfer?to=o1", None, ADMIN)
+        allow_round_trip(cluster, leader, follower)
+        replace_observer_before_delivery(cluster, leader, follower)
+        assert read_answer(client.connection)[0] in (404, 504)
+
+
+def test_a_change_that_was_checked_in_an_earlier_term_is_not_made(patient):
+    """The leader may have been deposed when it gave its view, so that view may have missed access control."""
+    cluster, leader, follower = patient
+    other, = set(cluster.founders) - {leader, follower}
+    with cluster[follower].client() as client:
+        cluster.proxy.both(leader, follower, hold=True)
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        allow_round_trip(cluster, leader, follower)
+        for old, new in (leader, other), (other, leader):
+            succeed(cluster[old], "POST", f"/v1/cluster/transfer?to={new}")
+            flush(cluster[new])
+        cluster.proxy.heal()
+        assert read_answer(client.connection)[0] in (503, 504)
+    flush(cluster[follower])
+    assert observer_ids(cluster[leader]) == [0xAAAA]
+
+
+def test_the_removal_of_a_client_that_has_left_spares_a_new_member_of_the_same_name(patient):
+    cluster, leader, follower = patient
+    cluster.proxy.set(follower, leader, hold=True)
+    with cluster[follower].client() as client:
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        read_stale(cluster[follower])
+    read_stale(cluster[follower])
+    replace_observer(cluster[leader])
+    cluster.proxy.heal()
+    for _ in range(2):  # The removal would need two round trips.
+        flush(cluster[follower])
+    assert observer_ids(cluster[leader]) == [0xBBBB]
+
+
+def test_a_client_that_closes_only_its_sending_side_gets_its_removal(patient):
+    cluster, leader, follower = patient
+    cluster.proxy.set(follower, leader, hold=True)
+    with cluster[follower].client() as client:
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        client.connection.sock.shutdown(socket.SHUT_WR)
+        read_stale(cluster[follower])
+        cluster.proxy.heal()
+        assert read_answer(client.connection)[0] == 200
 
 
 def test_a_repeated_removal_spares_a_new_member_of_the_same_name(patient):

@@ -1,13 +1,15 @@
-"""A change of the cluster that reaches a follower while no leader responds."""
+"""A change of the cluster that reaches a follower while no leader responds, or while the leader has no quorum."""
 
-from tests.cluster.test_late_requests import ADMIN, TOKEN, flush, observer, observer_ids
+import pytest
+
+from tests.cluster.test_late_requests import ADMIN, OBSERVER, PATIENT, TOKEN, flush, observer, observer_ids, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
-from tests.support.node import until
+from tests.support.node import read_answer, until
 
 
 def test_a_change_does_not_begin_after_its_client_has_given_up(tmp_path):
-    """The admin token needs no read round, and with this election timeout the node waits longer than the request."""
+    """With this election timeout, the node waits longer than the request."""
     with Cluster(tmp_path, 3, *STEADY, *admin_token_flags(tmp_path, TOKEN), proxied=True) as cluster:
         leader, isolated, other = cluster.roles()
         cluster.proxy.split([leader, other], [isolated])
@@ -25,3 +27,39 @@ def test_the_error_of_an_unconfirmed_change_does_not_mention_a_lease(tmp_path):
         cluster.pause(paused)
         status, _, problem = cluster.ask(follower, "DELETE", "/v1/cluster/members/nobody", 60)
         assert status in (503, 504) and "lease" not in problem["detail"], problem
+
+
+@pytest.mark.parametrize("voters, access_control", [(4, False), (2, True)])
+def test_any_node_takes_the_removal_that_restores_the_quorum(tmp_path, voters, access_control):
+    flags, headers = (admin_token_flags(tmp_path, TOKEN), ADMIN) if access_control else ((), None)
+    with Cluster(tmp_path, voters, *PATIENT, *flags) as cluster:
+        leader, *others = cluster.roles()
+        if voters == 2:
+            cluster.join("o1", leader, "--observer")
+            cluster.wait_ready("o1")
+            others.insert(0, "o1")
+        survivor, *dead = others
+        flush(cluster[survivor])
+        cluster.kill9(*dead)
+        status, _, result = cluster.ask(survivor, "DELETE", f"/v1/cluster/members/{dead[0]}", 60, headers=headers)
+        assert status == 200, result
+        flush(cluster[survivor])
+
+
+def test_a_removal_waits_longer_for_a_leader_than_a_read_does(tmp_path):
+    """A slow machine can miss the time that remains after the read, so the test may need several attempts."""
+    with Cluster(tmp_path, 3, proxied=True) as cluster:
+        succeed(cluster[cluster.wait_leader()], "POST", "/v1/cluster/members", observer("aaaa"))
+
+        def outlasts_a_read():
+            leader, isolated, other = cluster.roles()
+            flush(cluster[isolated])
+            cluster.proxy.split([leader, other], [isolated])
+            until(lambda: cluster.standing(isolated)[0] is None, "the isolated node has no leader")
+            with cluster[isolated].client() as client:
+                client.send("DELETE", OBSERVER)
+                assert cluster.ask(isolated, "GET", "/v1/kv/after", 60)[0] == 503
+                cluster.proxy.heal()
+                return read_answer(client.connection)[0] in (200, 404)  # An earlier attempt may have removed it.
+
+        assert any(outlasts_a_read() for _ in range(5))

@@ -79,6 +79,7 @@ static void respond_when_confirmed(struct node *node, struct cluster_request cal
         return;
     }
     call.term = node->leader.term;
+    call.held.waits = true;
     call.held.round = raft_read(node->raft);
     call.held.change_index = node->status.change_index;
     call.held.outcome = outcome;
@@ -296,22 +297,29 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
         reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
 }
 
-/* Returns the member that a removal or a promotion names, unless the request is meant for another ID. */
-const struct raft_member *cluster_admin_named_member(const struct node *node,
-                                                     const struct cluster_name_args *args)
+struct slice cluster_admin_target(const struct cluster_request *call)
 {
-    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), args->name);
-    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): an addition never gets here
-    return member && (!args->member || args->member == member->node) ? member : NULL;
+    if (call->operation == operation_cluster_transfer)
+        return ((const struct cluster_transfer_args *)call->args)->to;
+    if (call->operation == operation_cluster_remove || call->operation == operation_cluster_promote)
+        return ((const struct cluster_name_args *)call->args)->name;
+    return (struct slice){0};
+}
+
+const struct raft_member *cluster_admin_named_member(const struct node *node,
+                                                     const struct cluster_request *call)
+{
+    const struct raft_member *member =
+        cluster_view_find_member(raft_config_in_force(node->raft), cluster_admin_target(call));
+    return member && (!call->pinned || call->member_id == member->node) ? member : NULL;
 }
 
 /* A replaced member gets no retryable error, because a retry by name would change its successor. */
 static void change_named(struct node *node, struct cluster_request call)
 {
-    const struct cluster_name_args *args = call.args;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = cluster_admin_named_member(node, args);
-    if (!member && cluster_view_find_member(config, args->name))
+    const struct raft_member *member = cluster_admin_named_member(node, &call);
+    if (!member && cluster_view_find_member(config, cluster_admin_target(&call)))
         cluster_admin_respond(
             node, &call, OUTCOME_CHANGE_REFUSED, NULL,
             "a different member has taken this name; send the request again if it is meant for that one");
@@ -327,10 +335,8 @@ static void change_named(struct node *node, struct cluster_request call)
 
 static void transfer(struct node *node, struct cluster_request call)
 {
-    const struct cluster_transfer_args *args = call.args;
-    const struct raft_member *to =
-        args->to.size ? cluster_view_find_member(raft_config_in_force(node->raft), args->to) : NULL;
-    if (args->to.size && !to) {
+    const struct raft_member *to = cluster_admin_named_member(node, &call);
+    if (cluster_admin_target(&call).size && !to) {
         respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
         return;
     }
@@ -374,10 +380,14 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
     const struct operation *operation = operation_by_code(wire->code);
     if (!operation || operation->kind != OPERATION_CLUSTER) return;
     void *args = arena_alloc(&node->turn, operation->args->size);
-    struct cluster_request call = {
-        .operation = operation, .from = wire->number ? from : 0, .remote_number = wire->number, .args = args};
+    struct cluster_request call = {.operation = operation,
+                                   .from = wire->number ? from : 0,
+                                   .remote_number = wire->number,
+                                   .args = args,
+                                   .pinned = wire->member != 0,
+                                   .member_id = wire->member};
     if (!record_decode(operation->args, args, wire->args, &node->turn)) return;
-    if (node->leader.term)
+    if (node->leader.term && (!wire->term || wire->term == node->leader.term))
         cluster_admin_perform(node, call);
     else
         cluster_admin_respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
@@ -456,7 +466,7 @@ void cluster_admin_tick(struct node *node)
     node->cluster.admin.first = NULL;
     for (struct cluster_request *next; calls; calls = next) {
         next = calls->next;
-        if (calls->held.round ? tick_held(node, calls) : calls->transfer_term && tick_transfer(node, calls)) {
+        if (calls->held.waits ? tick_held(node, calls) : calls->transfer_term && tick_transfer(node, calls)) {
             free(calls);
         } else {
             calls->next = node->cluster.admin.first;

@@ -16,16 +16,19 @@ struct cluster_request {
     struct call *call;            /* NULL unless a client of this node made the request. */
     uint64_t from, remote_number; /* The node that forwarded the request and awaits the response, or 0. */
     const void *args;             /* In the call's arena. Without a call, valid only in this turn. */
-    uint64_t number;              /* The number under which this node forwards the request, or 0. */
+    bool pinned;                  /* The request is meant only for the member with the following ID. */
+    uint64_t member_id;
+    uint64_t number; /* The number under which this node forwards the request, or 0. */
     uint64_t forwarded_to;
+    uint64_t asked_term;       /* The term whose leader was asked for its view before a change, or 0. */
     uint64_t index, term;      /* The request's log entry, or 0. */
     struct raft_member member; /* The affected member, as it will be after the change. */
     bool removes;
     uint64_t transfer_term; /* The term in which leadership is being transferred, or 0. */
     uint64_t since_ms;
     struct {
-        uint64_t round; /* The read round that must confirm the response, or 0. */
-        uint64_t change_index;
+        bool waits; /* This response waits for a read round, and until the configuration is applied. */
+        uint64_t round, change_index;
         enum outcome outcome;
         const char *detail;
     } held;
@@ -50,7 +53,10 @@ void cluster_admin_get_view(struct node *node, const struct cluster_request *cal
 struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
                                                    uint64_t change_index);
 bool cluster_admin_is_settled(const struct node *node);
+/* Returns the name of the existing member that a request is about, or an empty slice. */
+struct slice cluster_admin_target(const struct cluster_request *call);
+/* Returns NULL if no member has that name, or if the request is meant for another ID. */
 const struct raft_member *cluster_admin_named_member(const struct node *node,
-                                                     const struct cluster_name_args *args);
+                                                     const struct cluster_request *call);
 
 #endif

@@ -6,9 +6,13 @@
 #include "coord/primitive/cluster.h"
 #include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/read_index.h"
 
 #include <stdlib.h>
 
@@ -21,45 +25,116 @@ static void keep_pending(struct node *node, struct cluster_request call)
     node->cluster.forward.first = kept;
 }
 
-static bool names_member(const struct operation *operation)
+static bool is_query(const struct cluster_request *call)
 {
-    return operation == operation_cluster_remove || operation == operation_cluster_promote;
+    return call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
 }
 
-static void forward(struct node *node, struct cluster_request *call)
+/* --- choosing the member --- */
+
+void cluster_forward_note_member(const struct node *node, struct call *call)
+{
+    if (call->work.operation->kind != OPERATION_CLUSTER) return;
+    struct cluster_request request = {.operation = call->work.operation, .args = call->work.args};
+    const struct raft_member *member = cluster_admin_named_member(node, &request);
+    call->work.named_member = member ? member->node : 0;
+}
+
+/* A client that has hung up may have reused the name since, so its request keeps the meaning that it had when it
+ * arrived. The request is not dropped, because a client that has only closed its sending side still awaits it. */
+static void pin_client_choice(struct cluster_request *call)
+{
+    const struct call *client = call->call;
+    call->pinned = client->request.member_id || client->hung_up;
+    call->member_id = client->request.member_id ? client->request.member_id : client->work.named_member;
+}
+
+/* Returns the ID of the member that has the name in the view, or 0. */
+static uint64_t id_in_view(const struct cluster_view *view, struct slice name)
+{
+    const struct cluster_member *members = view->members.items;
+    uint64_t id;
+    for (size_t i = 0; i < view->members.count; i++)
+        if (slice_equal(members[i].name, name) && cluster_view_parse_id(members[i].id, &id)) return id;
+    return 0;
+}
+
+/* --- sending --- */
+
+/* A leader of this version knows WIRE_CHANGE, even if --max-level holds it back. */
+static bool leader_checks_conditions(const struct node *node)
+{
+    const struct peer_info *leader = peer_info_find(node, node->status.leader);
+    return leader && (leader->level >= MEMBER_ID_LEVEL || strcmp(leader->version, COORDD_VERSION) == 0);
+}
+
+/* `member` and `term` are the conditions of struct wire_call. */
+static void forward(struct node *node, struct cluster_request *call, uint64_t member, uint64_t term)
 {
     node->payload.size = 0;
     record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {call->number, call->operation->code, args};
+    const struct raft_member *removed =
+        call->operation == operation_cluster_remove ? node_member(node, member) : NULL;
+    if (removed) call->member = *removed;
+    call->removes = removed != NULL;
+    call->number = call->call ? ++node->cluster.forward.last_number : 0;
     call->forwarded_to = node->status.leader;
-    if (call->operation == operation_cluster_remove) {
-        const struct raft_member *member = cluster_admin_named_member(node, call->args);
-        if (member) call->member = *member;
-        call->removes = member != NULL;
-    }
+    struct wire_call wire = {call->number, call->operation->code, args, member, term};
+    bool conditional = (member || term) && leader_checks_conditions(node);
+    node_send(node, node->status.leader, conditional ? WIRE_CHANGE : WIRE_CALL, &wire);
+}
+
+static void ask_for_view(struct node *node, struct cluster_request *call)
+{
+    call->number = ++node->cluster.forward.last_number;
+    call->asked_term = node->status.term;
+    struct wire_call wire = {.number = call->number, .code = operation_cluster_get->code};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
-/* A change that names no member is not forwarded, because a member may have the name when it arrives. */
-static void route(struct node *node, struct cluster_request call)
+/* Returns false if the view does not permit the change. */
+static bool forward_by_view(struct node *node, struct cluster_request *call, const struct cluster_view *view)
 {
-    bool leader = node_open_term(node) != 0;
-    if (node->leader.term || (names_member(call.operation) && !cluster_admin_named_member(node, call.args))) {
-        cluster_admin_perform(node, call);
-    } else if (call.operation == operation_cluster_get &&
-               (!leader || node->disk.saving.blocked || (call.call && call.call->request.stale))) {
-        cluster_admin_get_view(node,
-                               &call); /* Report this node's own view. A blocked node receives no frames. */
-    } else if (call.call) {
-        call.number = ++node->cluster.forward.last_number;
-        if (leader) forward(node, &call);
-        keep_pending(node, call);
-    } else if (leader && !call.from) {
-        forward(node, &call);
-    } else if (call.from) {
-        cluster_admin_respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
+    struct slice name = cluster_admin_target(call);
+    uint64_t id = id_in_view(view, name);
+    authorize_refresh(node);
+    pin_client_choice(call);
+    /* A view without a level was encoded for a node that predates access control. */
+    if (view->term != node_open_term(node) || !view->level ||
+        view->access_control != node->request.authorization.on ||
+        authorize_needs_read_index(node, call->call))
+        return false;
+    if (name.size && (!id || (call->pinned && call->member_id != id))) return false;
+    forward(node, call, id, view->term);
+    return true;
+}
+
+/* This node has caught up in a read round. Returns false if it has responded itself. A change that names no member
+ * is not forwarded, because a member may have the name when it arrives. */
+static bool forward_by_own_state(struct node *node, struct cluster_request *call)
+{
+    pin_client_choice(call);
+    const struct raft_member *member = cluster_admin_named_member(node, call);
+    bool forwards = member || !cluster_admin_target(call).size;
+    if (forwards)
+        forward(node, call, member ? member->node : 0, 0);
+    else
+        cluster_admin_perform(node, *call);
+    return forwards;
+}
+
+/* Takes the next step toward a leader that is another node. Returns false if the request has ended. */
+static bool advance(struct node *node, struct cluster_request *call)
+{
+    if (is_query(call)) {
+        if (call->forwarded_to != node->status.leader) forward(node, call, 0, 0);
+    } else if (call->call->work.admitted) {
+        return forward_by_own_state(node, call);
+    } else if (call->asked_term != node->status.term) {
+        ask_for_view(node, call);
     }
+    return true;
 }
 
 void cluster_forward_open(struct node *node, uint64_t last_number)
@@ -67,30 +142,21 @@ void cluster_forward_open(struct node *node, uint64_t last_number)
     node->cluster.forward.last_number = last_number;
 }
 
-bool cluster_forward_needs_read_index(const struct node *node, const struct call *call)
-{
-    return names_member(call->work.operation) && !node->leader.term && !call->work.admitted;
-}
-
-/* Adds the ID that the client has given, or else that of the member that has the name now, in case the request is
- * delayed on its way to the leader. */
-static const void *with_member_id(const struct node *node, struct call *call)
-{
-    const struct cluster_name_args *given = call->work.args;
-    struct cluster_name_args *args = arena_alloc(&call->arena, sizeof *args);
-    *args = (struct cluster_name_args){given->name, call->request.member_id};
-    const struct raft_member *member = cluster_admin_named_member(node, args);
-    if (member) args->member = member->node;
-    return args;
-}
-
 void cluster_forward_take(struct node *node, struct call *call)
 {
     struct cluster_request request = {
         .operation = call->work.operation, .call = call, .args = call->work.args};
-    if (names_member(request.operation)) request.args = with_member_id(node, call);
     call->work.wait = CALL_AWAITS_CLUSTER;
-    route(node, request);
+    if (node->leader.term) {
+        pin_client_choice(&request);
+        cluster_admin_perform(node, request);
+    } else if (request.operation == operation_cluster_get &&
+               (!node_open_term(node) || node->disk.saving.blocked || call->request.stale)) {
+        /* Report this node's own view. A blocked node receives no frames. */
+        cluster_admin_get_view(node, &request);
+    } else if (!node_open_term(node) || advance(node, &request)) {
+        keep_pending(node, request);
+    }
 }
 
 void cluster_forward_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)
@@ -99,37 +165,70 @@ void cluster_forward_add_joiner(struct node *node, uint64_t from, const struct w
                                     .id = cluster_view_format_id(node, from),
                                     .peer = join->address,
                                     .observer = observer};
-    route(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
+    struct cluster_request request = {.operation = operation_cluster_add, .args = &args};
+    if (node->leader.term)
+        cluster_admin_perform(node, request);
+    else if (node_open_term(node))
+        forward(node, &request, 0, 0);
 }
 
 /* --- completing requests --- */
 
+/* A change must not begin after its client has given up: a different member may have the name by then. */
+static bool is_overdue(const struct node *node, const struct cluster_request *call)
+{
+    return node->now_ms >= call->since_ms + 2 * node_hold_ms(node) ||
+           (!call->forwarded_to && call->call->abandoned);
+}
+
+/* Returns true if the call has left this module for a read round. */
+static bool receive_view(struct node *node, struct cluster_request *call, const struct wire_answer *wire)
+{
+    struct cluster_view view = {0};
+    if (is_overdue(node, call)) return false;
+    if (wire->shape == WIRE_RESULT &&
+        record_decode(operation_cluster_get->result, &view, wire->data, &node->turn) &&
+        forward_by_view(node, call, &view))
+        return false;
+    call->call->work.needs_fresh_check = true;
+    call->call->work.arrived_ms = node->now_ms; /* The wait for a leader does not count against the round. */
+    read_index_add_call(node, call->call);
+    return true;
+}
+
+/* Returns true when the response is sent. */
+static bool relay(struct node *node, const struct cluster_request *call, const struct wire_answer *wire)
+{
+    const struct record *shape = wire->shape == WIRE_RESULT ? call->operation->result : NULL;
+    void *result = shape ? arena_alloc(&call->call->arena, shape->size) : NULL;
+    if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return false;
+    if (result && call->operation == operation_cluster_get) {
+        if (!((struct cluster_view *)result)->level) cluster_view_add_peer_info(node, result);
+        cluster_view_complete(node, result);
+        health_diagnose(node, call->call->work.caller, result);
+    }
+    struct answer response = {
+        .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
+    if (response.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
+    pending_reply(node->pending, call->call, &response, wire->revision);
+    return true;
+}
+
 void cluster_forward_receive_response(struct node *node, const struct wire_answer *wire)
 {
-    for (struct cluster_request **at = &node->cluster.forward.first; *at; at = &(*at)->next) {
-        struct cluster_request *call = *at;
-        if (!call->call || !call->number || call->number != wire->number) continue;
-        const struct record *shape = wire->shape == WIRE_RESULT ? call->operation->result : NULL;
-        void *result = shape ? arena_alloc(&call->call->arena, shape->size) : NULL;
-        if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return;
-        if (result && call->operation == operation_cluster_get) {
-            if (!((struct cluster_view *)result)->level) cluster_view_add_peer_info(node, result);
-            cluster_view_complete(node, result);
-            health_diagnose(node, call->call->work.caller, result);
-        }
-        struct answer response = {
-            .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
-        if (response.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
-        pending_reply(node->pending, call->call, &response, wire->revision);
+    struct cluster_request **at = &node->cluster.forward.first;
+    while (*at && (*at)->number != wire->number) at = &(*at)->next;
+    struct cluster_request *call = *at;
+    if (!call || !call->number) return;
+    if (call->forwarded_to ? relay(node, call, wire) : receive_view(node, call, wire)) {
         *at = call->next;
         free(call);
-        return;
     }
 }
 
 /* A leader that removes itself may exit before it has sent the response, so the configuration is checked
  * for the result. */
-static bool was_removed(struct node *node, struct cluster_request *call)
+static bool was_removed(struct node *node, const struct cluster_request *call)
 {
     if (!call->removes || !cluster_admin_is_settled(node) || node_member(node, call->member.node))
         return false;
@@ -138,33 +237,29 @@ static bool was_removed(struct node *node, struct cluster_request *call)
     return true;
 }
 
-static bool tick_forwarded(struct node *node, struct cluster_request *call)
+static void give_up(struct node *node, const struct cluster_request *call)
 {
-    if (was_removed(node, call)) return true;
-    bool is_query = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
-    bool unsent = call->forwarded_to == 0;
-    bool overdue = node->now_ms >= call->since_ms + 2 * node_hold_ms(node);
-    /* A change must not begin after its client has given up: a different member may have the name by then. */
-    bool too_late = unsent && !is_query && (overdue || call->call->abandoned);
-    if (node_open_term(node) && !too_late &&
-        (unsent || (is_query && call->forwarded_to != node->status.leader))) {
-        if (node->leader.term) {
-            struct cluster_request retry = *call;
-            retry.number = 0;
-            cluster_admin_perform(node, retry);
-            return true;
-        }
-        forward(node, call);
-    }
-    bool removed_without_leader = node->leader.unknown_since_ms && members_removed(node);
-    if (!overdue && !too_late && !removed_without_leader) return false;
     if (call->operation == operation_cluster_get && !node_open_term(node))
         cluster_admin_get_view(node, call);
-    else if (unsent || is_query)
+    else if (!call->forwarded_to || is_query(call))
         cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
     else
         cluster_admin_respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
                               "the leader did not respond; check GET /v1/cluster for the result");
+}
+
+/* Returns true if the call has left this module. */
+static bool tick_forwarded(struct node *node, struct cluster_request *call)
+{
+    if (was_removed(node, call)) return true;
+    if (is_overdue(node, call) || (node->leader.unknown_since_ms && members_removed(node))) {
+        give_up(node, call);
+        return true;
+    }
+    if (!node_open_term(node) || (call->forwarded_to && !is_query(call))) return false;
+    if (!node->leader.term) return !advance(node, call);
+    authorize_refresh(node);
+    postponed_add(node, call->call); /* This node leads now, so it checks the permission again. */
     return true;
 }
 

@@ -1,4 +1,11 @@
-/* Takes an operation under /v1/cluster to the leader, and relays the response. */
+/* Takes an operation under /v1/cluster to the leader, and relays the response.
+ *
+ * A follower may lag, so it asks the leader for its view before it sends a change. The view tells it whether access
+ * control is on, and which member has the name. Unlike a read round, this needs no quorum, so it does not block
+ * the removal that restores one. The change then carries the member's ID and the view's term: if the frame is
+ * delayed, it spares a new member of the same name, and if the leader was deposed, the change cannot commit.
+ *
+ * If the view does not permit the change, the follower catches up in a read round and decides from its own state. */
 #ifndef COORDD_NODE_CLUSTER_CLUSTER_FORWARD_H
 #define COORDD_NODE_CLUSTER_CLUSTER_FORWARD_H
 
@@ -11,8 +18,8 @@ struct cluster_forward {
 
 /* Forwarded requests are numbered from last_number + 1. */
 void cluster_forward_open(struct node *node, uint64_t last_number);
-/* Whether this node must catch up with the leader first, to learn which member the call names. */
-bool cluster_forward_needs_read_index(const struct node *node, const struct call *call);
+/* Call this when a call first arrives, before it waits for anything. */
+void cluster_forward_note_member(const struct node *node, struct call *call);
 void cluster_forward_take(struct node *node, struct call *call);
 /* Adds a node that has asked to join. No client waits for the result. */
 void cluster_forward_add_joiner(struct node *node, uint64_t from, const struct wire_join *join,

@@ -130,8 +130,10 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
     if (call->work.admitted || is_checked_later(call)) return false;
-    /* A follower may not have learned yet that access control is on. */
-    if (!node->request.authorization.on) return call->work.caller && !node->leader.term && is_sensitive(call);
+    /* A follower may not have learned yet that access control is on. cluster_forward.c asks the leader. */
+    if (!node->request.authorization.on)
+        return call->work.caller && !node->leader.term && is_sensitive(call) &&
+               call->work.operation->kind != OPERATION_CLUSTER;
     bool admits = is_admitted(node, call, &apply);
     arena_reset(&node->arena);
     return !admits || (apply.restricted && is_sensitive(call));

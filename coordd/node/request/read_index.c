@@ -165,7 +165,8 @@ static void forward(struct node *node, const struct read_request *request)
     node->payload.size = 0;
     record_encode_at(call->work.operation->args, call->work.args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {request->number | FORWARDED_BIT, call->work.operation->code, args};
+    struct wire_call wire = {
+        .number = request->number | FORWARDED_BIT, .code = call->work.operation->code, .args = args};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 

@@ -94,6 +94,7 @@ void requests_calls(struct node *node, struct call_chain calls)
     calls = jwt_callers_admit(node, calls);
     node->view.batches += calls.first != NULL;
     CHAIN_EACH (call, &calls, link) {
+        if (!call->times.taken_ms) cluster_forward_note_member(node, call);
         call_time_set(&call->times.taken_ms, node->now_ms);
         held_prepare(call);
         authorize_identify(node, call);
@@ -104,8 +105,7 @@ void requests_calls(struct node *node, struct call_chain calls)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
         else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        else if ((call->work.needs_fresh_check =
-                      authorize_needs_read_index(node, call) || cluster_forward_needs_read_index(node, call)))
+        else if ((call->work.needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
         else if (!time_barrier_holds(node, call))
             submit_by_kind(node, call);

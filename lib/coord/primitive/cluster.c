@@ -166,7 +166,6 @@ static const struct record add_args_record = RECORD("cluster_add_args", cluster_
 static const struct field name_args_fields[] = {
     FIELD(1, NAME, cluster_name_args, name, "name", .flags = FIELD_REQUIRED, .max = NAME_MAX,
           .about = "Name of the member."),
-    FIELD(2, UINT, cluster_name_args, member, "member", .flags = FIELD_HIDDEN, .level = MEMBER_ID_LEVEL),
 };
 static const struct record name_args_record =
     RECORD("cluster_name_args", cluster_name_args, name_args_fields);

@@ -84,7 +84,6 @@ struct cluster_add_args {
 };
 struct cluster_name_args {
     struct slice name;
-    uint64_t member; /* The ID of the member that the request is meant for, or 0. */
 };
 struct cluster_changed { /* The member after the change. A removed member has the role "removed". */
     struct slice name, id, role, peer;
