@@ -163,6 +163,17 @@ def test_a_client_that_closes_only_its_sending_side_gets_its_removal(patient):
         assert read_answer(client.connection)[0] == 200
 
 
+def test_a_removal_survives_a_broken_link_before_it_is_sent(patient):
+    cluster, leader, follower = patient
+    cluster.proxy.set(follower, leader, hold=True)
+    with cluster[follower].client() as client:
+        client.send("DELETE", OBSERVER, None, ADMIN)
+        read_stale(cluster[follower])
+        cluster.proxy.kill(follower, leader)
+        cluster.proxy.heal()
+        assert read_answer(client.connection)[0] == 200
+
+
 def test_a_repeated_removal_spares_a_new_member_of_the_same_name(patient):
     cluster, leader, follower = patient
     succeed(cluster[follower], "DELETE", OBSERVER)

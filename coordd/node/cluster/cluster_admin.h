@@ -20,9 +20,9 @@ struct cluster_request {
     uint64_t member_id;
     uint64_t number; /* The number under which this node forwards the request, or 0. */
     uint64_t forwarded_to;
-    uint64_t asked_term;       /* The term whose leader was asked for its view before a change, or 0. */
-    uint64_t index, term;      /* The request's log entry, or 0. */
-    struct raft_member member; /* The affected member, as it will be after the change. */
+    uint64_t asked_term, asked_ms; /* When the leader was last asked for its view before a change, or 0. */
+    uint64_t index, term;          /* The request's log entry, or 0. */
+    struct raft_member member;     /* The affected member, as it will be after the change. */
     bool removes;
     uint64_t transfer_term; /* The term in which leadership is being transferred, or 0. */
     uint64_t since_ms;

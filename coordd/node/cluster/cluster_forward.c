@@ -85,10 +85,15 @@ static void forward(struct node *node, struct cluster_request *call, uint64_t me
     node_send(node, node->status.leader, conditional ? WIRE_CHANGE : WIRE_CALL, &wire);
 }
 
+/* A link can drop the question or the response, so the question is repeated. */
 static void ask_for_view(struct node *node, struct cluster_request *call)
 {
-    call->number = ++node->cluster.forward.last_number;
+    if (call->asked_term != node->status.term)
+        call->number = ++node->cluster.forward.last_number;
+    else if (node->now_ms < call->asked_ms + node->settings.heartbeat_ms)
+        return;
     call->asked_term = node->status.term;
+    call->asked_ms = node->now_ms;
     struct wire_call wire = {.number = call->number, .code = operation_cluster_get->code};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
@@ -131,7 +136,7 @@ static bool advance(struct node *node, struct cluster_request *call)
         if (call->forwarded_to != node->status.leader) forward(node, call, 0, 0);
     } else if (call->call->work.admitted) {
         return forward_by_own_state(node, call);
-    } else if (call->asked_term != node->status.term) {
+    } else {
         ask_for_view(node, call);
     }
     return true;
