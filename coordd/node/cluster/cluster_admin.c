@@ -43,12 +43,11 @@ void cluster_admin_respond(struct node *node, const struct cluster_request *call
     }
 }
 
-static void keep_pending(struct node *node, struct cluster_request call)
+void cluster_request_keep(struct cluster_request **list, struct cluster_request call)
 {
-    struct cluster_request *kept = memory_new(sizeof *kept);
-    *kept = call;
-    kept->next = node->cluster.admin.first;
-    node->cluster.admin.first = kept;
+    call.next = *list;
+    *list = memory_new(sizeof call);
+    **list = call;
 }
 
 struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
@@ -84,7 +83,7 @@ static void respond_when_confirmed(struct node *node, struct cluster_request cal
     call.held.change_index = node->status.change_index;
     call.held.outcome = outcome;
     call.held.detail = detail;
-    keep_pending(node, call);
+    cluster_request_keep(&node->cluster.admin.first, call);
     node_run_again(node); /* A single voter gets no frame that would begin the next turn. */
 }
 
@@ -158,7 +157,7 @@ static void propose_change(struct node *node, struct cluster_request call, const
     if (call.removes && call.member.node == node->identity.node)
         journal_writer_self_removal(node, &call.member, call.call);
     node_refresh_status(node); /* Later requests in this turn must see the change. */
-    keep_pending(node, call);
+    cluster_request_keep(&node->cluster.admin.first, call);
 }
 
 /* Whether the configuration in force is committed and applied on this node. */
@@ -358,7 +357,7 @@ static void transfer(struct node *node, struct cluster_request call)
         return;
     }
     call.transfer_term = node->status.term;
-    keep_pending(node, call);
+    cluster_request_keep(&node->cluster.admin.first, call);
 }
 
 void cluster_admin_perform(struct node *node, struct cluster_request call)

@@ -47,6 +47,7 @@ void cluster_admin_tick(struct node *node);
 void cluster_admin_end(struct node *node, enum outcome outcome);
 
 /* cluster_forward.c shares these. */
+void cluster_request_keep(struct cluster_request **list, struct cluster_request call);
 void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
                            const void *result, const char *detail);
 void cluster_admin_get_view(struct node *node, const struct cluster_request *call);

@@ -1,7 +1,6 @@
 /* See cluster_forward.h. */
 #include "coordd/node/cluster/cluster_forward.h"
 
-#include "base/memory.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/node/cluster/cluster_view.h"
@@ -15,15 +14,6 @@
 #include "coordd/node/request/read_index.h"
 
 #include <stdlib.h>
-
-static void keep_pending(struct node *node, struct cluster_request call)
-{
-    struct cluster_request *kept = memory_new(sizeof *kept);
-    *kept = call;
-    kept->since_ms = node->now_ms;
-    kept->next = node->cluster.forward.first;
-    node->cluster.forward.first = kept;
-}
 
 static bool is_query(const struct cluster_request *call)
 {
@@ -160,7 +150,8 @@ void cluster_forward_take(struct node *node, struct call *call)
         /* Report this node's own view. A blocked node receives no frames. */
         cluster_admin_get_view(node, &request);
     } else if (!node_open_term(node) || advance(node, &request)) {
-        keep_pending(node, request);
+        request.since_ms = node->now_ms;
+        cluster_request_keep(&node->cluster.forward.first, request);
     }
 }
 
