@@ -3,6 +3,7 @@
 #include "api/etcd/rpc.h"
 
 #include "coord/access/auth.h"
+#include "coord/lease/lease.h"
 #include "coord/primitive/cluster.h"
 
 #define MEMBER_NOT_FOUND RPC_STATUS(NOT_FOUND, "etcdserver: member not found")
@@ -13,6 +14,8 @@
                "etcdserver: can only promote a learner member which is in sync with leader")
 #define UNHEALTHY RPC_STATUS(UNAVAILABLE, "etcdserver: unhealthy cluster")
 #define CHANGE_PENDING RPC_STATUS(UNAVAILABLE, "coordd: another membership change is in progress")
+
+static const struct caller server = {.kind = CALLER_ADMIN};
 
 struct member_request {
     const struct operation *change; /* NULL for MemberList */
@@ -59,7 +62,7 @@ static void confirmed(struct rpc *rpc, const struct call *call, void *context)
 {
     struct member_request *request = context;
     request->confirmed = true;
-    if (call->response.outcome == OUTCOME_OK)
+    if (call->response.outcome == OUTCOME_LEASE_NOT_FOUND)
         list(rpc);
     else
         rpc_fail_call(rpc, call);
@@ -69,7 +72,10 @@ static void confirmed(struct rpc *rpc, const struct call *call, void *context)
  * does not begin with that read, because a removal may be what restores the quorum. */
 static void list_confirmed(struct rpc *rpc)
 {
-    rpc_submit(rpc, rpc_call_new(rpc, operation_by_name(SLICE("auth.me"))), confirmed, rpc_state(rpc));
+    struct call *call =
+        rpc_call_new(rpc, operation_lease_get); /* Every level has it, and no lease has the ID 0. */
+    call->request.caller = &server;
+    rpc_submit(rpc, call, confirmed, rpc_state(rpc));
 }
 
 /* --- changes --- */
@@ -161,7 +167,6 @@ static void listed(struct rpc *rpc, const struct call *call, void *context)
 
 static void list(struct rpc *rpc)
 {
-    static const struct caller server = {.kind = CALLER_ADMIN};
     struct member_request *request = rpc_state(rpc);
     struct call *call = rpc_call_new(rpc, operation_cluster_get);
     if (request->permitted) call->request.caller = &server;
