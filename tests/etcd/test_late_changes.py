@@ -65,6 +65,7 @@ def test_a_member_is_not_reported_as_gone_before_its_removal_is_committed(patien
         until(lambda: not observer_ids(cluster[leader]), "the leader has proposed the removal")
         assert raw.call("MemberRemove", ID=0xAAAA)[0] == "UNAVAILABLE"
         assert raw.call("MoveLeader", targetID=0xAAAA)[0] == "UNAVAILABLE"
+        assert cluster.ask(leader, "POST", "/v1/cluster/transfer?to=o1", 60)[2]["code"] == "transfer_failed"
         cluster.proxy.heal()
         succeed(cluster[leader], "PUT", "/v1/kv/after", "committed")
         assert raw.call("MemberRemove", ID=0xAAAA) == NOT_FOUND
@@ -95,7 +96,7 @@ def test_a_deposed_leader_gives_no_final_response_from_its_old_members(patient):
     for name in others:
         cluster.proxy.set(name, old, hold=True)
     with ExitStack() as stack:
-        transfer, *clients = (stack.enter_context(cluster[old].client()) for _ in range(6))
+        transfer, *clients = (stack.enter_context(cluster[old].client()) for _ in range(7))
         transfer.send("POST", f"/v1/cluster/transfer?to={new}")
         assert cluster.wait_leader(among=others) == new
         succeed(cluster[new], "DELETE", OBSERVER)
@@ -103,7 +104,7 @@ def test_a_deposed_leader_gives_no_final_response_from_its_old_members(patient):
         raw = stack.enter_context(Connection(cluster[old].etcd_port))
         requests = [("POST", "/v1/cluster/members/o2/promote"), ("GET", "/v1/cluster/can-stop?node=o2"),
                     ("POST", "/v1/cluster/members", observer("aaaa")), ("POST", f"/v1/cluster/transfer?to={old}"),
-                    ("POST", "/v1/cluster/members", {**observer("cccc"), "name": "o1"})]
+                    ("POST", "/v1/cluster/members", observer("cccc")), ("GET", "/v1/cluster/can-stop?node=o1")]
         for client, request in zip(clients, requests):
             client.send(*request)
         removal = raw.start("MemberRemove", message("MemberRemove", ID=0xBBBB))

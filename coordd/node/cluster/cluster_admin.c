@@ -97,14 +97,18 @@ void cluster_admin_get_view(struct node *node, const struct cluster_request *cal
     cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
 }
 
-static void can_stop(struct node *node, const struct cluster_request *call)
+/* A permission to stop waits for a read round, and is then decided again. */
+static void can_stop(struct node *node, struct cluster_request call, struct slice name)
 {
-    const struct cluster_can_stop_args *args = call->args;
     struct cluster_can_stop result;
-    if (cluster_view_can_stop(node, args->node, &result))
-        cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
-    else
-        respond_when_confirmed(node, *call, OUTCOME_MEMBER_NOT_FOUND, "");
+    bool found = cluster_view_can_stop(node, name, &result);
+    if (call.held.waits || (found && !result.can_stop)) {
+        cluster_admin_respond(node, &call, found ? OUTCOME_OK : OUTCOME_MEMBER_NOT_FOUND,
+                              found ? &result : NULL, "");
+    } else {
+        if (found) call.member = *cluster_view_find_member(raft_config_in_force(node->raft), name);
+        respond_when_confirmed(node, call, found ? OUTCOME_OK : OUTCOME_MEMBER_NOT_FOUND, "");
+    }
 }
 
 /* --- membership changes and leadership transfers --- */
@@ -336,7 +340,11 @@ static void transfer(struct node *node, struct cluster_request call)
 {
     const struct raft_member *to = cluster_admin_named_member(node, &call);
     if (cluster_admin_target(&call).size && !to) {
-        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
+        if (cluster_admin_is_settled(node))
+            respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
+        else
+            cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
+                                  "a membership change is in progress");
         return;
     }
     if (to && to->node == node->identity.node) {
@@ -365,7 +373,7 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
     if (call.operation == operation_cluster_get)
         cluster_admin_get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
-        can_stop(node, &call);
+        can_stop(node, call, ((const struct cluster_can_stop_args *)call.args)->node);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
     else if (call.operation == operation_cluster_transfer)
@@ -449,6 +457,8 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
         return false;
     } else if (call->held.outcome != OUTCOME_OK) {
         cluster_admin_respond(node, call, call->held.outcome, NULL, call->held.detail);
+    } else if (call->operation == operation_cluster_can_stop) {
+        can_stop(node, *call, slice_text(call->member.name));
     } else if (call->operation == operation_cluster_transfer) {
         struct cluster_transferred result = {slice_text(call->member.name), call->term};
         cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
