@@ -163,6 +163,19 @@ def test_a_client_that_closes_only_its_sending_side_gets_its_removal(patient):
         assert read_answer(client.connection)[0] == 200
 
 
+def test_such_a_client_may_retry_if_the_follower_did_not_know_the_member(patient):
+    cluster, leader, follower = patient
+    cluster.proxy.set(leader, follower, hold=True)
+    succeed(cluster[leader], "POST", "/v1/cluster/members", {**observer("bbbb"), "name": "o2"})
+    with cluster[follower].client() as client:
+        client.send("DELETE", "/v1/cluster/members/o2", None, ADMIN)
+        client.connection.sock.shutdown(socket.SHUT_WR)
+        read_stale(cluster[follower])
+        cluster.proxy.heal()
+        status, _, result = read_answer(client.connection)
+    assert status == 200 or result["retryable"], result
+
+
 def test_a_removal_survives_a_broken_link_before_it_is_sent(patient):
     cluster, leader, follower = patient
     cluster.proxy.set(follower, leader, hold=True)

@@ -368,6 +368,13 @@ static void transfer(struct node *node, struct cluster_request call)
     cluster_request_keep(&node->cluster.admin.first, call);
 }
 
+/* Whether the request is pinned to no member, because the one that has the name was not known when it arrived. */
+static bool is_newer_than_request(const struct node *node, const struct cluster_request *call)
+{
+    return call->pinned && !call->member_id &&
+           cluster_view_find_member(raft_config_in_force(node->raft), cluster_admin_target(call));
+}
+
 void cluster_admin_perform(struct node *node, struct cluster_request call)
 {
     if (call.operation == operation_cluster_get)
@@ -376,6 +383,10 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
         can_stop(node, call, ((const struct cluster_can_stop_args *)call.args)->node);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
+    else if (is_newer_than_request(node, &call))
+        cluster_admin_respond(
+            node, &call, OUTCOME_STARTING, NULL,
+            "this node had not learned of the member when the request arrived; send it again");
     else if (call.operation == operation_cluster_transfer)
         transfer(node, call);
     else
