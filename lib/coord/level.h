@@ -56,7 +56,6 @@ enum {
     HISTORY_OPS_LEVEL = 6,        /* Nodes can trim, limit and pin the event history. */
     KEY_CLAIMS_LEVEL = 6,         /* A delete can skip a key that a client-side mutex uses. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
-    MEMBER_ID_LEVEL = 6,          /* A forwarded change of the cluster has the member's ID. */
 };
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */

@@ -29,9 +29,10 @@ def test_the_error_of_an_unconfirmed_change_does_not_mention_a_lease(tmp_path):
         assert status in (503, 504) and "lease" not in problem["detail"], problem
 
 
-@pytest.mark.parametrize("voters, access_control", [(4, False), (2, True)])
-def test_any_node_takes_the_removal_that_restores_the_quorum(tmp_path, voters, access_control):
-    flags, headers = (admin_token_flags(tmp_path, TOKEN), ADMIN) if access_control else ((), None)
+@pytest.mark.parametrize("voters, kind", [(4, "open"), (4, "oldest level"), (2, "secured")])
+def test_any_node_takes_the_removal_that_restores_the_quorum(tmp_path, voters, kind):
+    flags = {"open": (), "oldest level": ("--max-level", "1"), "secured": admin_token_flags(tmp_path, TOKEN)}[kind]
+    headers = ADMIN if kind == "secured" else None
     with Cluster(tmp_path, voters, *PATIENT, *flags) as cluster:
         leader, *others = cluster.roles()
         if voters == 2:
@@ -39,11 +40,11 @@ def test_any_node_takes_the_removal_that_restores_the_quorum(tmp_path, voters, a
             cluster.wait_ready("o1")
             others.insert(0, "o1")
         survivor, *dead = others
-        flush(cluster[survivor])
+        succeed(cluster[survivor], "POST", "/v1/leases", {"ttl": "1m"})
         cluster.kill9(*dead)
         status, _, result = cluster.ask(survivor, "DELETE", f"/v1/cluster/members/{dead[0]}", 60, headers=headers)
         assert status == 200, result
-        flush(cluster[survivor])
+        succeed(cluster[survivor], "POST", "/v1/leases", {"ttl": "1m"})
 
 
 def test_a_removal_waits_longer_for_a_leader_than_a_read_does(tmp_path):

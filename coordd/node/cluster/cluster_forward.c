@@ -51,11 +51,11 @@ static uint64_t id_in_view(const struct cluster_view *view, struct slice name)
 
 /* --- sending --- */
 
-/* A leader of this version knows WIRE_CHANGE, even if --max-level holds it back. */
+/* The version decides and not the level, because a leader knows WIRE_CHANGE even if --max-level holds it back. */
 static bool leader_checks_conditions(const struct node *node)
 {
     const struct peer_info *leader = peer_info_find(node, node->status.leader);
-    return leader && (leader->level >= MEMBER_ID_LEVEL || strcmp(leader->version, COORDD_VERSION) == 0);
+    return leader && strverscmp(leader->version, "0.6") >= 0;
 }
 
 /* `member` and `term` are the conditions of struct wire_call. */
@@ -88,6 +88,14 @@ static void ask_for_view(struct node *node, struct cluster_request *call)
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
+/* A leader that does not know this node's level omits the newer fields. If either node has the oldest level, access
+ * control cannot be on. */
+static bool shows_access_control(struct node *node, const struct cluster_view *view)
+{
+    return view->level || node->settings.level == LEVEL_OLDEST ||
+           peer_info_of(node, node->status.leader).level == LEVEL_OLDEST;
+}
+
 /* Returns false if the view does not permit the change. */
 static bool forward_by_view(struct node *node, struct cluster_request *call, const struct cluster_view *view)
 {
@@ -95,8 +103,7 @@ static bool forward_by_view(struct node *node, struct cluster_request *call, con
     uint64_t id = id_in_view(view, name);
     authorize_refresh(node);
     pin_client_choice(call);
-    /* A view without a level was encoded for a node that predates access control. */
-    if (view->term != node_open_term(node) || !view->level ||
+    if (view->term != node_open_term(node) || !shows_access_control(node, view) ||
         view->access_control != node->request.authorization.on ||
         authorize_needs_read_index(node, call->call))
         return false;

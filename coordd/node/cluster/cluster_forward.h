@@ -18,7 +18,7 @@ struct cluster_forward {
 
 /* Forwarded requests are numbered from last_number + 1. */
 void cluster_forward_open(struct node *node, uint64_t last_number);
-/* Call this when a call first arrives, before it waits for anything. */
+/* Call this when a call is first taken, before it waits for the cluster. */
 void cluster_forward_note_member(const struct node *node, struct call *call);
 void cluster_forward_take(struct node *node, struct call *call);
 /* Adds a node that has asked to join. No client waits for the result. */
