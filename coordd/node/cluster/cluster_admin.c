@@ -16,6 +16,12 @@
 
 #include <stdlib.h>
 
+static void copy_text(char *text, size_t capacity, struct slice from)
+{
+    memset(text, 0, capacity);
+    if (from.size) memcpy(text, from.data, from.size < capacity ? from.size : capacity - 1);
+}
+
 /* --- responses --- */
 
 void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
@@ -98,16 +104,17 @@ void cluster_admin_get_view(struct node *node, const struct cluster_request *cal
 }
 
 /* A permission to stop waits for a read round, and is then decided again. */
-static void can_stop(struct node *node, struct cluster_request call, struct slice name)
+static void can_stop(struct node *node, struct cluster_request call)
 {
+    const struct cluster_can_stop_args *args = call.args;
     struct cluster_can_stop result;
-    bool found = cluster_view_can_stop(node, name, &result);
-    if (call.held.waits || (found && !result.can_stop)) {
-        cluster_admin_respond(node, &call, found ? OUTCOME_OK : OUTCOME_MEMBER_NOT_FOUND,
-                              found ? &result : NULL, "");
+    if (!cluster_view_can_stop(node, args->node, &result)) {
+        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
+    } else if (result.can_stop) {
+        copy_text(call.member.name, sizeof call.member.name, args->node);
+        respond_when_confirmed(node, call, OUTCOME_OK, "");
     } else {
-        if (found) call.member = *cluster_view_find_member(raft_config_in_force(node->raft), name);
-        respond_when_confirmed(node, call, found ? OUTCOME_OK : OUTCOME_MEMBER_NOT_FOUND, "");
+        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
     }
 }
 
@@ -178,12 +185,6 @@ static void respond_already_done(struct node *node, struct cluster_request call)
         respond_when_confirmed(node, call, OUTCOME_OK, "");
     else
         reject(node, &call, RAFT_CHANGE_PENDING);
-}
-
-static void copy_text(char *text, size_t capacity, struct slice from)
-{
-    memset(text, 0, capacity);
-    if (from.size) memcpy(text, from.data, from.size < capacity ? from.size : capacity - 1);
 }
 
 /* Raft itself rejects the removal of the last voter, and any change while another is pending. */
@@ -380,7 +381,7 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
     if (call.operation == operation_cluster_get)
         cluster_admin_get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
-        can_stop(node, call, ((const struct cluster_can_stop_args *)call.args)->node);
+        can_stop(node, call);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
     else if (is_newer_than_request(node, &call))
@@ -469,7 +470,11 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
     } else if (call->held.outcome != OUTCOME_OK) {
         cluster_admin_respond(node, call, call->held.outcome, NULL, call->held.detail);
     } else if (call->operation == operation_cluster_can_stop) {
-        can_stop(node, *call, slice_text(call->member.name));
+        struct cluster_can_stop result;
+        if (cluster_view_can_stop(node, slice_text(call->member.name), &result))
+            cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
+        else
+            cluster_admin_respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
     } else if (call->operation == operation_cluster_transfer) {
         struct cluster_transferred result = {slice_text(call->member.name), call->term};
         cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
