@@ -121,6 +121,23 @@ def test_a_delayed_transfer_is_not_meant_for_a_new_member_of_the_same_name(patie
         assert read_answer(client.connection)[0] in (404, 504)
 
 
+def test_a_delayed_transfer_is_not_retried_while_the_new_member_is_uncommitted(patient):
+    cluster, leader, follower = patient
+    other, = set(cluster.founders) - {leader, follower}
+    with cluster[follower].client() as client, cluster[leader].client() as operator:
+        cluster.proxy.both(leader, follower, hold=True)
+        client.send("POST", "/v1/cluster/transfer?to=o1", None, ADMIN)
+        allow_round_trip(cluster, leader, follower)
+        succeed(cluster[leader], "DELETE", OBSERVER)
+        cluster.proxy.set(leader, other, hold=True)
+        operator.send("POST", "/v1/cluster/members", observer("bbbb"), ADMIN)
+        until(lambda: observer_ids(cluster[leader]), "the leader has proposed the new member")
+        cluster.proxy.set(follower, leader, hold=False)
+        read_stale(cluster[leader])
+        cluster.proxy.heal()
+        assert read_answer(client.connection)[0] in (404, 504)
+
+
 def test_a_change_that_was_checked_in_an_earlier_term_is_not_made(patient):
     """The leader may have been deposed when it gave its view, so that view may have missed access control."""
     cluster, leader, follower = patient

@@ -340,8 +340,11 @@ static void change_named(struct node *node, struct cluster_request call)
 static void transfer(struct node *node, struct cluster_request call)
 {
     const struct raft_member *to = cluster_admin_named_member(node, &call);
-    if (cluster_admin_target(&call).size && !to) {
-        if (cluster_admin_is_settled(node))
+    struct slice name = cluster_admin_target(&call);
+    if (name.size && !to) {
+        /* As in change_named, a replaced member gets no retryable error. */
+        if (cluster_admin_is_settled(node) ||
+            cluster_view_find_member(raft_config_in_force(node->raft), name))
             respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
         else
             cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
