@@ -56,6 +56,28 @@ void cluster_request_keep(struct cluster_request **list, struct cluster_request 
     **list = call;
 }
 
+void cluster_request_drop(struct cluster_request **at)
+{
+    struct cluster_request *call = *at;
+    *at = call->next;
+    free(call);
+}
+
+void cluster_request_sweep(struct node *node, struct cluster_request **list,
+                           bool (*finish)(struct node *node, struct cluster_request *call))
+{
+    struct cluster_request *older = *list, **at = &older;
+    *list = NULL;
+    while (*at) {
+        if (finish(node, *at))
+            cluster_request_drop(at);
+        else
+            at = &(*at)->next;
+    }
+    *at = *list;
+    *list = older;
+}
+
 struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
                                                    uint64_t change_index)
 {
@@ -417,13 +439,6 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
 
 /* --- completing requests --- */
 
-static void drop(struct cluster_request **at)
-{
-    struct cluster_request *call = *at;
-    *at = call->next;
-    free(call);
-}
-
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
 {
     for (struct cluster_request **at = &node->cluster.admin.first; *at;) {
@@ -442,7 +457,7 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL,
                                   "the leader changed before the request was committed; send it again");
         }
-        drop(at);
+        cluster_request_drop(at);
     }
 }
 
@@ -488,19 +503,14 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
     return true;
 }
 
+static bool tick_request(struct node *node, struct cluster_request *call)
+{
+    return call->held.waits ? tick_held(node, call) : call->transfer_term && tick_transfer(node, call);
+}
+
 void cluster_admin_tick(struct node *node)
 {
-    struct cluster_request *calls = node->cluster.admin.first;
-    node->cluster.admin.first = NULL;
-    for (struct cluster_request *next; calls; calls = next) {
-        next = calls->next;
-        if (calls->held.waits ? tick_held(node, calls) : calls->transfer_term && tick_transfer(node, calls)) {
-            free(calls);
-        } else {
-            calls->next = node->cluster.admin.first;
-            node->cluster.admin.first = calls;
-        }
-    }
+    cluster_request_sweep(node, &node->cluster.admin.first, tick_request);
 }
 
 void cluster_admin_end(struct node *node, enum outcome outcome)
@@ -509,6 +519,6 @@ void cluster_admin_end(struct node *node, enum outcome outcome)
         struct cluster_request *call = node->cluster.admin.first;
         bool begun = call->index || call->transfer_term;
         cluster_admin_respond(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
-        drop(&node->cluster.admin.first);
+        cluster_request_drop(&node->cluster.admin.first);
     }
 }

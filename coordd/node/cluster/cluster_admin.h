@@ -48,6 +48,10 @@ void cluster_admin_end(struct node *node, enum outcome outcome);
 
 /* cluster_forward.c shares these. */
 void cluster_request_keep(struct cluster_request **list, struct cluster_request call);
+void cluster_request_drop(struct cluster_request **at);
+/* Drops the requests for which `finish` returns true. It may add requests to the list, and does not see those. */
+void cluster_request_sweep(struct node *node, struct cluster_request **list,
+                           bool (*finish)(struct node *node, struct cluster_request *call));
 void cluster_admin_respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
                            const void *result, const char *detail);
 void cluster_admin_get_view(struct node *node, const struct cluster_request *call);

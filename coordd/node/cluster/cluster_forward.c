@@ -13,8 +13,6 @@
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/read_index.h"
 
-#include <stdlib.h>
-
 static bool is_query(const struct cluster_request *call)
 {
     return call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
@@ -223,10 +221,8 @@ void cluster_forward_receive_response(struct node *node, const struct wire_answe
     while (*at && (*at)->number != wire->number) at = &(*at)->next;
     struct cluster_request *call = *at;
     if (!call || !call->number) return;
-    if (call->forwarded_to ? relay(node, call, wire) : receive_view(node, call, wire)) {
-        *at = call->next;
-        free(call);
-    }
+    if (call->forwarded_to ? relay(node, call, wire) : receive_view(node, call, wire))
+        cluster_request_drop(at);
 }
 
 /* A leader that removes itself may exit before it has sent the response, so the configuration is checked
@@ -268,20 +264,14 @@ static bool tick_forwarded(struct node *node, struct cluster_request *call)
 
 void cluster_forward_tick(struct node *node)
 {
-    for (struct cluster_request **at = &node->cluster.forward.first, *call; (call = *at);) {
-        if (tick_forwarded(node, call)) {
-            *at = call->next;
-            free(call);
-        } else {
-            at = &call->next;
-        }
-    }
+    cluster_request_sweep(node, &node->cluster.forward.first, tick_forwarded);
 }
 
 void cluster_forward_end(struct node *node, enum outcome outcome)
 {
-    for (struct cluster_request *call; (call = node->cluster.forward.first); free(call)) {
-        node->cluster.forward.first = call->next;
+    while (node->cluster.forward.first) {
+        const struct cluster_request *call = node->cluster.forward.first;
         cluster_admin_respond(node, call, call->forwarded_to ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
+        cluster_request_drop(&node->cluster.forward.first);
     }
 }
