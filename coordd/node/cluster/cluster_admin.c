@@ -340,12 +340,19 @@ const struct raft_member *cluster_admin_named_member(const struct node *node,
     return member && (!call->pinned || call->member_id == member->node) ? member : NULL;
 }
 
+/* Whether a member has the name, but the request is not meant for it. */
+static bool is_name_taken(const struct node *node, const struct cluster_request *call)
+{
+    return !cluster_admin_named_member(node, call) &&
+           cluster_view_find_member(raft_config_in_force(node->raft), cluster_admin_target(call));
+}
+
 /* A replaced member gets no retryable error, because a retry by name would change its successor. */
 static void change_named(struct node *node, struct cluster_request call)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     const struct raft_member *member = cluster_admin_named_member(node, &call);
-    if (!member && cluster_view_find_member(config, cluster_admin_target(&call)))
+    if (is_name_taken(node, &call))
         cluster_admin_respond(
             node, &call, OUTCOME_CHANGE_REFUSED, NULL,
             "a different member has taken this name; send the request again if it is meant for that one");
@@ -362,11 +369,9 @@ static void change_named(struct node *node, struct cluster_request call)
 static void transfer(struct node *node, struct cluster_request call)
 {
     const struct raft_member *to = cluster_admin_named_member(node, &call);
-    struct slice name = cluster_admin_target(&call);
-    if (name.size && !to) {
+    if (cluster_admin_target(&call).size && !to) {
         /* As in change_named, a replaced member gets no retryable error. */
-        if (cluster_admin_is_settled(node) ||
-            cluster_view_find_member(raft_config_in_force(node->raft), name))
+        if (cluster_admin_is_settled(node) || is_name_taken(node, &call))
             respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
         else
             cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
@@ -394,13 +399,6 @@ static void transfer(struct node *node, struct cluster_request call)
     cluster_request_keep(&node->cluster.admin.first, call);
 }
 
-/* Whether the request is pinned to no member, because the one that has the name was not known when it arrived. */
-static bool is_newer_than_request(const struct node *node, const struct cluster_request *call)
-{
-    return call->pinned && !call->member_id &&
-           cluster_view_find_member(raft_config_in_force(node->raft), cluster_admin_target(call));
-}
-
 void cluster_admin_perform(struct node *node, struct cluster_request call)
 {
     if (call.operation == operation_cluster_get)
@@ -409,7 +407,7 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
         can_stop(node, call);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
-    else if (is_newer_than_request(node, &call))
+    else if (!call.member_id && is_name_taken(node, &call))
         cluster_admin_respond(
             node, &call, OUTCOME_STARTING, NULL,
             "this node had not learned of the member when the request arrived; send it again");
