@@ -1,6 +1,7 @@
 /* See context.h. */
 #include "coordd/node/context.h"
 
+#include "coord/level.h"
 #include "coord/wall_time.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/request/pending.h"
@@ -67,6 +68,13 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
     node->payload.size = 0;
     wire_encode(kind, data, &node->payload);
     return peers_send(node->peers, to, buffer_slice(&node->payload));
+}
+
+struct slice node_encode_args(struct node *node, const struct operation *operation, const void *args)
+{
+    node->payload.size = 0;
+    record_encode_at(operation->args, args, level_of(node->rows), &node->payload);
+    return arena_copy(&node->turn, buffer_slice(&node->payload));
 }
 
 uint64_t node_hold_ms(const struct node *node)

@@ -59,9 +59,7 @@ static bool leader_checks_conditions(const struct node *node)
 /* `member` and `term` are the conditions of struct wire_call. */
 static void forward(struct node *node, struct cluster_request *call, uint64_t member, uint64_t term)
 {
-    node->payload.size = 0;
-    record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
-    struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
+    struct slice args = node_encode_args(node, call->operation, call->args);
     const struct raft_member *removed =
         call->operation == operation_cluster_remove ? node_member(node, member) : NULL;
     if (removed) call->member = *removed;

@@ -252,9 +252,7 @@ static struct proposal *send_frame(struct node *node, struct proposal *from, boo
     size_t bytes = 0;
     while (from && propose.proposals.count < FRAME_PROPOSALS && bytes < FRAME_BYTES &&
            from->position == propose.first + propose.proposals.count) {
-        node->payload.size = 0;
-        record_encode_at(from->operation->args, from->args, level_of(node->rows), &node->payload);
-        struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
+        struct slice args = node_encode_args(node, from->operation, from->args);
         items[propose.proposals.count++] = (struct wire_proposal){from->operation->code, from->number, args};
         bytes += args.size + PROPOSAL_OVERHEAD;
         if (first_time) count_in_stream(node, from, args.size + PROPOSAL_OVERHEAD);

@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "coord/access/access.h"
 #include "coord/coord.h"
-#include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease.h"
 #include "coord/lease/lease_clock.h"
@@ -162,9 +161,7 @@ static void prepare(struct node *node, struct read_request *request)
 static void forward(struct node *node, const struct read_request *request)
 {
     const struct call *call = request->call;
-    node->payload.size = 0;
-    record_encode_at(call->work.operation->args, call->work.args, level_of(node->rows), &node->payload);
-    struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
+    struct slice args = node_encode_args(node, call->work.operation, call->work.args);
     struct wire_call wire = {
         .number = request->number | FORWARDED_BIT, .code = call->work.operation->code, .args = args};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
