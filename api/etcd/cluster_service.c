@@ -159,7 +159,8 @@ static void listed(struct rpc *rpc, const struct call *call, void *context)
         rpc_finish(rpc, CHANGE_PENDING);
     else if (request->change)
         submit_change(rpc, request);
-    else if (!request->stale && !request->confirmed)
+    else if (!request->stale &&
+             !request->confirmed) /* This list has only checked the caller and the leader. */
         list_confirmed(rpc);
     else
         send_members(rpc, call);
