@@ -1,6 +1,7 @@
 """Requests whose fate is decided only after a partition has healed."""
 
 import socket
+from contextlib import contextmanager
 
 import pytest
 
@@ -50,15 +51,21 @@ def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
         assert status != 503 or not cluster.member("o1", new), result
 
 
-@pytest.fixture
-def patient(tmp_path, request):
-    """A cluster with the observer o1. The parameter has further flags."""
-    flags = getattr(request, "param", ())
-    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN), *flags, proxied=True) as cluster:
+@contextmanager
+def patient_cluster(kind, directory, *flags):
+    """Yields a cluster with the observer o1, its leader and a follower."""
+    with kind(directory, 3, *PATIENT, *flags, proxied=True) as cluster:
         leader, follower, _ = cluster.roles()
         succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
         flush(cluster[follower])
         yield cluster, leader, follower
+
+
+@pytest.fixture
+def patient(tmp_path, request):
+    """The parameter has further flags."""
+    with patient_cluster(Cluster, tmp_path, *admin_token_flags(tmp_path, TOKEN), *getattr(request, "param", ())) as parts:
+        yield parts
 
 
 def replace_observer(node):

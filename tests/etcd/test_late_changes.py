@@ -4,8 +4,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, observer, observer_ids, read_stale,
-                                              replace_observer, replace_observer_before_delivery, succeed)
+from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, observer, observer_ids, patient_cluster,
+                                              read_stale, replace_observer, replace_observer_before_delivery, succeed)
 from tests.etcd.http2 import Connection, message
 from tests.etcd.servers import EtcdCluster
 from tests.support.node import read_answer, until
@@ -15,12 +15,8 @@ NOT_FOUND = "NOT_FOUND", "etcdserver: member not found"
 
 @pytest.fixture
 def patient(tmp_path):
-    """A cluster with the observer o1."""
-    with EtcdCluster(tmp_path, 3, *PATIENT, proxied=True) as cluster:
-        leader, follower, _ = cluster.roles()
-        succeed(cluster[leader], "POST", "/v1/cluster/members", observer("aaaa"))
-        succeed(cluster[follower], "PUT", "/v1/kv/after", "before")
-        yield cluster, leader, follower
+    with patient_cluster(EtcdCluster, tmp_path) as parts:
+        yield parts
 
 
 @pytest.mark.parametrize("method", ["MemberRemove", "MemberPromote"])
