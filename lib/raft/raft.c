@@ -302,7 +302,8 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *peers)
             .state = lost                            ? RAFT_PEER_NEEDS_SNAPSHOT
                      : peer->state == PEER_REPLICATE ? RAFT_PEER_REPLICATE
                                                      : RAFT_PEER_PROBE,
-            .heard_ms = peer->heard_ms};
+            .heard_ms = peer->heard_ms,
+            .round = peer->round};
     }
     return count;
 }

@@ -306,6 +306,7 @@ struct raft_peer_status {
     enum raft_membership membership;
     enum raft_peer_state state;
     uint64_t heard_ms; /* time of its last response in this term, or 0 */
+    uint64_t round;    /* the latest read round that it has acknowledged in this term, or 0 */
 };
 /* Fills `peers` with the leader's view of the other members and returns their number, which is at most
  * RAFT_MEMBERS_MAX. Returns 0 if this node is not the leader. */

@@ -1,7 +1,9 @@
-"""The checks that protect the quorum do not count a member that cannot write or has just stopped."""
+"""The checks that protect the quorum do not count a member that cannot write, or has just stopped or hung."""
 
 import re
 import subprocess
+
+import pytest
 
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
 from tests.cluster.test_history_space import without_small_member, write
@@ -67,3 +69,56 @@ def test_an_observer_that_has_just_stopped(tmp_path):
         disconnect(cluster, "o1")
         answer = cluster.ask("n1", "POST", "/v1/cluster/members/o1/promote", 60)[2]
         assert (answer.get("code"), answer.get("detail")) == ("learner_behind", "o1 does not respond")
+
+
+def hang(cluster, *names):
+    """The leader n1 has heard from the members within the election timeout, and their connections stay open."""
+    cluster.make_leader("n1")
+    until(lambda: not any(problems(cluster).values()), "all members are healthy")
+    for name in names:
+        cluster.pause(name)
+
+
+@pytest.mark.parametrize("at", ["n1", "n2"])
+def test_a_voter_that_has_just_hung_prevents_a_stop(tmp_path, at):
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        hang(cluster, "n3")
+        assert cluster.can_stop("n3", at)
+        verdict = cluster.ask(at, "GET", "/v1/cluster/can-stop?node=n2", 60)[2]
+        assert not verdict["can_stop"] and verdict["reason"].endswith("; n3 does not respond")
+
+
+@pytest.mark.parametrize("at", ["n1", "n2"])
+def test_a_voter_that_has_just_hung_prevents_a_removal(tmp_path, at):
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        hang(cluster, "n3")
+        assert cluster.ask(at, "DELETE", "/v1/cluster/members/n2", 60)[2].get("code") == "quorum_at_risk"
+        assert cluster.ask(at, "PUT", "/v1/kv/key", 60, body="value")[0] < 300
+
+
+def test_a_voter_that_has_just_hung_prevents_the_removal_of_one_that_is_behind(tmp_path):
+    with without_small_member(tmp_path, "96m", *STEADY) as cluster:
+        write(cluster, range(200))
+        cluster.restart("n3", ready=False)
+        until(lambda: problems(cluster)["n3"] == "cannot store the snapshot that it needs", "n3 responds but is behind")
+        cluster.make_leader("n1")
+        cluster.pause("n2")
+        assert cluster.ask("n1", "DELETE", "/v1/cluster/members/n3", 60)[0] != 200
+        cluster.resume("n2")
+        until(lambda: cluster.ask("n2", "PUT", "/v1/kv/key", body="value")[0] in (200, 201), "writes work")
+        assert cluster.member("n3", "n2")
+
+
+def test_an_observer_that_has_just_hung_is_not_promoted(tmp_path):
+    with Cluster(tmp_path, 2, *STEADY) as cluster:
+        cluster.join("o1", "n1", "--observer").wait_ready("o1")
+        hang(cluster, "o1")
+        answer = cluster.ask("n1", "POST", "/v1/cluster/members/o1/promote", 60)[2]
+        assert (answer.get("code"), answer.get("detail")) == ("learner_behind", "o1 does not respond")
+
+
+@pytest.mark.parametrize(("voters", "hung"), [(2, ["n2"]), (4, ["n3", "n4"])])
+def test_the_removal_of_a_hung_voter_restores_the_quorum(tmp_path, voters, hung):
+    with Cluster(tmp_path, voters, *STEADY) as cluster:
+        hang(cluster, *hung)
+        assert cluster.ask("n1", "DELETE", f"/v1/cluster/members/{hung[0]}", 60)[0] == 200

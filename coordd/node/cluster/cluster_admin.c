@@ -95,6 +95,12 @@ static bool is_join_request(const struct cluster_request *call)
     return !call->call && !call->from;
 }
 
+static uint64_t begin_round(struct node *node)
+{
+    node_run_again(node); /* A single voter gets no frame that would begin the next turn. */
+    return raft_read(node->raft);
+}
+
 /* Holds a final response that no log entry confirms, until a quorum has confirmed the leader and its configuration.
  * A deposed leader would otherwise deny a new member. A follower gets here only after a read round of its own.
  * `detail` must be a constant. */
@@ -107,12 +113,30 @@ static void respond_when_confirmed(struct node *node, struct cluster_request cal
     }
     call.term = node->leader.term;
     call.held.waits = true;
-    call.held.round = raft_read(node->raft);
+    call.held.round = begin_round(node);
     call.held.change_index = node->status.change_index;
     call.held.outcome = outcome;
     call.held.detail = detail;
     cluster_request_keep(&node->cluster.admin.first, call);
-    node_run_again(node); /* A single voter gets no frame that would begin the next turn. */
+}
+
+/* Keeps a request that relies on other members, until they have acknowledged a read round that began after its
+ * arrival, or until they show a problem. */
+static void await_probe(struct node *node, struct cluster_request call)
+{
+    if (!call.probe.waits) {
+        call.probe.waits = call.pinned = true;
+        call.probe.round = begin_round(node);
+        call.member_id = call.member.node;
+        call.term = node->leader.term;
+    }
+    cluster_request_keep(&node->cluster.admin.first, call);
+}
+
+/* Before the probe begins, this returns a round that no other member has acknowledged. */
+static uint64_t probe_round(const struct cluster_request *call)
+{
+    return call->probe.waits ? call->probe.round : UINT64_MAX;
 }
 
 /* --- queries --- */
@@ -125,19 +149,28 @@ void cluster_admin_get_view(struct node *node, const struct cluster_request *cal
     cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
 }
 
-/* A permission to stop waits for a read round, and is then decided again. */
-static void can_stop(struct node *node, struct cluster_request call)
+/* Whether the probe has confirmed the leader, its configuration, and a quorum without the request's member. */
+static bool is_stop_confirmed(const struct node *node, const struct cluster_request *call)
 {
-    const struct cluster_can_stop_args *args = call.args;
-    struct cluster_can_stop result;
-    if (!cluster_view_can_stop(node, args->node, &result)) {
+    uint64_t round = probe_round(call);
+    return raft_round_confirmed(node->raft) >= round && cluster_admin_is_settled(node) &&
+           (call->member.membership != RAFT_VOTER ||
+            !quorum_is_in_doubt(node, raft_config_in_force(node->raft), call->member.node, round));
+}
+
+static void can_stop(struct node *node, struct cluster_request call, struct slice name)
+{
+    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), name);
+    if (!member) {
         respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
-    } else if (result.can_stop) {
-        copy_text(call.member.name, sizeof call.member.name, args->node);
-        respond_when_confirmed(node, call, OUTCOME_OK, "");
-    } else {
-        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
+        return;
     }
+    call.member = *member;
+    struct cluster_can_stop result = cluster_view_can_stop(node, member);
+    if (result.can_stop && !is_stop_confirmed(node, &call))
+        await_probe(node, call);
+    else
+        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
 }
 
 /* --- membership changes and leadership transfers --- */
@@ -210,10 +243,9 @@ static void respond_already_done(struct node *node, struct cluster_request call)
 }
 
 /* Raft itself rejects the removal of the last voter, and any change while another is pending. */
-static bool is_relied_on(const struct node *node, const struct raft_member *member)
+static bool needs_quorum_check(const struct node *node, const struct raft_member *member)
 {
-    return member->membership == RAFT_VOTER && quorum_problem(node, member->node) <= PROBLEM_FULL &&
-           node->status.change_index <= node->status.commit &&
+    return member->membership == RAFT_VOTER && node->status.change_index <= node->status.commit &&
            raft_config_quorum(raft_config_in_force(node->raft)) > 1;
 }
 
@@ -227,8 +259,12 @@ static void remove_member(struct node *node, struct cluster_request call, struct
             (next.member_count - slot) * sizeof next.members[0]);
     memset(&next.members[next.member_count], 0, sizeof next.members[0]);
     struct slice reason;
-    if (is_relied_on(node, &call.member) && !quorum_remains(node, &next, call.member.node, &reason))
+    bool checked = needs_quorum_check(node, &call.member);
+    bool relied_on = checked && quorum_problem(node, call.member.node) <= PROBLEM_FULL;
+    if (relied_on && !quorum_remains(node, &next, call.member.node, &reason))
         cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
+    else if (checked && quorum_is_in_doubt(node, &next, call.member.node, probe_round(&call)))
+        await_probe(node, call);
     else
         propose_change(node, call, &next);
 }
@@ -317,14 +353,19 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
         return;
     }
     next.members[slot].membership = call.member.membership = RAFT_VOTER;
-    if (node->status.change_index > node->status.commit || quorum_may_promote(node, call.member.node))
+    if (node->status.change_index > node->status.commit)
+        reject(node, &call, RAFT_CHANGE_PENDING);
+    else if (!quorum_may_promote(node, call.member.node))
+        reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
+    else if (quorum_member_responded(node, call.member.node, probe_round(&call)))
         propose_change(node, call, &next);
     else
-        reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
+        await_probe(node, call);
 }
 
 struct slice cluster_admin_target(const struct cluster_request *call)
 {
+    if (call->probe.waits) return slice_text(call->member.name); /* The arguments may be gone by now. */
     if (call->operation == operation_cluster_transfer)
         return ((const struct cluster_transfer_args *)call->args)->to;
     if (call->operation == operation_cluster_remove || call->operation == operation_cluster_promote)
@@ -404,7 +445,7 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
     if (call.operation == operation_cluster_get)
         cluster_admin_get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
-        can_stop(node, call);
+        can_stop(node, call, ((const struct cluster_can_stop_args *)call.args)->node);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
     else if (!call.member_id && is_name_taken(node, &call))
@@ -485,12 +526,6 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
         return false;
     } else if (call->held.outcome != OUTCOME_OK) {
         cluster_admin_respond(node, call, call->held.outcome, NULL, call->held.detail);
-    } else if (call->operation == operation_cluster_can_stop) {
-        struct cluster_can_stop result;
-        if (cluster_view_can_stop(node, slice_text(call->member.name), &result))
-            cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
-        else
-            cluster_admin_respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
     } else if (call->operation == operation_cluster_transfer) {
         struct cluster_transferred result = {slice_text(call->member.name), call->term};
         cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
@@ -501,9 +536,26 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
     return true;
 }
 
+/* If the request has to wait further, a copy of it is kept. */
+static void decide_again(struct node *node, const struct cluster_request *call)
+{
+    if (node->leader.term != call->term)
+        reject(node, call, RAFT_NOT_LEADER);
+    else if (call->call && call->call->abandoned)
+        cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL, "");
+    else if (call->operation == operation_cluster_can_stop)
+        can_stop(node, *call, cluster_admin_target(call));
+    else
+        change_named(node, *call);
+}
+
 static bool tick_request(struct node *node, struct cluster_request *call)
 {
-    return call->held.waits ? tick_held(node, call) : call->transfer_term && tick_transfer(node, call);
+    if (call->held.waits) return tick_held(node, call);
+    if (call->transfer_term) return tick_transfer(node, call);
+    if (call->index) return false;
+    decide_again(node, call);
+    return true;
 }
 
 void cluster_admin_tick(struct node *node)

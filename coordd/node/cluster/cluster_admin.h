@@ -32,6 +32,10 @@ struct cluster_request {
         enum outcome outcome;
         const char *detail;
     } held;
+    struct {
+        bool waits; /* The request is about `member`, and is decided again in each turn. */
+        uint64_t round;
+    } probe;
 };
 
 struct cluster_admin {

@@ -137,13 +137,11 @@ struct cluster_view cluster_view_build(struct node *node, struct cluster_member 
     return result;
 }
 
-bool cluster_view_can_stop(struct node *node, struct slice name, struct cluster_can_stop *result)
+struct cluster_can_stop cluster_view_can_stop(struct node *node, const struct raft_member *member)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = cluster_view_find_member(config, name);
-    if (!member) return false;
-    *result = (struct cluster_can_stop){name, true, SLICE("the member is not a voter")};
+    struct cluster_can_stop result = {slice_text(member->name), true, SLICE("the member is not a voter")};
     if (member->membership == RAFT_VOTER)
-        result->can_stop = quorum_remains(node, config, member->node, &result->reason);
-    return true;
+        result.can_stop =
+            quorum_remains(node, raft_config_in_force(node->raft), member->node, &result.reason);
+    return result;
 }

@@ -49,11 +49,15 @@ const char *quorum_problem_text(enum member_problem problem)
 
 /* If the leaving member has a problem itself, full voters count. Otherwise the nodes of a cluster whose disks
  * are all full could not be stopped to get larger ones. */
+static enum member_problem tolerated_problem(const struct node *node, uint64_t leaving)
+{
+    return quorum_problem(node, leaving) == PROBLEM_NONE ? PROBLEM_NONE : PROBLEM_FULL;
+}
+
 bool quorum_remains(struct node *node, const struct raft_config *config, uint64_t leaving,
                     struct slice *reason)
 {
-    enum member_problem tolerated =
-        quorum_problem(node, leaving) == PROBLEM_NONE ? PROBLEM_NONE : PROBLEM_FULL;
+    enum member_problem tolerated = tolerated_problem(node, leaving);
     struct slice causes = SLICE("");
     size_t voters = 0, remaining = 0, needed = raft_config_quorum(config);
     for (size_t i = 0; i < config->member_count; i++) {
@@ -71,6 +75,31 @@ bool quorum_remains(struct node *node, const struct raft_config *config, uint64_
     *reason = arena_printf(&node->turn, "%zu of %zu voters would be left, and a quorum needs %zu%.*s",
                            remaining, voters, needed, SLICE_ARGS(causes));
     return remaining >= needed;
+}
+
+bool quorum_member_responded(const struct node *node, uint64_t id, uint64_t round)
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = raft_peers(node->raft, peers);
+    for (size_t i = 0; i < count; i++)
+        if (peers[i].node == id) return peers[i].round >= round;
+    return id == node->identity.node;
+}
+
+bool quorum_is_in_doubt(const struct node *node, const struct raft_config *config, uint64_t leaving,
+                        uint64_t round)
+{
+    enum member_problem tolerated = tolerated_problem(node, leaving);
+    size_t reliable = 0, awaited = 0;
+    for (size_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *member = &config->members[i];
+        if (member->membership != RAFT_VOTER || member->node == leaving) continue;
+        if (quorum_member_responded(node, member->node, round))
+            reliable += quorum_problem_now(node, member->node) <= tolerated;
+        else
+            awaited += quorum_problem(node, member->node) != PROBLEM_SILENT;
+    }
+    return reliable < raft_config_quorum(config) && awaited > 0;
 }
 
 bool quorum_may_promote(const struct node *node, uint64_t id)

@@ -33,6 +33,13 @@ const char *quorum_problem_text(enum member_problem problem);
  * a zero byte follows it. */
 bool quorum_remains(struct node *node, const struct raft_config *config, uint64_t leaving,
                     struct slice *reason);
+/* Whether the member has acknowledged the read round. A member that hangs shows no problem until an election
+ * timeout has passed, but it fails this check at once. */
+bool quorum_member_responded(const struct node *node, uint64_t id, uint64_t round);
+/* Whether a quorum of `config` without `leaving` depends on a voter that has not yet acknowledged the read round
+ * and is not yet silent. */
+bool quorum_is_in_doubt(const struct node *node, const struct raft_config *config, uint64_t leaving,
+                        uint64_t round);
 /* Whether the member can store at least what this node can, so that a quorum may depend on it. */
 bool quorum_may_promote(const struct node *node, uint64_t id);
 
