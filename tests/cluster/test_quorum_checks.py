@@ -6,9 +6,11 @@ import subprocess
 import pytest
 
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
-from tests.cluster.test_history_space import without_small_member, write
+from tests.cluster.test_history_space import founding, mounted, without_small_member, write
+from tests.cluster.test_late_requests import PATIENT, TOKEN, flush, read_stale, succeed
+from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
-from tests.support.node import until
+from tests.support.node import read_answer, until
 
 
 def problems(cluster):
@@ -21,6 +23,10 @@ def assert_n2_is_needed(cluster, problem):
     assert not verdict["can_stop"] and "; n3 " in verdict["reason"]
     assert cluster["n1"].request("DELETE", "/v1/cluster/members/n2")[2]["code"] == "quorum_at_risk"
     until(lambda: cluster.can_stop("n3", "n1"), "n3 may stop")
+
+
+def fill_disk(disk):
+    subprocess.run(["cp", "/dev/zero", "--sparse=never", disk / "filler"], stderr=subprocess.DEVNULL, check=False)
 
 
 def enlarge_disk(cluster, disk):
@@ -41,7 +47,7 @@ def test_a_member_that_cannot_store_its_snapshot(tmp_path):
 def test_a_member_with_a_full_disk(tmp_path):
     with without_small_member(tmp_path, "200m", *STEADY) as cluster:
         cluster.restart("n3")
-        subprocess.run(["cp", "/dev/zero", "--sparse=never", tmp_path / "disk/filler"], stderr=subprocess.DEVNULL, check=False)
+        fill_disk(tmp_path / "disk")
         assert_n2_is_needed(cluster, "has no free storage")
         enlarge_disk(cluster, tmp_path / "disk")
 
@@ -122,3 +128,59 @@ def test_the_removal_of_a_hung_voter_restores_the_quorum(tmp_path, voters, hung)
     with Cluster(tmp_path, voters, *STEADY) as cluster:
         hang(cluster, *hung)
         assert cluster.ask("n1", "DELETE", f"/v1/cluster/members/{hung[0]}", 60)[0] == 200
+
+
+def test_that_removal_does_not_need_free_storage(tmp_path):
+    with mounted(tmp_path / "disk", "200m") as disk:
+        cluster = Cluster(tmp_path, 4, *STEADY)
+        cluster.make("n2", *founding(cluster), data=disk / "data")
+        with cluster:
+            cluster.make_leader("n1")
+            fill_disk(disk)
+            until(lambda: problems(cluster)["n2"] == "has no free storage", "n2 is full")
+            cluster.pause("n3")
+            until(lambda: cluster.member("n3", "n1")["link"] != "up", "n3 is disconnected, but not yet silent", pause_s=0.01)
+            cluster.pause("n4")
+            assert cluster.ask("n1", "DELETE", "/v1/cluster/members/n3", 60)[0] == 200
+
+
+def test_a_transfer_to_a_voter_that_has_just_hung_does_not_begin(tmp_path):
+    """It would pause all writes, and fail with a different message."""
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        hang(cluster, "n3")
+        assert cluster.ask("n1", "POST", "/v1/cluster/transfer?to=n3", 60)[2]["detail"] == "n3 does not respond"
+
+
+def test_a_learner_that_has_just_hung_is_not_promoted(tmp_path):
+    with Cluster(tmp_path, 3, *PATIENT, proxied=True) as cluster:
+        leader, *followers = cluster.roles()
+        for name in followers:
+            cluster.proxy.set(name, leader, hold=True)
+        cluster.join("l1", leader)
+        until(lambda: (cluster.member("l1", leader) or {}).get("lag") == 0, "the learner has its uncommitted addition")
+        cluster.pause("l1")
+        cluster.proxy.heal()
+        flush(cluster[leader])
+        assert cluster.member("l1", leader)["role"] == "learner"
+        cluster.resume("l1")
+        until(lambda: cluster.member("l1", leader)["role"] == "follower", "the learner is promoted")
+
+
+@pytest.mark.parametrize("at", [0, 1], ids=["leader", "follower"])
+def test_a_waiting_removal_ends_when_its_token_is_revoked(tmp_path, at):
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN)) as cluster:
+        leader, follower, hung = cluster.roles()
+        node = cluster[(leader, follower)[at]]
+        succeed(node, "PUT", "/v1/auth/policies/operator", {"rules": [{"path": "/cluster", "may": ["operate"]}]})
+        token = succeed(node, "POST", "/v1/auth/tokens", {"name": "operator", "policies": ["operator"]})["token"]
+        flush(node)
+        cluster.pause(hung)
+        with node.client() as client:
+            client.send("DELETE", f"/v1/cluster/members/{follower}", None, {"Authorization": "Bearer " + token})
+            read_stale(node)
+            for _ in range(2):  # A follower needs two round trips to forward the removal.
+                flush(node)
+            succeed(node, "DELETE", "/v1/auth/tokens/operator")
+            cluster.resume(hung)
+            assert read_answer(client.connection)[0] in (401, 503)
+        assert len(succeed(cluster[leader], "GET", "/v1/cluster")["members"]) == 3

@@ -86,15 +86,16 @@ def test_a_member_is_not_reported_as_a_voter_before_its_promotion_is_committed(t
 
 def test_a_deposed_leader_gives_no_final_response_from_its_old_members(patient):
     """The old leader does not hear that its transfer has succeeded."""
-    cluster, old, new = patient
+    cluster, old, _ = patient
     others = cluster.roles()[1:]
-    flush(cluster[new])
+    for name in others:
+        flush(cluster[name])
     for name in others:
         cluster.proxy.set(name, old, hold=True)
     with ExitStack() as stack:
         transfer, *clients = (stack.enter_context(cluster[old].client()) for _ in range(7))
-        transfer.send("POST", f"/v1/cluster/transfer?to={new}")
-        assert cluster.wait_leader(among=others) == new
+        transfer.send("POST", "/v1/cluster/transfer")
+        new = cluster.wait_leader(among=others)
         succeed(cluster[new], "DELETE", OBSERVER)
         succeed(cluster[new], "POST", "/v1/cluster/members", {**observer("bbbb"), "name": "o2"})
         raw = stack.enter_context(Connection(cluster[old].etcd_port))

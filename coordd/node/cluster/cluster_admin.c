@@ -3,6 +3,7 @@
 #include "coordd/node/cluster/cluster_admin.h"
 
 #include "base/memory.h"
+#include "coord/access/access.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/cluster_view.h"
@@ -124,9 +125,10 @@ static void respond_when_confirmed(struct node *node, struct cluster_request cal
  * arrival, or until they show a problem. */
 static void await_probe(struct node *node, struct cluster_request call)
 {
-    if (!call.probe.waits) {
-        call.probe.waits = call.pinned = true;
+    if (!call.probe.begun) {
+        call.probe.begun = call.pinned = true;
         call.probe.round = begin_round(node);
+        call.probe.access_revision = access_revision(node->rows);
         call.member_id = call.member.node;
         call.term = node->leader.term;
     }
@@ -136,7 +138,7 @@ static void await_probe(struct node *node, struct cluster_request call)
 /* Before the probe begins, this returns a round that no other member has acknowledged. */
 static uint64_t probe_round(const struct cluster_request *call)
 {
-    return call->probe.waits ? call->probe.round : UINT64_MAX;
+    return call->probe.begun ? call->probe.round : UINT64_MAX;
 }
 
 /* --- queries --- */
@@ -158,8 +160,10 @@ static bool is_stop_confirmed(const struct node *node, const struct cluster_requ
             !quorum_is_in_doubt(node, raft_config_in_force(node->raft), call->member.node, round));
 }
 
-static void can_stop(struct node *node, struct cluster_request call, struct slice name)
+static void can_stop(struct node *node, struct cluster_request call)
 {
+    const struct cluster_can_stop_args *args = call.args;
+    struct slice name = call.probe.begun ? slice_text(call.member.name) : args->node;
     const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), name);
     if (!member) {
         respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
@@ -261,10 +265,14 @@ static void remove_member(struct node *node, struct cluster_request call, struct
     struct slice reason;
     bool checked = needs_quorum_check(node, &call.member);
     bool relied_on = checked && quorum_problem(node, call.member.node) <= PROBLEM_FULL;
-    if (relied_on && !quorum_remains(node, &next, call.member.node, &reason))
-        cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
-    else if (checked && quorum_is_in_doubt(node, &next, call.member.node, probe_round(&call)))
+    bool at_risk = relied_on && !quorum_remains(node, &next, call.member.node, &reason);
+    /* If no quorum responds, the member itself may have hung, and its removal may restore the quorum. */
+    bool unconfirmed = call.probe.begun && raft_round_confirmed(node->raft) < call.probe.round;
+    if (at_risk ? unconfirmed
+                : checked && quorum_is_in_doubt(node, &next, call.member.node, probe_round(&call)))
         await_probe(node, call);
+    else if (at_risk)
+        cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
     else
         propose_change(node, call, &next);
 }
@@ -365,7 +373,7 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
 
 struct slice cluster_admin_target(const struct cluster_request *call)
 {
-    if (call->probe.waits) return slice_text(call->member.name); /* The arguments may be gone by now. */
+    if (call->probe.begun) return slice_text(call->member.name);
     if (call->operation == operation_cluster_transfer)
         return ((const struct cluster_transfer_args *)call->args)->to;
     if (call->operation == operation_cluster_remove || call->operation == operation_cluster_promote)
@@ -429,6 +437,11 @@ static void transfer(struct node *node, struct cluster_request call)
         reject_for_problem(node, &call, OUTCOME_TRANSFER_FAILED, to);
         return;
     }
+    if (to && !quorum_member_responded(node, to->node, probe_round(&call))) {
+        call.member = *to;
+        await_probe(node, call);
+        return;
+    }
     enum raft_refusal why = raft_transfer(node->raft, to ? to->node : 0);
     if (why != RAFT_ACCEPTED) {
         cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
@@ -445,7 +458,7 @@ void cluster_admin_perform(struct node *node, struct cluster_request call)
     if (call.operation == operation_cluster_get)
         cluster_admin_get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
-        can_stop(node, call, ((const struct cluster_can_stop_args *)call.args)->node);
+        can_stop(node, call);
     else if (call.operation == operation_cluster_add)
         add_member(node, call);
     else if (!call.member_id && is_name_taken(node, &call))
@@ -543,10 +556,13 @@ static void decide_again(struct node *node, const struct cluster_request *call)
         reject(node, call, RAFT_NOT_LEADER);
     else if (call->call && call->call->abandoned)
         cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL, "");
-    else if (call->operation == operation_cluster_can_stop)
-        can_stop(node, *call, cluster_admin_target(call));
+    else if (call->probe.access_revision != access_revision(node->rows) &&
+             call->operation != operation_cluster_can_stop)
+        /* The caller of a forwarded request is not known here, so only a retry can check it again. */
+        cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL,
+                              "permissions changed while the request waited; send it again");
     else
-        change_named(node, *call);
+        cluster_admin_perform(node, *call);
 }
 
 static bool tick_request(struct node *node, struct cluster_request *call)

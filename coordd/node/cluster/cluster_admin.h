@@ -33,8 +33,8 @@ struct cluster_request {
         const char *detail;
     } held;
     struct {
-        bool waits; /* The request is about `member`, and is decided again in each turn. */
-        uint64_t round;
+        bool begun; /* From now on, `member` takes the place of the arguments. */
+        uint64_t round, access_revision;
     } probe;
 };
 

@@ -188,7 +188,11 @@ static const char *new_address(const struct node *node, const struct raft_member
 static void update_members(struct node *node)
 {
     struct raft_config next = *raft_config_in_force(node->raft);
-    bool some_ready = raft_learner_ready(node->raft);
+    uint64_t *round = &node->cluster.members.promotion_round;
+    if (!raft_learner_ready(node->raft))
+        *round = 0;
+    else if (!*round)
+        *round = raft_read(node->raft);
     for (size_t i = 0; i < next.member_count; i++) {
         struct raft_member *member = &next.members[i];
         const char *address = new_address(node, member);
@@ -199,7 +203,8 @@ static void update_members(struct node *node)
                            member);
             return;
         }
-        if (some_ready && member->membership == RAFT_LEARNER && quorum_may_promote(node, member->node)) {
+        if (*round && member->membership == RAFT_LEARNER && quorum_may_promote(node, member->node) &&
+            quorum_member_responded(node, member->node, *round)) {
             member->membership = RAFT_VOTER;
             propose_change(node, &next, "a learner has caught up: promoting it to voter", member);
             return;
@@ -237,6 +242,8 @@ void members_tick(struct node *node)
     if (node->leader.term && node->status.change_index <= node->status.commit &&
         !raft_transferring(node->raft))
         update_members(node);
+    else
+        node->cluster.members.promotion_round = 0;
 }
 
 /* --- join requests --- */

@@ -33,8 +33,8 @@ const char *quorum_problem_text(enum member_problem problem);
  * a zero byte follows it. */
 bool quorum_remains(struct node *node, const struct raft_config *config, uint64_t leaving,
                     struct slice *reason);
-/* Whether the member has acknowledged the read round. A member that hangs shows no problem until an election
- * timeout has passed, but it fails this check at once. */
+/* Whether the member has acknowledged the read round. A member that hangs can show no problem for an election
+ * timeout, but it fails this check at once. */
 bool quorum_member_responded(const struct node *node, uint64_t id, uint64_t round);
 /* Whether a quorum of `config` without `leaving` depends on a voter that has not yet acknowledged the read round
  * and is not yet silent. */
