@@ -2,7 +2,6 @@
  * entry has been applied. */
 #include "coordd/node/cluster/cluster_admin.h"
 
-#include "base/memory.h"
 #include "coord/access/access.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/log.h"
@@ -14,8 +13,6 @@
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/peers/peers.h"
-
-#include <stdlib.h>
 
 static void copy_text(char *text, size_t capacity, struct slice from)
 {
@@ -48,35 +45,6 @@ void cluster_admin_respond(struct node *node, const struct cluster_request *call
     } else if (outcome >= OUTCOME_BAD_REQUEST) {
         LOG(WARN, "rejected a join request", {"why", outcome_facts(outcome)->code}, {"detail", detail});
     }
-}
-
-void cluster_request_keep(struct cluster_request **list, struct cluster_request call)
-{
-    call.next = *list;
-    *list = memory_new(sizeof call);
-    **list = call;
-}
-
-void cluster_request_drop(struct cluster_request **at)
-{
-    struct cluster_request *call = *at;
-    *at = call->next;
-    free(call);
-}
-
-void cluster_request_sweep(struct node *node, struct cluster_request **list,
-                           bool (*finish)(struct node *node, struct cluster_request *call))
-{
-    struct cluster_request *older = *list, **at = &older;
-    *list = NULL;
-    while (*at) {
-        if (finish(node, *at))
-            cluster_request_drop(at);
-        else
-            at = &(*at)->next;
-    }
-    *at = *list;
-    *list = older;
 }
 
 struct cluster_changed cluster_admin_change_result(struct node *node, const struct cluster_request *call,
