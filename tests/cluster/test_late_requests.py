@@ -211,6 +211,20 @@ def test_a_removal_survives_a_broken_link_before_it_is_sent(patient):
         assert read_answer(client.connection)[0] == 200
 
 
+@pytest.mark.parametrize("path", ["/v1/cluster", "/v1/cluster/can-stop?node=n1"])
+def test_a_query_survives_a_broken_link(tmp_path, path):
+    with Cluster(tmp_path, 3, *STEADY, proxied=True) as cluster:
+        leader, follower, _ = cluster.roles()
+        flush(cluster[follower])
+        cluster.proxy.set(follower, leader, hold=True)
+        with cluster[follower].client() as client:
+            client.send("GET", path)
+            read_stale(cluster[follower])
+            cluster.proxy.kill(follower, leader)
+            cluster.proxy.heal()
+            assert read_answer(client.connection)[0] == 200
+
+
 def test_a_repeated_removal_spares_a_new_member_of_the_same_name(patient):
     cluster, leader, follower = patient
     succeed(cluster[follower], "DELETE", OBSERVER)

@@ -64,7 +64,9 @@ static void forward(struct node *node, struct cluster_request *call, uint64_t me
         call->operation == operation_cluster_remove ? node_member(node, member) : NULL;
     if (removed) call->member = *removed;
     call->removes = removed != NULL;
-    call->number = call->call ? ++node->cluster.forward.last_number : 0;
+    if (call->call && call->forwarded_to != node->status.leader)
+        call->number = ++node->cluster.forward.last_number;
+    call->asked_ms = node->now_ms;
     call->forwarded_to = node->status.leader;
     struct wire_call wire = {call->number, call->operation->code, args, member, term};
     bool conditional = (member || term) && leader_checks_conditions(node);
@@ -126,7 +128,10 @@ static bool forward_by_own_state(struct node *node, struct cluster_request *call
 static bool advance(struct node *node, struct cluster_request *call)
 {
     if (is_query(call)) {
-        if (call->forwarded_to != node->status.leader) forward(node, call, 0, 0);
+        /* A link can drop the query or the response. A permission to stop can take an election timeout. */
+        if (call->forwarded_to != node->status.leader ||
+            node->now_ms >= call->asked_ms + node->settings.election_ms)
+            forward(node, call, 0, 0);
     } else if (call->call->work.admitted) {
         return forward_by_own_state(node, call);
     } else {
