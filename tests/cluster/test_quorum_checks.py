@@ -7,10 +7,12 @@ import pytest
 
 from tests.cluster.test_full_disk import pytestmark  # noqa: F401
 from tests.cluster.test_history_space import founding, mounted, without_small_member, write
-from tests.cluster.test_late_requests import PATIENT, TOKEN, flush, read_stale, succeed
+from tests.cluster.test_late_requests import ADMIN, PATIENT, TOKEN, flush, read_stale, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import read_answer, until
+
+OPERATOR = {"rules": [{"path": "/cluster", "may": ["operate"]}]}
 
 
 def problems(cluster):
@@ -166,12 +168,12 @@ def test_a_learner_that_has_just_hung_is_not_promoted(tmp_path):
         until(lambda: cluster.member("l1", leader)["role"] == "follower", "the learner is promoted")
 
 
-@pytest.mark.parametrize("at", [0, 1], ids=["leader", "follower"])
-def test_a_waiting_removal_ends_when_its_token_is_revoked(tmp_path, at):
+@pytest.mark.parametrize(("at", "statuses"), [(0, [401]), (1, [401, 503])], ids=["leader", "follower"])
+def test_a_waiting_removal_ends_when_its_token_is_revoked(tmp_path, at, statuses):
     with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN)) as cluster:
         leader, follower, hung = cluster.roles()
         node = cluster[(leader, follower)[at]]
-        succeed(node, "PUT", "/v1/auth/policies/operator", {"rules": [{"path": "/cluster", "may": ["operate"]}]})
+        succeed(node, "PUT", "/v1/auth/policies/operator", OPERATOR)
         token = succeed(node, "POST", "/v1/auth/tokens", {"name": "operator", "policies": ["operator"]})["token"]
         flush(node)
         cluster.pause(hung)
@@ -182,5 +184,30 @@ def test_a_waiting_removal_ends_when_its_token_is_revoked(tmp_path, at):
                 flush(node)
             succeed(node, "DELETE", "/v1/auth/tokens/operator")
             cluster.resume(hung)
-            assert read_answer(client.connection)[0] in (401, 503)
+            assert read_answer(client.connection)[0] in statuses
         assert len(succeed(cluster[leader], "GET", "/v1/cluster")["members"]) == 3
+
+
+def test_a_waiting_transfer_survives_the_revocation_of_another_token(tmp_path):
+    with Cluster(tmp_path, 3, *PATIENT, *admin_token_flags(tmp_path, TOKEN)) as cluster:
+        leader, _, hung = cluster.roles()
+        succeed(cluster[leader], "PUT", "/v1/auth/policies/operator", OPERATOR)
+        succeed(cluster[leader], "POST", "/v1/auth/tokens", {"name": "other", "policies": ["operator"]})
+        flush(cluster[hung])
+        cluster.pause(hung)
+        with cluster[leader].client() as client:
+            client.send("POST", f"/v1/cluster/transfer?to={hung}", None, ADMIN)
+            read_stale(cluster[leader])
+            succeed(cluster[leader], "DELETE", "/v1/auth/tokens/other")
+            cluster.resume(hung)
+            assert read_answer(client.connection)[0] == 200
+
+
+def test_a_transfer_over_a_slow_link_ends_before_the_follower_gives_up(tmp_path):
+    """Otherwise it would begin after its client got a 504."""
+    with Cluster(tmp_path, 3, "--heartbeat-ms", "50", "--election-timeout-ms", "1000", proxied=True) as cluster:
+        cluster.make_leader("n1")
+        cluster.proxy.set("n1", "n3", rate=100_000)
+        until(lambda: succeed(cluster["n1"], "PUT", "/v1/kv/key", "x" * 8000) and cluster.member("n3", "n1")["lag"] >= 150,
+              "the link has a backlog", pause_s=0)
+        assert cluster.ask("n2", "POST", "/v1/cluster/transfer?to=n3", 60)[0] == 503

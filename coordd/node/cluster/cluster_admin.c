@@ -10,6 +10,7 @@
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/authorize.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/peers/peers.h"
@@ -97,6 +98,7 @@ static void await_probe(struct node *node, struct cluster_request call)
         call.probe.begun = call.pinned = true;
         call.probe.round = begin_round(node);
         call.probe.access_revision = access_revision(node->rows);
+        call.probe.until_ms = node->now_ms + node_hold_ms(node);
         call.member_id = call.member.node;
         call.term = node->leader.term;
     }
@@ -517,19 +519,32 @@ static bool tick_held(struct node *node, const struct cluster_request *call)
     return true;
 }
 
-/* If the request has to wait further, a copy of it is kept. */
+/* Returns true if it has responded, because the caller may have lost the permission during the probe. */
+static bool reject_if_denied(struct node *node, const struct cluster_request *call)
+{
+    if (call->probe.access_revision == access_revision(node->rows)) return false;
+    if (call->call) return authorize_reject(node, call->call);
+    if (call->operation == operation_cluster_can_stop) return false;
+    /* The caller of a forwarded change is not known here. */
+    cluster_admin_respond(
+        node, call, OUTCOME_NO_LEADER, NULL,
+        "permissions changed while the request waited; send it again, preferably to the leader");
+    return true;
+}
+
+/* A member on a slow link can take any time to acknowledge the probe without becoming silent. The request ends before
+ * a node that has forwarded it gives up. If it has to wait further, a copy of it is kept. */
 static void decide_again(struct node *node, const struct cluster_request *call)
 {
+    enum outcome overdue = call->operation == operation_cluster_transfer  ? OUTCOME_TRANSFER_FAILED
+                           : call->operation == operation_cluster_promote ? OUTCOME_LEARNER_BEHIND
+                                                                          : OUTCOME_NO_QUORUM;
     if (node->leader.term != call->term)
         reject(node, call, RAFT_NOT_LEADER);
-    else if (call->call && call->call->abandoned)
-        cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL, "");
-    else if (call->probe.access_revision != access_revision(node->rows) &&
-             call->operation != operation_cluster_can_stop)
-        /* The caller of a forwarded request is not known here, so only a retry can check it again. */
-        cluster_admin_respond(node, call, OUTCOME_NO_LEADER, NULL,
-                              "permissions changed while the request waited; send it again");
-    else
+    else if (node->now_ms >= call->probe.until_ms || (call->call && call->call->abandoned))
+        cluster_admin_respond(node, call, overdue, NULL,
+                              "a member that the request relies on did not respond in time");
+    else if (!reject_if_denied(node, call))
         cluster_admin_perform(node, *call);
 }
 

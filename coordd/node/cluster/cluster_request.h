@@ -18,7 +18,7 @@ struct cluster_request {
     uint64_t member_id;
     uint64_t number; /* The number under which this node forwards the request, or 0. */
     uint64_t forwarded_to;
-    uint64_t asked_term, asked_ms; /* When the leader was last asked for its view before a change, or 0. */
+    uint64_t asked_term, asked_ms; /* When a query, or the question before a change, was last sent, or 0. */
     uint64_t index, term;          /* The request's log entry, or 0. */
     struct raft_member member;     /* The affected member, as it will be after the change. */
     bool removes;
@@ -32,7 +32,7 @@ struct cluster_request {
     } held;
     struct {
         bool begun; /* From now on, `member` takes the place of the arguments. */
-        uint64_t round, access_revision;
+        uint64_t round, access_revision, until_ms;
     } probe;
 };
 

@@ -126,6 +126,14 @@ const struct answer *authorize_denial(struct node *node, const struct call *call
     return !call->work.caller || is_admitted(node, call, &apply) ? NULL : apply.answers.first;
 }
 
+bool authorize_reject(struct node *node, struct call *call)
+{
+    const struct answer *denial = authorize_denial(node, call);
+    if (denial) pending_reply(node->pending, call, denial, node->apply.index);
+    arena_reset(&node->arena);
+    return denial != NULL;
+}
+
 bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;

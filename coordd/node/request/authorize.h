@@ -30,6 +30,8 @@ bool authorize_holds(struct node *node, struct call *call);
 bool authorize_is_ready(const struct node *node);
 /* Returns the error response if the local state forbids the call, or NULL. The caller resets node->arena. */
 const struct answer *authorize_denial(struct node *node, const struct call *call);
+/* Responds with that error if there is one, and then returns true. */
+bool authorize_reject(struct node *node, struct call *call);
 /* Whether the call must be checked again after a read round, because the local state forbids it or because it
  * is too dangerous to allow on a stale state. A forbidden call then costs no log entry, and a permission that
  * was just granted is seen. */

@@ -336,10 +336,7 @@ static bool refuse_revision(struct node *node, const struct read_request *reques
 
 static void recheck_permission(struct node *node, struct call *call)
 {
-    const struct answer *denial = authorize_denial(node, call);
-    if (denial) pending_reply(node->pending, call, denial, node->apply.index);
-    arena_reset(&node->arena);
-    if (denial) return;
+    if (authorize_reject(node, call)) return;
     call->work.needs_fresh_check = false;
     call->work.admitted = true;
     node_run_again(node);
