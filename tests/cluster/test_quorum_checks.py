@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.cluster.test_full_disk import pytestmark  # noqa: F401
+from tests.cluster.test_full_disk import pytestmark as fills_a_disk
 from tests.cluster.test_history_space import founding, mounted, without_small_member, write
 from tests.cluster.test_late_requests import ADMIN, PATIENT, TOKEN, flush, read_stale, succeed
 from tests.support.admin import admin_token_flags
@@ -36,6 +36,7 @@ def enlarge_disk(cluster, disk):
     until(lambda: cluster.can_stop("n2"), "n2 may stop")
 
 
+@fills_a_disk
 def test_a_member_that_cannot_store_its_snapshot(tmp_path):
     with without_small_member(tmp_path, "96m", *STEADY) as cluster:
         write(cluster, range(200))
@@ -46,6 +47,7 @@ def test_a_member_that_cannot_store_its_snapshot(tmp_path):
         enlarge_disk(cluster, tmp_path / "disk")
 
 
+@fills_a_disk
 def test_a_member_with_a_full_disk(tmp_path):
     with without_small_member(tmp_path, "200m", *STEADY) as cluster:
         cluster.restart("n3")
@@ -104,6 +106,7 @@ def test_a_voter_that_has_just_hung_prevents_a_removal(tmp_path, at):
         assert cluster.ask(at, "PUT", "/v1/kv/key", 60, body="value")[0] < 300
 
 
+@fills_a_disk
 def test_a_voter_that_has_just_hung_prevents_the_removal_of_one_that_is_behind(tmp_path):
     with without_small_member(tmp_path, "96m", *STEADY) as cluster:
         write(cluster, range(200))
@@ -132,7 +135,8 @@ def test_the_removal_of_a_hung_voter_restores_the_quorum(tmp_path, voters, hung)
         assert cluster.ask("n1", "DELETE", f"/v1/cluster/members/{hung[0]}", 60)[0] == 200
 
 
-def test_that_removal_does_not_need_free_storage(tmp_path):
+@fills_a_disk
+def test_the_removal_that_restores_the_quorum_needs_no_free_storage(tmp_path):
     with mounted(tmp_path / "disk", "200m") as disk:
         cluster = Cluster(tmp_path, 4, *STEADY)
         cluster.make("n2", *founding(cluster), data=disk / "data")
