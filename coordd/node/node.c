@@ -168,7 +168,7 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
  * leader then transfers its leadership. The time limit of this sequence must stay below the watchdog's. */
 static bool still_has_work(struct node *node)
 {
-    bool others = raft_config_in_force(node->raft)->member_count > 1;
+    bool others = !node_is_alone(node);
     bool in_flight = node->request.proposals.count > 0 || pending_waiting(node->pending) > 0;
     if (node->disk.saving.blocked) return true;
     uint64_t limit_ms = lesser(node_hold_ms(node) / 2, CALL_TIMEOUT_MS);

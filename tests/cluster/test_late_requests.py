@@ -249,6 +249,48 @@ def test_a_lagging_follower_removes_the_member_that_has_the_name_now(patient):
     assert status == 504 or (status == 200 and int(result["id"], 16) == 0xBBBB), result
 
 
+def test_a_removed_node_with_a_write_in_flight_stops_cleanly(tmp_path):
+    """Its configuration has a single member, but the node cannot commit the write itself."""
+    with Cluster(tmp_path, 2, *STEADY, proxied=True) as cluster:
+        leader, follower = cluster.roles()
+        flush(cluster[follower])
+        cluster.proxy.set(follower, leader, hold=True)
+        with cluster[follower].client() as client:
+            client.send("PUT", "/v1/kv/key", "value")
+            read_stale(cluster[follower])
+            succeed(cluster[leader], "DELETE", f"/v1/cluster/members/{follower}")
+            until(lambda: "was removed" in cluster[follower].log_text(), "the follower has learned of its removal")
+            assert cluster[follower].stop() == 0
+
+
+def test_a_leader_that_removes_itself_does_not_call_its_state_current(tmp_path):
+    """Its configuration has a single member, which may be leading already."""
+    with Cluster(tmp_path, 2, *PATIENT, proxied=True) as cluster:
+        leader, follower = cluster.roles()
+        flush(cluster[follower])
+        cluster.proxy.both(leader, follower, hold=True)
+
+        def is_proposed_after_a_round_trip():
+            for sender, receiver in (leader, follower), (follower, leader):
+                cluster.proxy.set(sender, receiver, hold=False)
+                for _ in range(3):
+                    cluster.proxy.stats()
+                    read_stale(cluster[receiver])
+                cluster.proxy.set(sender, receiver, hold=True)
+            return not cluster.member(leader, leader)
+
+        def age_ms():
+            return int(cluster[leader].request("GET", "/v1/kv/after?consistency=stale")[1]["Coord-Age-Ms"])
+
+        with cluster[leader].client() as client:
+            client.send("DELETE", f"/v1/cluster/members/{leader}")
+            until(is_proposed_after_a_round_trip, "the leader has proposed its removal")
+            until(lambda: age_ms() > 0, "the state ages")
+            assert "stepped down" not in cluster[leader].log_text()
+            cluster.proxy.heal()
+            assert read_answer(client.connection)[0] == 200
+
+
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_write_is_not_proposed_after_its_timeout(tmp_path, role):
     """The leader's entry is lost, and the follower has not sent the write. With this election timeout it keeps it for 6 s."""

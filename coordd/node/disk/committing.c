@@ -48,7 +48,7 @@ static size_t early_pages(const struct node *node)
 static void trim_log(struct node *node)
 {
     struct raftlog *log = node->contents.log;
-    bool keep_history = raft_config_in_force(node->raft)->member_count > 1 && !space_is_short(node);
+    bool keep_history = !node_is_alone(node) && !space_is_short(node);
     size_t kept = keep_history ? (size_t)(node->settings.log_keep_bytes / RAFTLOG_SEGMENT_BYTES) : 0;
     uint64_t index = raftlog_before_last(log, kept + 1);
     uint64_t synced = state_synced(node->contents.state).applied;

@@ -106,7 +106,7 @@ static void record_election(struct node *node)
                          : !leader || leader == node->identity.node ? "no_leader"
                          : silent_ms < node->settings.election_ms   ? "handed_over"
                                                                     : "leader_silent";
-    if (raft_config_in_force(node->raft)->member_count == 1) return;
+    if (node_is_alone(node)) return;
     if (strcmp(reason, "handed_over") == 0) succession_received(node);
     LOG(INFO, "starting an election", {"why", reason}, {"leader", node_member_name(node, leader)},
         {"silent_for_ms", log_number(silent_ms)}, {"term", log_number(node->status.term)});

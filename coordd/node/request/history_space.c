@@ -118,7 +118,7 @@ bool history_space_to_store(const struct node *node, uint64_t max_bytes, struct 
             return true;
     }
     uint64_t own = node->request.history_space.free_bytes;
-    if (config->member_count == 1 || !own) return false;
+    if (node_is_alone(node) || !own) return false;
     uint64_t stored = history_stored_space(node->rows, node->identity.node);
     *args = (struct history_space_args){node->identity.node, own};
     if (!stored) return history_that_fits(node, own) / 2 < max_bytes;

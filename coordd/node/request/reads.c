@@ -135,7 +135,7 @@ static void serve_remote(struct node *node, const struct queued_read *read)
 /* Returns an upper bound on how stale the local state is. */
 static uint64_t age_ms(const struct node *node)
 {
-    if (node->leader.term && raft_config_in_force(node->raft)->member_count == 1) return 0;
+    if (node->leader.term && node_is_alone(node)) return 0;
     return node->now_ms > node->apply.current_ms ? node->now_ms - node->apply.current_ms : 0;
 }
 

@@ -230,7 +230,7 @@ static void begin_shutdown(struct node *node)
 {
     LOG(INFO, "stopping: waiting requests fail with 503",
         {"waiting", log_number(pending_waiting(node->pending))});
-    if (node->leader.term && raft_config_in_force(node->raft)->member_count > 1)
+    if (node->leader.term && !node_is_alone(node))
         journal_writer_add(node, JOURNAL_LEADER, "stopping",
                            SLICE("is shutting down and transfers its leadership"));
     node_begin_stopping(node);
