@@ -14,7 +14,7 @@ static struct {
     struct sim_file files[FILES_MAX];
     struct sim_image images[STATES_MAX];
     struct incarnations runs;
-    uint64_t made_ms;
+    uint64_t id, made_ms;
     size_t voters;
 } copy;
 
@@ -32,6 +32,7 @@ void past_copy(struct sim_node *sim)
         return;
     store_copy(sim->images, copy.images);
     copy.of = sim;
+    copy.id = sim->id;
     copy.runs = sim->node->cluster.incarnation.incarnations;
     copy.made_ms = world.now_ms;
     copy.voters = voters_of(sim);
@@ -52,6 +53,7 @@ struct sim_node *past_candidate(void)
     const struct raft_config *config = sim_config();
     size_t voters = 0, know = 0, present = 0;
     if (!copy.of || !config || world.now_ms < copy.made_ms + LEAST_AGE_MS) return NULL;
+    if (copy.id != copy.of->id) return NULL; /* The machine runs a different node by now. */
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].membership != RAFT_VOTER) continue;
         voters++;
