@@ -207,11 +207,17 @@ def test_a_waiting_transfer_survives_the_revocation_of_another_token(tmp_path):
             assert read_answer(client.connection)[0] == 200
 
 
-def test_a_transfer_over_a_slow_link_ends_before_the_follower_gives_up(tmp_path):
+@pytest.mark.parametrize("delayed", [False, True])
+def test_a_transfer_over_a_slow_link_ends_before_the_follower_gives_up(tmp_path, delayed):
     """Otherwise it would begin after its client got a 504."""
-    with Cluster(tmp_path, 3, "--heartbeat-ms", "50", "--election-timeout-ms", "1000", proxied=True) as cluster:
+    with Cluster(tmp_path, 3, "--heartbeat-ms", "50", "--election-timeout-ms", "700", proxied=True) as cluster:
         cluster.make_leader("n1")
         cluster.proxy.set("n1", "n3", rate=100_000)
         until(lambda: succeed(cluster["n1"], "PUT", "/v1/kv/key", "x" * 8000) and cluster.member("n3", "n1")["lag"] >= 150,
               "the link has a backlog", pause_s=0)
-        assert cluster.ask("n2", "POST", "/v1/cluster/transfer?to=n3", 60)[0] == 503
+        cluster.proxy.set("n2", "n1", hold=delayed)
+        with cluster["n2"].client() as client:
+            client.send("POST", "/v1/cluster/transfer?to=n3")
+            assert cluster.ask("n1", "POST", "/v1/cluster/transfer?to=n3", 60)[0] == 503
+            cluster.proxy.set("n2", "n1", hold=False)
+            assert read_answer(client.connection)[0] == 503

@@ -532,8 +532,8 @@ static bool reject_if_denied(struct node *node, const struct cluster_request *ca
     return true;
 }
 
-/* A member on a slow link can take any time to acknowledge the probe without becoming silent. The request ends before
- * a node that has forwarded it gives up. If it has to wait further, a copy of it is kept. */
+/* A member on a slow link can take any time to acknowledge the probe without becoming silent, so the wait is
+ * limited to half of what a forwarding node allows. If the request has to wait further, a copy of it is kept. */
 static void decide_again(struct node *node, const struct cluster_request *call)
 {
     enum outcome overdue = call->operation == operation_cluster_transfer  ? OUTCOME_TRANSFER_FAILED

@@ -66,6 +66,7 @@ static void forward(struct node *node, struct cluster_request *call, uint64_t me
     call->removes = removed != NULL;
     if (call->call && call->forwarded_to != node->status.leader)
         call->number = ++node->cluster.forward.last_number;
+    if (!is_query(call)) call->since_ms = node->now_ms; /* The leader may hold a change for its probe. */
     call->asked_ms = node->now_ms;
     call->forwarded_to = node->status.leader;
     struct wire_call wire = {call->number, call->operation->code, args, member, term};
