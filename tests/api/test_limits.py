@@ -260,6 +260,7 @@ def test_a_request_that_is_being_sent_when_the_node_stops_is_answered(fake):
         assert (reply.status, json.loads(reply.body)["code"]) == (503, "shutting_down")
         assert half.closed()
         edge.line("done")
+        assert edge.process.wait(120) == 0
 
 
 @pytest.mark.skipif("thread" in os.environ.get("TEST_SANITIZE", ""), reason="large answers take longer there than clients may")
