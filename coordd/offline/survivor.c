@@ -5,6 +5,7 @@
 
 #include "base/failure.h"
 #include "coord/coord.h"
+#include "coord/history/unconfirmed.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/clock.h"
@@ -77,13 +78,17 @@ static bool apply_entry(struct survivor *survivor, const struct raft_entry *entr
 static bool apply_log(struct survivor *survivor)
 {
     struct state *state = survivor->next.state;
+    uint64_t applied = state_mark(state).applied, committed = survivor->contents->found.hard.commit;
     struct raft_entry entry;
     bool good = true;
-    for (uint64_t index = state_mark(state).applied + 1; good; index++) {
+    for (uint64_t index = applied + 1; good; index++) {
         if (raftlog_read(survivor->contents->log, index, &survivor->arena, &entry)) break;
         good = apply_entry(survivor, &entry) && commit_if_due(survivor);
         arena_reset(&survivor->arena);
     }
+    if (good)
+        unconfirmed_add(state_rows(state), committed > applied ? committed : applied,
+                        state_mark(state).applied);
     return good;
 }
 

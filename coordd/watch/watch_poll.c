@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/access/access_later.h"
+#include "coord/history/unconfirmed.h"
 #include "coordd/watch/watch_internal.h"
 
 enum {
@@ -11,6 +12,11 @@ enum {
     EVENTS_LOOKED_AT = 100000,
     LOOKS_MAX = 100 /* pages passed over for one call */
 };
+
+static bool is_over(const struct watches *watches, const struct call *call)
+{
+    return call->work.wait_expired || watches->view.now_ms >= call_wait_end_ms(call);
+}
 
 /* --- has it changed? --- */
 
@@ -43,6 +49,11 @@ static bool is_seen(struct watches *watches, struct call *call, uint64_t revisio
 {
     bool told = call->work.since >= history_floor_for(watches->view.rows, call->work.since);
     if (revision != call->work.since && (!told || revision > call->work.since)) return false;
+    /* The client may have seen a different write at the revision that it sent. It will send that revision again, so
+     * a response before the end of the wait would make it poll without a pause. */
+    if (revision == call->request.since && is_over(watches, call) &&
+        unconfirmed_contains(watches->view.rows, revision))
+        return false;
     /* The history may be trimmed while the call waits. With a stale read this node may not have come so far.
      */
     if (call->work.since <= watches->view.applied) call->work.since = revision;
@@ -104,11 +115,6 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
     if (request->revision > watches->view.applied)
         heap_set(&watches->revisions, &waiter->revision, request->revision);
     return waiter;
-}
-
-static bool is_over(const struct watches *watches, const struct call *call)
-{
-    return call->work.wait_expired || watches->view.now_ms >= call_wait_end_ms(call);
 }
 
 /* --- lists --- */

@@ -8,8 +8,8 @@ import pytest
 
 from tests.released.life import LOOKS, WAITS, Life
 from tests.released.test_released import changed
-from tests.support.cluster import Cluster
-from tests.support.node import BROKEN, binary, until
+from tests.support.cluster import STEADY, Cluster
+from tests.support.node import BROKEN, binary, read_answer, until
 
 
 def coordd(*arguments):
@@ -168,6 +168,28 @@ def polls(node, path, since):
                node.request("GET", path, headers={"If-None-Match": f'"{since}"'})]
     assert [answer[0] for answer in answers] == [200] * 3, answers
     return answers[0]
+
+
+def test_a_poll_does_not_trust_the_revision_of_an_unconfirmed_write(tmp_path):
+    with Cluster(tmp_path, 2, *STEADY) as cluster:
+        cluster.make_leader("n1")
+        node = cluster["n1"]
+        confirmed = put(node, "confirmed", "1")
+        cluster.pause("n2")
+        with node.client() as client:
+            client.send("PUT", "/v1/kv/k", "unconfirmed")
+            assert read_answer(client.connection)[0] == 504
+        cluster.stop("n1")
+        cluster.kill9("n2")
+        coordd("recover", "--data-dir", node.data)
+        cluster.restart("n1")
+        revision = node.request("GET", "/v1/kv/k")[1]["ETag"].strip('"')
+        assert node.request("GET", "/v1/kv/k", headers={"If-None-Match": f'"{revision}"'})[0] == 200
+        later = put(node, "later", "1")
+        for wait in ("0s", "100ms"):
+            assert node.request("GET", f"/v1/kv/k?since={revision}&wait={wait}")[::2] == (200, "unconfirmed")
+            assert node.request("GET", f"/v1/kv/k?since={later}&wait={wait}")[0] == 304
+            assert node.request("GET", f"/v1/kv/confirmed?since={confirmed}&wait={wait}")[0] == 304
 
 
 def test_who_follows_an_object_is_told_what_a_restore_took_back(cluster, tmp_path):

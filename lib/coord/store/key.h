@@ -81,6 +81,7 @@ enum key_kind {
     KEY_LEASE_HOLDS = '0',     /* lease -> number of its attachments, only if it has had many */
     KEY_LOST = '1',            /* first index of a new cluster -> last index of the old state */
     KEY_IMPORTED = '{',        /* first index of a new cluster -> fingerprint of its etcd snapshot */
+    KEY_UNCONFIRMED = '}',     /* last revision of a range -> its first (history/unconfirmed.h) */
     KEY_WALL_TIME = '2',       /* (none) -> wall-clock time minus entry time (wall_time.h) */
     KEY_WALL_TIMER = '3',      /* like KEY_TIMER, but by wall-clock time */
     KEY_TZDATA = '4',          /* (none) -> the newest tzdata version that schedules use */

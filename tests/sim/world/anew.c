@@ -218,10 +218,7 @@ static void observe(void)
         answer = ask(make_call("lock.get", line));
         if (!answer || answer->response.outcome != OUTCOME_OK) return;
         uint64_t revision = view_number(answer->response.shape, answer->response.result, "revision");
-        /* A recovery keeps the survivor's uncommitted entries, so one revision can have two meanings. The guide
-         * tells clients to read again. */
-        bool ambiguous = revision == observer->since && revision <= anew.before.revision;
-        if (revision != observer->revision && revision <= until && !ambiguous)
+        if (revision != observer->revision && revision <= until)
             sim_fail("lock %c is of revision %llu, and who saw it at %llu was told that it is unchanged",
                      line[5], (unsigned long long)revision, (unsigned long long)observer->revision);
     }
