@@ -73,14 +73,6 @@ def test_a_voter_that_has_just_stopped(tmp_path):
         assert cluster["n1"].request("DELETE", "/v1/cluster/members/n3")[0] == 200
 
 
-def test_an_observer_that_has_just_stopped(tmp_path):
-    with Cluster(tmp_path, 3, *STEADY) as cluster:
-        cluster.join("o1", "n1", "--observer").wait_ready("o1")
-        disconnect(cluster, "o1")
-        answer = cluster.ask("n1", "POST", "/v1/cluster/members/o1/promote", 60)[2]
-        assert (answer.get("code"), answer.get("detail")) == ("learner_behind", "o1 does not respond")
-
-
 def hang(cluster, *names):
     """The leader n1 has heard from the members within the election timeout, and their connections stay open."""
     cluster.make_leader("n1")
@@ -120,10 +112,11 @@ def test_a_voter_that_has_just_hung_prevents_the_removal_of_one_that_is_behind(t
         assert cluster.member("n3", "n2")
 
 
-def test_an_observer_that_has_just_hung_is_not_promoted(tmp_path):
-    with Cluster(tmp_path, 2, *STEADY) as cluster:
+@pytest.mark.parametrize("fault", [disconnect, hang])
+def test_an_observer_that_has_just_failed_is_not_promoted(tmp_path, fault):
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
         cluster.join("o1", "n1", "--observer").wait_ready("o1")
-        hang(cluster, "o1")
+        fault(cluster, "o1")
         answer = cluster.ask("n1", "POST", "/v1/cluster/members/o1/promote", 60)[2]
         assert (answer.get("code"), answer.get("detail")) == ("learner_behind", "o1 does not respond")
 
