@@ -90,25 +90,23 @@ static void respond_when_confirmed(struct node *node, struct cluster_request cal
     cluster_request_keep(&node->cluster.admin.first, call);
 }
 
-/* Keeps a request that relies on other members, until they have acknowledged a read round that began after its
- * arrival, or until they show a problem. */
-static void await_probe(struct node *node, struct cluster_request call)
+/* Makes a request that relies on other members wait until they have acknowledged a read round that began after
+ * its arrival, or until they show a problem. */
+static void await_probe(struct node *node, struct cluster_request *call)
 {
-    if (!call.probe.begun) {
-        call.probe.begun = call.pinned = true;
-        call.probe.round = begin_round(node);
-        call.probe.access_revision = access_revision(node->rows);
-        call.probe.until_ms = node->now_ms + node_hold_ms(node);
-        call.member_id = call.member.node;
-        call.term = node->leader.term;
-    }
-    cluster_request_keep(&node->cluster.admin.first, call);
+    call->probe.waits = true;
+    if (call->probe.begun) return;
+    call->probe.begun = call->pinned = true;
+    call->probe.round = begin_round(node);
+    call->probe.access_revision = access_revision(node->rows);
+    call->probe.until_ms = node->now_ms + node_hold_ms(node);
+    call->member_id = call->member.node;
+    call->term = node->leader.term;
 }
 
-/* Before the probe begins, this returns a round that no other member has acknowledged. */
 static uint64_t probe_round(const struct cluster_request *call)
 {
-    return call->probe.begun ? call->probe.round : UINT64_MAX;
+    return call->probe.begun ? call->probe.round : QUORUM_NO_ROUND;
 }
 
 /* --- queries --- */
@@ -121,30 +119,27 @@ void cluster_admin_get_view(struct node *node, const struct cluster_request *cal
     cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
 }
 
-/* Whether the probe has confirmed the leader, its configuration, and a quorum without the request's member. */
-static bool is_stop_confirmed(const struct node *node, const struct cluster_request *call)
+static void can_stop(struct node *node, struct cluster_request *call)
 {
-    uint64_t round = probe_round(call);
-    return raft_round_confirmed(node->raft) >= round && cluster_admin_is_settled(node) &&
-           (call->member.membership != RAFT_VOTER ||
-            !quorum_is_in_doubt(node, raft_config_in_force(node->raft), call->member.node, round));
-}
-
-static void can_stop(struct node *node, struct cluster_request call)
-{
-    const struct cluster_can_stop_args *args = call.args;
-    struct slice name = call.probe.begun ? slice_text(call.member.name) : args->node;
-    const struct raft_member *member = cluster_view_find_member(raft_config_in_force(node->raft), name);
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    const struct raft_member *member = cluster_view_find_member(config, cluster_admin_target(call));
     if (!member) {
-        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
+        respond_when_confirmed(node, *call, OUTCOME_MEMBER_NOT_FOUND, "");
         return;
     }
-    call.member = *member;
-    struct cluster_can_stop result = cluster_view_can_stop(node, member);
-    if (result.can_stop && !is_stop_confirmed(node, &call))
+    call->member = *member;
+    uint64_t round = probe_round(call);
+    bool votes = member->membership == RAFT_VOTER;
+    bool leader_confirmed = raft_round_confirmed(node->raft) >= round && cluster_admin_is_settled(node);
+    enum quorum_verdict verdict = votes ? quorum_after_stop(node, config, member->node, round) : QUORUM_SAFE;
+    if (verdict == QUORUM_IN_DOUBT || (verdict == QUORUM_SAFE && !leader_confirmed)) {
         await_probe(node, call);
-    else
-        cluster_admin_respond(node, &call, OUTCOME_OK, &result, "");
+        return;
+    }
+    struct cluster_can_stop result = {slice_text(member->name), verdict == QUORUM_SAFE,
+                                      votes ? quorum_explain(node, config, member->node)
+                                            : SLICE("the member is not a voter")};
+    cluster_admin_respond(node, call, OUTCOME_OK, &result, "");
 }
 
 /* --- membership changes and leadership transfers --- */
@@ -223,28 +218,26 @@ static bool needs_quorum_check(const struct node *node, const struct raft_member
            raft_config_quorum(raft_config_in_force(node->raft)) > 1;
 }
 
-static void remove_member(struct node *node, struct cluster_request call, struct raft_config next,
+static void remove_member(struct node *node, struct cluster_request *call, struct raft_config next,
                           size_t slot)
 {
-    call.member = next.members[slot];
-    call.removes = true;
+    call->member = next.members[slot];
+    call->removes = true;
     next.member_count--;
     memmove(&next.members[slot], &next.members[slot + 1],
             (next.member_count - slot) * sizeof next.members[0]);
     memset(&next.members[next.member_count], 0, sizeof next.members[0]);
-    struct slice reason;
-    bool checked = needs_quorum_check(node, &call.member);
-    bool relied_on = checked && quorum_problem(node, call.member.node) <= PROBLEM_FULL;
-    bool at_risk = relied_on && !quorum_remains(node, &next, call.member.node, &reason);
-    /* If no quorum responds, the member itself may have hung, and its removal may restore the quorum. */
-    bool unconfirmed = call.probe.begun && raft_round_confirmed(node->raft) < call.probe.round;
-    if (at_risk ? unconfirmed
-                : checked && quorum_is_in_doubt(node, &next, call.member.node, probe_round(&call)))
+    enum quorum_verdict verdict =
+        needs_quorum_check(node, &call->member)
+            ? quorum_after_removal(node, &next, call->member.node, probe_round(call))
+            : QUORUM_SAFE;
+    if (verdict == QUORUM_IN_DOUBT)
         await_probe(node, call);
-    else if (at_risk)
-        cluster_admin_respond(node, &call, OUTCOME_QUORUM_AT_RISK, NULL, (const char *)reason.data);
+    else if (verdict == QUORUM_AT_RISK)
+        cluster_admin_respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL,
+                              (const char *)quorum_explain(node, &next, call->member.node).data);
     else
-        propose_change(node, call, &next);
+        propose_change(node, *call, &next);
 }
 
 /* Whether the member has been disconnected for longer than a brief interruption. */
@@ -323,20 +316,20 @@ static void add_member(struct node *node, struct cluster_request call)
     }
 }
 
-static void promote(struct node *node, struct cluster_request call, struct raft_config next, size_t slot)
+static void promote(struct node *node, struct cluster_request *call, struct raft_config next, size_t slot)
 {
-    call.member = next.members[slot];
-    if (call.member.membership == RAFT_VOTER) {
-        respond_already_done(node, call);
+    call->member = next.members[slot];
+    if (call->member.membership == RAFT_VOTER) {
+        respond_already_done(node, *call);
         return;
     }
-    next.members[slot].membership = call.member.membership = RAFT_VOTER;
+    next.members[slot].membership = call->member.membership = RAFT_VOTER;
     if (node->status.change_index > node->status.commit)
-        reject(node, &call, RAFT_CHANGE_PENDING);
-    else if (!quorum_may_promote(node, call.member.node))
-        reject_for_problem(node, &call, OUTCOME_LEARNER_BEHIND, &call.member);
-    else if (quorum_member_responded(node, call.member.node, probe_round(&call)))
-        propose_change(node, call, &next);
+        reject(node, call, RAFT_CHANGE_PENDING);
+    else if (!quorum_may_promote(node, call->member.node))
+        reject_for_problem(node, call, OUTCOME_LEARNER_BEHIND, &call->member);
+    else if (quorum_member_responded(node, call->member.node, probe_round(call)))
+        propose_change(node, *call, &next);
     else
         await_probe(node, call);
 }
@@ -344,6 +337,8 @@ static void promote(struct node *node, struct cluster_request call, struct raft_
 struct slice cluster_admin_target(const struct cluster_request *call)
 {
     if (call->probe.begun) return slice_text(call->member.name);
+    if (call->operation == operation_cluster_can_stop)
+        return ((const struct cluster_can_stop_args *)call->args)->node;
     if (call->operation == operation_cluster_transfer)
         return ((const struct cluster_transfer_args *)call->args)->to;
     if (call->operation == operation_cluster_remove || call->operation == operation_cluster_promote)
@@ -367,78 +362,84 @@ static bool is_name_taken(const struct node *node, const struct cluster_request 
 }
 
 /* A replaced member gets no retryable error, because a retry by name would change its successor. */
-static void change_named(struct node *node, struct cluster_request call)
+static void change_named(struct node *node, struct cluster_request *call)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = cluster_admin_named_member(node, &call);
-    if (is_name_taken(node, &call))
+    const struct raft_member *member = cluster_admin_named_member(node, call);
+    if (is_name_taken(node, call))
         cluster_admin_respond(
-            node, &call, OUTCOME_CHANGE_REFUSED, NULL,
+            node, call, OUTCOME_CHANGE_REFUSED, NULL,
             "a different member has taken this name; send the request again if it is meant for that one");
     else if (!member && !cluster_admin_is_settled(node))
-        reject(node, &call, RAFT_CHANGE_PENDING);
+        reject(node, call, RAFT_CHANGE_PENDING);
     else if (!member)
-        respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
-    else if (call.operation == operation_cluster_promote)
+        respond_when_confirmed(node, *call, OUTCOME_MEMBER_NOT_FOUND, "");
+    else if (call->operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
         remove_member(node, call, *config, (size_t)(member - config->members));
 }
 
-static void transfer(struct node *node, struct cluster_request call)
+static void transfer(struct node *node, struct cluster_request *call)
 {
-    const struct raft_member *to = cluster_admin_named_member(node, &call);
-    if (cluster_admin_target(&call).size && !to) {
+    const struct raft_member *to = cluster_admin_named_member(node, call);
+    if (cluster_admin_target(call).size && !to) {
         /* As in change_named, a replaced member gets no retryable error. */
-        if (cluster_admin_is_settled(node) || is_name_taken(node, &call))
-            respond_when_confirmed(node, call, OUTCOME_MEMBER_NOT_FOUND, "");
+        if (cluster_admin_is_settled(node) || is_name_taken(node, call))
+            respond_when_confirmed(node, *call, OUTCOME_MEMBER_NOT_FOUND, "");
         else
-            cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
+            cluster_admin_respond(node, call, OUTCOME_TRANSFER_FAILED, NULL,
                                   "a membership change is in progress");
         return;
     }
     if (to && to->node == node->identity.node) {
-        call.member = *to;
-        respond_when_confirmed(node, call, OUTCOME_OK, "");
+        call->member = *to;
+        respond_when_confirmed(node, *call, OUTCOME_OK, "");
         return;
     }
     /* An attempt to transfer to such a member would only pause all writes. */
     if (to && quorum_problem_now(node, to->node) > PROBLEM_BEHIND) {
-        reject_for_problem(node, &call, OUTCOME_TRANSFER_FAILED, to);
+        reject_for_problem(node, call, OUTCOME_TRANSFER_FAILED, to);
         return;
     }
-    if (to && !quorum_member_responded(node, to->node, probe_round(&call))) {
-        call.member = *to;
+    if (to && !quorum_member_responded(node, to->node, probe_round(call))) {
+        call->member = *to;
         await_probe(node, call);
         return;
     }
     enum raft_refusal why = raft_transfer(node->raft, to ? to->node : 0);
     if (why != RAFT_ACCEPTED) {
-        cluster_admin_respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
+        cluster_admin_respond(node, call, OUTCOME_TRANSFER_FAILED, NULL,
                               why == RAFT_TRANSFERRING ? "a leadership transfer is already in progress"
                                                        : "the target is not a voter, or is unreachable");
         return;
     }
-    call.transfer_term = node->status.term;
-    cluster_request_keep(&node->cluster.admin.first, call);
+    call->transfer_term = node->status.term;
+    cluster_request_keep(&node->cluster.admin.first, *call);
+}
+
+static void decide(struct node *node, struct cluster_request *call)
+{
+    if (call->operation == operation_cluster_get)
+        cluster_admin_get_view(node, call);
+    else if (call->operation == operation_cluster_can_stop)
+        can_stop(node, call);
+    else if (call->operation == operation_cluster_add)
+        add_member(node, *call);
+    else if (!call->member_id && is_name_taken(node, call))
+        cluster_admin_respond(
+            node, call, OUTCOME_STARTING, NULL,
+            "this node had not learned of the member when the request arrived; send it again");
+    else if (call->operation == operation_cluster_transfer)
+        transfer(node, call);
+    else
+        change_named(node, call);
 }
 
 void cluster_admin_perform(struct node *node, struct cluster_request call)
 {
-    if (call.operation == operation_cluster_get)
-        cluster_admin_get_view(node, &call);
-    else if (call.operation == operation_cluster_can_stop)
-        can_stop(node, call);
-    else if (call.operation == operation_cluster_add)
-        add_member(node, call);
-    else if (!call.member_id && is_name_taken(node, &call))
-        cluster_admin_respond(
-            node, &call, OUTCOME_STARTING, NULL,
-            "this node had not learned of the member when the request arrived; send it again");
-    else if (call.operation == operation_cluster_transfer)
-        transfer(node, call);
-    else
-        change_named(node, call);
+    decide(node, &call);
+    if (call.probe.waits) cluster_request_keep(&node->cluster.admin.first, call);
 }
 
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire)
@@ -533,28 +534,28 @@ static bool reject_if_denied(struct node *node, const struct cluster_request *ca
 }
 
 /* A member on a slow link can take any time to acknowledge the probe without becoming silent, so the wait is
- * limited to half of what a forwarding node allows. If the request has to wait further, a copy of it is kept. */
-static void decide_again(struct node *node, const struct cluster_request *call)
+ * limited to half of what a forwarding node allows. Returns true when the probe has ended. */
+static bool tick_probe(struct node *node, struct cluster_request *call)
 {
     enum outcome overdue = call->operation == operation_cluster_transfer  ? OUTCOME_TRANSFER_FAILED
                            : call->operation == operation_cluster_promote ? OUTCOME_LEARNER_BEHIND
                                                                           : OUTCOME_NO_QUORUM;
+    call->probe.waits = false;
     if (node->leader.term != call->term)
         reject(node, call, RAFT_NOT_LEADER);
     else if (node->now_ms >= call->probe.until_ms || (call->call && call->call->abandoned))
         cluster_admin_respond(node, call, overdue, NULL,
                               "a member that the request relies on did not respond in time");
     else if (!reject_if_denied(node, call))
-        cluster_admin_perform(node, *call);
+        decide(node, call);
+    return !call->probe.waits;
 }
 
 static bool tick_request(struct node *node, struct cluster_request *call)
 {
     if (call->held.waits) return tick_held(node, call);
     if (call->transfer_term) return tick_transfer(node, call);
-    if (call->index) return false;
-    decide_again(node, call);
-    return true;
+    return !call->index && tick_probe(node, call);
 }
 
 void cluster_admin_tick(struct node *node)

@@ -32,6 +32,7 @@ struct cluster_request {
     } held;
     struct {
         bool begun; /* From now on, `member` takes the place of the arguments. */
+        bool waits; /* The last decision was to wait. */
         uint64_t round, access_revision, until_ms;
     } probe;
 };

@@ -136,12 +136,3 @@ struct cluster_view cluster_view_build(struct node *node, struct cluster_member 
     cluster_view_complete(node, &result);
     return result;
 }
-
-struct cluster_can_stop cluster_view_can_stop(struct node *node, const struct raft_member *member)
-{
-    struct cluster_can_stop result = {slice_text(member->name), true, SLICE("the member is not a voter")};
-    if (member->membership == RAFT_VOTER)
-        result.can_stop =
-            quorum_remains(node, raft_config_in_force(node->raft), member->node, &result.reason);
-    return result;
-}

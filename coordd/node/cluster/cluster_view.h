@@ -14,8 +14,6 @@ struct cluster_view cluster_view_build(struct node *node, struct cluster_member 
 void cluster_view_add_peer_info(struct node *node, struct cluster_view *view);
 /* Adds this node's label, and the etcd URLs and health reports that an older leader's view lacks. */
 void cluster_view_complete(struct node *node, struct cluster_view *view);
-/* Determines whether a quorum would remain without the member. */
-struct cluster_can_stop cluster_view_can_stop(struct node *node, const struct raft_member *member);
 
 /* Returns NULL if the configuration has no member of this name. */
 const struct raft_member *cluster_view_find_member(const struct raft_config *config, struct slice name);

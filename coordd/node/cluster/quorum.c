@@ -20,13 +20,23 @@ static enum member_problem replication_problem(const struct node *node, const st
     return peer->match < node->cluster.quorum.due_index ? PROBLEM_BEHIND : PROBLEM_NONE;
 }
 
-enum member_problem quorum_problem(const struct node *node, uint64_t id)
+static bool find_peer(const struct node *node, uint64_t id, struct raft_peer_status *peer)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = raft_peers(node->raft, peers);
+    for (size_t i = 0; i < count; i++) {
+        if (peers[i].node != id) continue;
+        *peer = peers[i];
+        return true;
+    }
+    return false;
+}
+
+enum member_problem quorum_problem(const struct node *node, uint64_t id)
+{
+    struct raft_peer_status peer;
     enum member_problem problem = id == node->identity.node ? PROBLEM_NONE : PROBLEM_SILENT;
-    for (size_t i = 0; i < count; i++)
-        if (peers[i].node == id) problem = replication_problem(node, &peers[i]);
+    if (find_peer(node, id, &peer)) problem = replication_problem(node, &peer);
     return problem == PROBLEM_NONE && peer_info_is_full(node, id) ? PROBLEM_FULL : problem;
 }
 
@@ -47,59 +57,79 @@ const char *quorum_problem_text(enum member_problem problem)
     return texts[problem];
 }
 
-/* If the leaving member has a problem itself, full voters count. Otherwise the nodes of a cluster whose disks
- * are all full could not be stopped to get larger ones. */
-static enum member_problem tolerated_problem(const struct node *node, uint64_t leaving)
-{
-    return quorum_problem(node, leaving) == PROBLEM_NONE ? PROBLEM_NONE : PROBLEM_FULL;
-}
-
-bool quorum_remains(struct node *node, const struct raft_config *config, uint64_t leaving,
-                    struct slice *reason)
-{
-    enum member_problem tolerated = tolerated_problem(node, leaving);
-    struct slice causes = SLICE("");
-    size_t voters = 0, remaining = 0, needed = raft_config_quorum(config);
-    for (size_t i = 0; i < config->member_count; i++) {
-        const struct raft_member *member = &config->members[i];
-        voters += member->membership == RAFT_VOTER;
-        if (member->membership != RAFT_VOTER || member->node == leaving) continue;
-        enum member_problem problem = quorum_problem_now(node, member->node);
-        if (problem <= tolerated)
-            remaining++;
-        else
-            causes = arena_printf(&node->turn, "%.*s; %s %s", SLICE_ARGS(causes), member->name,
-                                  quorum_problem_text(problem));
-    }
-    if (!remaining && !causes.size) causes = SLICE("; it is the only voter");
-    *reason = arena_printf(&node->turn, "%zu of %zu voters would be left, and a quorum needs %zu%.*s",
-                           remaining, voters, needed, SLICE_ARGS(causes));
-    return remaining >= needed;
-}
-
 bool quorum_member_responded(const struct node *node, uint64_t id, uint64_t round)
 {
-    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = raft_peers(node->raft, peers);
-    for (size_t i = 0; i < count; i++)
-        if (peers[i].node == id) return peers[i].round >= round;
-    return id == node->identity.node;
+    struct raft_peer_status peer;
+    return find_peer(node, id, &peer) ? peer.round >= round : id == node->identity.node;
 }
 
-bool quorum_is_in_doubt(const struct node *node, const struct raft_config *config, uint64_t leaving,
-                        uint64_t round)
+/* The voters other than the leaving one. */
+struct tally {
+    size_t healthy;
+    size_t confirmed; /* They are healthy and have acknowledged the read round. */
+    size_t awaited;   /* They have not acknowledged the round, and are not yet silent. */
+    size_t unhealthy_count;
+    const struct raft_member *unhealthy[RAFT_MEMBERS_MAX];
+};
+
+static struct tally count_voters(const struct node *node, const struct raft_config *config, uint64_t leaving,
+                                 uint64_t round)
 {
-    enum member_problem tolerated = tolerated_problem(node, leaving);
-    size_t reliable = 0, awaited = 0;
+    /* If the leaving member has a problem itself, full voters count. Otherwise the nodes of a cluster whose
+     * disks are all full could not be stopped to get larger ones. */
+    enum member_problem tolerated =
+        quorum_problem(node, leaving) == PROBLEM_NONE ? PROBLEM_NONE : PROBLEM_FULL;
+    struct tally tally = {0};
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER || member->node == leaving) continue;
+        bool healthy = quorum_problem_now(node, member->node) <= tolerated;
+        tally.healthy += healthy;
+        if (!healthy) tally.unhealthy[tally.unhealthy_count++] = member;
         if (quorum_member_responded(node, member->node, round))
-            reliable += quorum_problem_now(node, member->node) <= tolerated;
+            tally.confirmed += healthy;
         else
-            awaited += quorum_problem(node, member->node) != PROBLEM_SILENT;
+            tally.awaited += quorum_problem(node, member->node) != PROBLEM_SILENT;
     }
-    return reliable < raft_config_quorum(config) && awaited > 0;
+    return tally;
+}
+
+static bool is_in_doubt(const struct tally *tally, const struct raft_config *config)
+{
+    return tally->confirmed < raft_config_quorum(config) && tally->awaited > 0;
+}
+
+enum quorum_verdict quorum_after_stop(const struct node *node, const struct raft_config *config,
+                                      uint64_t leaving, uint64_t round)
+{
+    struct tally tally = count_voters(node, config, leaving, round);
+    if (tally.healthy < raft_config_quorum(config)) return QUORUM_AT_RISK;
+    return is_in_doubt(&tally, config) ? QUORUM_IN_DOUBT : QUORUM_SAFE;
+}
+
+enum quorum_verdict quorum_after_removal(const struct node *node, const struct raft_config *next,
+                                         uint64_t leaving, uint64_t round)
+{
+    struct tally tally = count_voters(node, next, leaving, round);
+    bool relied_on = quorum_problem(node, leaving) <= PROBLEM_FULL;
+    if (!relied_on || tally.healthy >= raft_config_quorum(next))
+        return is_in_doubt(&tally, next) ? QUORUM_IN_DOUBT : QUORUM_SAFE;
+    /* If no quorum responds, the member itself may have hung, and its removal may restore the quorum. */
+    return round != QUORUM_NO_ROUND && raft_round_confirmed(node->raft) < round ? QUORUM_IN_DOUBT
+                                                                                : QUORUM_AT_RISK;
+}
+
+struct slice quorum_explain(struct node *node, const struct raft_config *config, uint64_t leaving)
+{
+    struct tally tally = count_voters(node, config, leaving, QUORUM_NO_ROUND);
+    size_t others = tally.healthy + tally.unhealthy_count;
+    struct slice text = arena_printf(&node->turn, "%zu of %zu voters would be left, and a quorum needs %zu%s",
+                                     tally.healthy, others + (raft_config_member(config, leaving) != NULL),
+                                     raft_config_quorum(config), others ? "" : "; it is the only voter");
+    for (size_t i = 0; i < tally.unhealthy_count; i++)
+        text = arena_printf(&node->turn, "%.*s; %s %s", SLICE_ARGS(text), tally.unhealthy[i]->name,
+                            quorum_problem_text(quorum_problem_now(node, tally.unhealthy[i]->node)));
+    return text;
 }
 
 bool quorum_may_promote(const struct node *node, uint64_t id)
