@@ -25,6 +25,7 @@ export ENGINE_DIR TEST_MACHINES=$ENGINE_DIR TEST_COMMIT=tested
 mkdir -p "$ENGINE_DIR"
 summaries=$ENGINE_DIR/summaries # the skips and the last line of each pytest run
 : >"$summaries"
+release_binary=$ENGINE_DIR/unpacked/usr/bin/coordd
 skipped='' failed=0
 
 finish() {
@@ -76,7 +77,7 @@ release() {
     rm -rf "$ENGINE_DIR/release" "$ENGINE_DIR/unpacked"
     step "building the release" bash deploy/release.sh --werror --build-dir "$ENGINE_DIR/builds" "$@" "$ENGINE_DIR/release"
     dpkg-deb -x "$ENGINE_DIR"/release/coordd_*_amd64.deb "$ENGINE_DIR/unpacked"
-    run_tests env "TEST_COORDD=$ENGINE_DIR/unpacked/usr/bin/coordd" "${pytest[@]}" tests/api/test_framing.py
+    run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/api/test_framing.py
 }
 
 image() {
@@ -133,7 +134,7 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests "${pytest[@]}" tests/deploy/test_{release,fresh_clone}.py
+run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,fresh_clone,installation_lines}.py
 
 bash $engine up build || skip "no Docker engine starts here"
 bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||
