@@ -67,7 +67,7 @@ endfunction()
 
 layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c)
 target_include_directories(lib PUBLIC lib)
-layer(storage GLOBS storage/*.c USES lib PkgConfig::LMDB PkgConfig::ZSTD ${CMAKE_DL_LIBS})
+layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::LMDB PkgConfig::ZSTD ${CMAKE_DL_LIBS})
 layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::Z OpenSSL::SSL Threads::Threads)
 if(TARGET storage)
   target_include_directories(storage PUBLIC ${CMAKE_SOURCE_DIR})

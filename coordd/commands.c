@@ -1,6 +1,6 @@
 #include "coordd/commands.h"
 
-#include "storage/lmdb_version.h"
+#include "storage/pages/lmdb_version.h"
 
 #include <signal.h>
 #include <stdio.h>

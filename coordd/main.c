@@ -22,7 +22,7 @@
 #include "coordd/process/slow_log.h"
 #include "coordd/process/watchdog.h"
 #include "coordd/process/zones.h"
-#include "storage/lmdb_version.h"
+#include "storage/pages/lmdb_version.h"
 
 #include <fcntl.h>
 #include <pthread.h>

@@ -17,8 +17,8 @@
 #ifndef COORDD_STORAGE_DATADIR_H
 #define COORDD_STORAGE_DATADIR_H
 
-#include "storage/raftlog.h"
-#include "storage/state.h"
+#include "storage/log/raftlog.h"
+#include "storage/state/state.h"
 
 struct datadir;
 

@@ -14,7 +14,7 @@
 #ifndef COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 #define COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 
-#include "storage/next_state.h"
+#include "storage/state/next_state.h"
 
 #define NEW_CLUSTER_EPOCH_MS UINT64_C(1767225600000)
 #define NEW_CLUSTER_PER_MS 32

@@ -4,9 +4,9 @@
 
 #include "base/damage.h"
 #include "base/memory.h"
-#include "storage/raftlog_internal.h"
+#include "storage/log/raftlog_internal.h"
 #include "storage/scrub_file.h"
-#include "storage/state_scrub.h"
+#include "storage/state/state_scrub.h"
 #include "storage/worker.h"
 
 struct scrub {

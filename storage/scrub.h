@@ -3,8 +3,8 @@
 #ifndef COORDD_STORAGE_SCRUB_H
 #define COORDD_STORAGE_SCRUB_H
 
-#include "storage/raftlog.h"
-#include "storage/state.h"
+#include "storage/log/raftlog.h"
+#include "storage/state/state.h"
 
 struct scrub;
 

@@ -1,4 +1,4 @@
-/* The Snapshot method sends a backup of coordd (storage/backup.h). etcdctl accepts only a file that consists of
+/* The Snapshot method sends a backup of coordd (storage/snapshot/backup.h). etcdctl accepts only a file that consists of
  * blocks of 512 bytes followed by their SHA-256, so the backup is padded with zeros and gets that trailer. */
 #include "api/etcd/rpc.h"
 

@@ -3,7 +3,7 @@
 #define COORDD_NODE_APPLYING_H
 
 #include "coordd/node/digests.h"
-#include "storage/state.h"
+#include "storage/state/state.h"
 
 #ifndef KEPT_ENTRIES /* The simulator defines a smaller value, so that its short runs reach this limit. */
 #define KEPT_ENTRIES 1024 /* Applied entries that stay in memory for members that are a little behind. */

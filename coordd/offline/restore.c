@@ -7,7 +7,7 @@
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/restore_etcd.h"
-#include "storage/backup.h"
+#include "storage/snapshot/backup.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,7 +9,7 @@
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/clock.h"
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "api/call/boottime.h"
 #include "base/memory_share.h"
 #include "coordd/process/log.h"
-#include "storage/state_map.h"
+#include "storage/state/state_map.h"
 
 #include <malloc.h>
 #include <pthread.h>

@@ -7,7 +7,7 @@
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/coord.h"
 #include "coord/lease/lease_clock.h"
-#include "storage/state.h"
+#include "storage/state/state.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

@@ -2,7 +2,7 @@
  * (CMakeLists.txt), in place of what says the digest. Only the comparison gets the wrong digest. The commits
  * store the right one, so that an ordinary coordd can continue with the same data. */
 #include "coordd/node/digests.h"
-#include "storage/state.h"
+#include "storage/state/state.h"
 
 #include <unistd.h>
 

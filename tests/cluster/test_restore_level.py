@@ -9,7 +9,7 @@ from tests.cluster.test_backup import coordd
 from tests.cluster.test_upgrade import NEXT, NEXT_LEVEL, run
 from tests.support.node import Node, binary, until
 
-HEADER_SIZE = 64  # BACKUP_HEAD_SIZE in storage/backup.h
+HEADER_SIZE = 64  # BACKUP_HEAD_SIZE in storage/snapshot/backup.h
 
 
 def backup_from(program, directory):

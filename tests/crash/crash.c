@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "tests/crash/verify.h"
 
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 
 #include <ftw.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "storage/snapshot_chunk.h"
+#include "storage/snapshot/snapshot_chunk.h"
 #include "tests/crash/flusher.h"
 #include "tests/crash/recorder.h"
 

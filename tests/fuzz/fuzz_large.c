@@ -10,7 +10,7 @@
 #include "coord/lease/lease.h"
 #include "coordd/process/zones.h"
 #include "raft/raft.h"
-#include "storage/backup.h"
+#include "storage/snapshot/backup.h"
 #include "tests/fuzz/request.h"
 #include "tests/support/rows_memory.h"
 

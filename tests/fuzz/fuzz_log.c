@@ -1,7 +1,7 @@
 /* Any bytes as the first segment of a Raft log: opened or refused, never a crash; what is opened can be read
  * back. */
 #include "base/check.h"
-#include "storage/raftlog.h"
+#include "storage/log/raftlog.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
  * Input: flags, then chunks: size u16le and bytes. Flags: 1 the checksums are put right, the bytes begin with
  * the kind; 2 a good head goes before them; 4 an end that fits goes behind them. */
 #include "base/check.h"
-#include "storage/raftlog_internal.h"
-#include "storage/snapshot_chunk.h"
+#include "storage/log/raftlog_internal.h"
+#include "storage/snapshot/snapshot_chunk.h"
 
 #include <ftw.h>
 #include <stdio.h>

@@ -17,7 +17,7 @@
 #include "coord/level.h"
 #include "coord/wait.h"
 #include "coord/lease/lease.h"
-#include "storage/state.h"
+#include "storage/state/state.h"
 
 #include <stdarg.h>
 #include <stdio.h>

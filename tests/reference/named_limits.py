@@ -102,7 +102,7 @@ NAMED_LIMITS = {
         ("lib/raft/raft.h", "RAFT_VOTERS_MAX", "", "Voting nodes"),
         ("lib/raft/raft.h", "RAFT_MEMBERS_MAX", "", "Nodes, including those that do not vote"),
         ("api/call/client.c", "BACKUPS_MAX", "", "Backups in progress on one node"),
-        ("storage/state_map.c", "MAP_BYTES", "bytes",
+        ("storage/state/state_map.c", "MAP_BYTES", "bytes",
          "Initial size of the state's memory map; it grows, so [the disk limits the data](../sizing.md#size-of-the-data)"),
     ],
 }

@@ -2,7 +2,9 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS *.c */*.c)
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${CMAKE_SOURCE_DIR}/coordd/node/*/*.c
   ${CMAKE_SOURCE_DIR}/coordd/watch/*.c)
-set(kept_sources backup ballast flush_mark frame next_state raftlog raftlog_measure raftlog_open raftlog_tail force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)
+set(kept_sources force_new_cluster incarnation_file
+  log/flush_mark log/frame log/raftlog log/raftlog_measure log/raftlog_open log/raftlog_tail log/segment
+  snapshot/backup snapshot/snapshot snapshot/snapshot_chunk snapshot/snapshot_intake state/ballast state/next_state state/state_copy)
 list(TRANSFORM kept_sources PREPEND ${CMAKE_SOURCE_DIR}/storage/)
 list(TRANSFORM kept_sources APPEND .c)
 list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/coordd/offline/supported_level.c

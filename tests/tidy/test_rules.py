@@ -65,7 +65,7 @@ BROKEN = [
     (rules.permitted_includes, "storage/y.c", "#include <sys/socket.h>\n", "storage/y.c:1"),
     (rules.permitted_includes, "storage/y.c", '#include "api/api.h"\n', "storage/y.c:1"),
     (rules.permitted_includes, "api/y.c", "#include <lmdb.h>\n", "api/y.c:1"),
-    (rules.permitted_includes, "api/y.c", '#include "storage/state.h"\n', "api/y.c:1"),
+    (rules.permitted_includes, "api/y.c", '#include "storage/state/state.h"\n', "api/y.c:1"),
     (rules.permitted_includes, "api/y.c", '#include "raft/raft.h"\n', "api/y.c:1"),
     (rules.permitted_includes, "api/call/y.c", "#include <h2o.h>\n", "api/call/y.c:1"),
     (rules.permitted_includes, "api/call/y.c", '#include "api/http/route.h"\n', "api/call/y.c:1"),

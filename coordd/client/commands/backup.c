@@ -5,7 +5,7 @@
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
 
-#include "storage/backup.h"
+#include "storage/snapshot/backup.h"
 #include "storage/disk.h"
 #include "storage/pacing.h"
 

@@ -21,9 +21,9 @@
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "storage/disk.h"
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 #include "storage/quarantine.h"
-#include "storage/raftlog_tail.h"
+#include "storage/log/raftlog_tail.h"
 #include "storage/remedy.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
 #define COORDD_NODE_CLUSTER_REPAIR_H
 
 #include "base/damage.h"
-#include "storage/raftlog.h"
+#include "storage/log/raftlog.h"
 
 struct node;
 

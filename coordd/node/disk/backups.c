@@ -14,7 +14,7 @@
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/pending.h"
 #include "storage/disk.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #define COORDD_NODE_DISK_BACKUPS_H
 
 #include "api/call/mailbox.h"
-#include "storage/backup_stream.h"
+#include "storage/snapshot/backup_stream.h"
 
 struct node;
 

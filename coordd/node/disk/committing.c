@@ -7,7 +7,7 @@
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/disk/space_recovery.h"
-#include "storage/state_copy.h"
+#include "storage/state/state_copy.h"
 
 enum {
     COMMIT_MS = 200,

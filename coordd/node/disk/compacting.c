@@ -1,4 +1,4 @@
-/* A thread copies the rows into a new file (storage/state_copy.h). The entries that were applied since the
+/* A thread copies the rows into a new file (storage/state/state_copy.h). The entries that were applied since the
  * copy began are then applied to the copy from the log, a few in each turn, and the copy replaces the
  * state. */
 #include "coordd/node/disk/compacting.h"
@@ -8,7 +8,7 @@
 #include "coordd/node/applying.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/committing.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 
 enum {
     CHECK_MS = 1000,

@@ -2,7 +2,7 @@
 #ifndef COORDD_NODE_DISK_COMPACTING_H
 #define COORDD_NODE_DISK_COMPACTING_H
 
-#include "storage/state_copy.h"
+#include "storage/state/state_copy.h"
 
 struct node;
 

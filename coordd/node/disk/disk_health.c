@@ -6,7 +6,7 @@
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/request/journal_writer.h"
-#include "storage/state_copy.h"
+#include "storage/state/state_copy.h"
 
 enum {
     SLOW_FOR_MS = 3000,  /* How long the disk must be slow before it is reported as slow. */

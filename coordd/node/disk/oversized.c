@@ -7,7 +7,7 @@
 #include "coordd/process/log.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/context.h"
-#include "storage/state_copy.h"
+#include "storage/state/state_copy.h"
 
 #include <stdio.h>
 

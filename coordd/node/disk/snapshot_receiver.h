@@ -4,7 +4,7 @@
 #define COORDD_NODE_DISK_SNAPSHOT_RECEIVER_H
 
 #include "coordd/node/wire.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 
 struct node;
 

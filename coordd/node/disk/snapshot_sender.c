@@ -6,7 +6,7 @@
 #include "coordd/node/disk/snapshot_transfer.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/wire.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 
 #include <stdio.h>
 

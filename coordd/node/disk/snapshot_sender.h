@@ -10,7 +10,7 @@
 #include "coordd/node/disk/snapshot_transfer.h"
 #include "coordd/node/wire.h"
 #include "raft/raft.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 
 struct node;
 

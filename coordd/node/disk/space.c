@@ -3,7 +3,7 @@
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
-#include "storage/raftlog.h"
+#include "storage/log/raftlog.h"
 
 enum space space_of(struct node *node)
 {

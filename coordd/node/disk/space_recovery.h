@@ -2,7 +2,7 @@
  *
  * A delete first enlarges the state, because the event history keeps the deleted keys. While a member's disk is
  * full, the leader therefore trims the history to a small size. The changes since the last commit are then almost
- * only deletes, and storage can commit those in very little space (storage/staged.h).
+ * only deletes, and storage can commit those in very little space (storage/state/staged.h).
  *
  * Until that commit, the changes take memory. When space is low, the leader therefore proposes a large delete
  * only after the previous one has been applied, its history has been trimmed, and a commit has been tried. */

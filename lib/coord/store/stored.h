@@ -1,6 +1,6 @@
 /* The backing store of the rows (rows.h), which is also a sorted map. Rows reach it through a write
  * buffer, so short-lived rows are never written to it. The implementation is selected at link time:
- * storage/state_rows.c uses LMDB, and tests/support uses memory. No call can fail: a storage error
+ * storage/state/state_rows.c uses LMDB, and tests/support uses memory. No call can fail: a storage error
  * terminates the process and never becomes the result of an operation. */
 #ifndef COORDD_COORD_STORE_STORED_H
 #define COORDD_COORD_STORE_STORED_H

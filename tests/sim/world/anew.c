@@ -16,7 +16,7 @@
 #include "coord/lease/lease.h"
 #include "coordd/process/clock.h"
 #include "coordd/offline/survivor.h"
-#include "storage/backup.h"
+#include "storage/snapshot/backup.h"
 #include "storage/disk.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/support/calls.h"

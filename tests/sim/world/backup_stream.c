@@ -1,5 +1,5 @@
 /* The simulated world has no pipes, so a backup on a full disk fails here. tests/process/test_backup_full_disk.py covers it. */
-#include "storage/backup_stream.h"
+#include "storage/snapshot/backup_stream.h"
 
 #include "base/check.h"
 

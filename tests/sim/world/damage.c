@@ -2,7 +2,7 @@
 #include "tests/sim/world/damage.h"
 
 #include "storage/disk.h"
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 #include "storage/quarantine.h"
 #include "storage/datadir_internal.h"
 

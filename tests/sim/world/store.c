@@ -9,7 +9,7 @@
 #include "coord/store/stored.h"
 #include "storage/datadir_internal.h"
 #include "storage/remedy.h"
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 #include "storage/worker.h"
 #include "tests/sim/clients/largest.h"
 #include "tests/support/rows_memory.h"

@@ -3,7 +3,7 @@
 #define COORDD_TESTS_UNIT_STORAGE_RAFTLOG_TEST_H
 
 #include "base/buffer.h"
-#include "storage/raftlog.h"
+#include "storage/log/raftlog.h"
 #include "tests/unit/storage/storage_test.h"
 
 enum { SEGMENT = RAFTLOG_SEGMENT_BYTES_MIN, ENTRIES_MAX = 4096 };

@@ -3,9 +3,9 @@
 #define COORDD_TESTS_UNIT_STORAGE_SNAPSHOT_TEST_H
 
 #include "base/buffer.h"
-#include "storage/raftlog_internal.h"
-#include "storage/snapshot.h"
-#include "storage/snapshot_chunk.h"
+#include "storage/log/raftlog_internal.h"
+#include "storage/snapshot/snapshot.h"
+#include "storage/snapshot/snapshot_chunk.h"
 #include "tests/unit/storage/storage_test.h"
 
 #include <sched.h>

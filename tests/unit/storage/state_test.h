@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_STORAGE_STATE_TEST_H
 #define COORDD_TESTS_UNIT_STORAGE_STATE_TEST_H
 
-#include "storage/state.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/storage_test.h"
 
 enum { CLUSTER = 5, NODE = 6 };

@@ -2,7 +2,7 @@
 /* The format of backups: a whole one is read in pieces of any size, and whatever else is refused with a
  * sentence. */
 #include "base/crc32c.h"
-#include "storage/backup.h"
+#include "storage/snapshot/backup.h"
 #include "tests/unit/storage/snapshot_test.h"
 
 #define FILE_NAME "snap/00000000000000000001-1.snap"

@@ -1,8 +1,8 @@
 // links: storage lib
 /* A streamed backup holds the committed rows and both write buffers, as they were when it began. */
 #include "coord/store/stored.h"
-#include "storage/backup.h"
-#include "storage/backup_stream.h"
+#include "storage/snapshot/backup.h"
+#include "storage/snapshot/backup_stream.h"
 #include "tests/unit/storage/snapshot_test.h"
 
 static void change_rows(struct rows *rows, unsigned put_step, unsigned delete_step)

@@ -5,7 +5,7 @@
 #include "storage/disk.h"
 #include "storage/pacing.h"
 #include "storage/progress.h"
-#include "storage/state.h"
+#include "storage/state/state.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <errno.h>

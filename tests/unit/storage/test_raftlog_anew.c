@@ -1,7 +1,7 @@
 // links: storage lib
 /* A log that begins anew behind a snapshot: one segment header decides, before it all is as it was, after it
  * nothing of what was counts any more. */
-#include "storage/raftlog_internal.h"
+#include "storage/log/raftlog_internal.h"
 #include "tests/unit/storage/raftlog_test.h"
 
 static struct raftlog_beginning beginning_at(struct fixture *f, uint64_t index, uint64_t term)

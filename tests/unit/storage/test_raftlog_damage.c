@@ -2,7 +2,7 @@
 /* Opening what a power cut or a bad disk left: a torn tail is cut, everything else is refused with a line
  * that says what to do. */
 #include "base/crc32c.h"
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 #include "tests/unit/storage/raftlog_test.h"
 
 static void must_refuse(struct fixture *f, const char *text)

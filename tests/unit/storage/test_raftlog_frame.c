@@ -1,7 +1,7 @@
 // links: storage lib
 /* The bytes of the log: what is written is read back, and nothing else passes. */
 #include "base/crc32c.h"
-#include "storage/frame.h"
+#include "storage/log/frame.h"
 #include "tests/unit/cmocka_all.h"
 
 static const struct segment_header sample_header = {

@@ -1,6 +1,6 @@
 // links: storage lib
 /* A disk that is full, and one that fails. */
-#include "storage/ballast.h"
+#include "storage/state/ballast.h"
 #include "tests/unit/storage/raftlog_test.h"
 
 static void a_full_disk_at_a_write_changes_nothing(void **state)

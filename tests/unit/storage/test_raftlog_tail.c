@@ -1,6 +1,6 @@
 // links: storage lib
 /* A damaged end of the log is not mistaken for a torn write. */
-#include "storage/raftlog_internal.h"
+#include "storage/log/raftlog_internal.h"
 #include "tests/unit/storage/raftlog_test.h"
 
 static const uint8_t zeros[1100];

@@ -1,6 +1,6 @@
 // links: storage lib
 /* Commits on the background thread, while the rows remain in use. */
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 #include "tests/unit/storage/state_test.h"
 #include "tests/unit/store/rows_model.h"
 

@@ -1,7 +1,7 @@
 // links: storage lib
 /* A state whose file is mostly empty: it is copied, and the copy takes over by one record in the log. */
 #include "base/memory.h"
-#include "storage/state_copy.h"
+#include "storage/state/state_copy.h"
 #include "tests/unit/storage/storage_test.h"
 
 #define LARGE ((size_t)1 << 20)

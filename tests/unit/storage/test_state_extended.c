@@ -1,8 +1,8 @@
 // links: storage lib
 /* Long keys and packed values. */
 #include "coord/level.h"
-#include "storage/state_internal.h"
-#include "storage/state_view.h"
+#include "storage/state/state_internal.h"
+#include "storage/state/state_view.h"
 #include "tests/unit/storage/state_test.h"
 
 enum { KEYS = 240, NOISE_SIZE = 2 << 20 };

@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/damage.h"
 #include "coord/level.h"
-#include "storage/state_internal.h"
-#include "storage/state_view.h"
+#include "storage/state/state_internal.h"
+#include "storage/state/state_view.h"
 
 #include <fcntl.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // links: storage lib
 /* Growth of LMDB's memory map. */
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 #include "tests/unit/storage/state_test.h"
 
 enum { MIB = 1024 * 1024, MAP_BYTES = 4 * MIB, ROW_BYTES = 64 * 1024 - 100 };

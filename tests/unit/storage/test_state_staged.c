@@ -1,6 +1,6 @@
 // links: storage lib
 /* Commits on a disk that is too full for them: the changes are staged, and then applied in pieces. */
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 #include "tests/unit/storage/state_test.h"
 #include "tests/unit/store/rows_model.h"
 

@@ -1,6 +1,6 @@
 // links: storage lib
 /* A view on another thread. The full tier also runs this under TSan. */
-#include "storage/state_view.h"
+#include "storage/state/state_view.h"
 #include "tests/unit/storage/state_test.h"
 
 #include <pthread.h>

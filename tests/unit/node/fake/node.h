@@ -9,7 +9,7 @@
 #include "coordd/process/clock.h"
 #include "coordd/node/propose.h"
 #include "coordd/node/request/pending.h"
-#include "storage/snapshot.h"
+#include "storage/snapshot/snapshot.h"
 #include "tests/unit/cmocka_all.h"
 
 enum {
