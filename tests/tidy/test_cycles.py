@@ -11,7 +11,8 @@ import cycles
 TOP = Path(__file__).resolve().parents[2]
 
 
-@pytest.mark.parametrize("folder, rule", [("coordd/node", cycles.between_files), ("api", cycles.between_folders)])
+@pytest.mark.parametrize("folder, rule", [("coordd/node", cycles.between_files), ("api", cycles.between_folders),
+                                          ("lib/coord/primitive", cycles.between_folders)])
 def test_the_product_has_no_cycles(folder, rule):
     objects = cycles.objects_of(TOP / folder, Path(os.environ["TEST_BUILD"]))
     assert {TOP / folder / source for source in objects} >= set((TOP / folder).glob("*/*.c"))

@@ -106,7 +106,7 @@ enum key_kind {
     KEY_COMMIT_KEPT = ',',     /* eviction index of two-phase commits */
     KEY_ON_EXPIRE = '-',       /* lease -> on_expire: the actions to run when it expires */
     KEY_QUOTA = '.',           /* name -> quota_row: a storage quota */
-    KEY_USAGE = ':',           /* see usage/usage.h */
+    KEY_USAGE = ':',           /* see object/quota_rows.h */
     KEY_ISSUER = '[',          /* name -> issuer (issuer/issuer.h) */
     KEY_ISSUER_INDEX = ']',    /* see issuer.h */
 };

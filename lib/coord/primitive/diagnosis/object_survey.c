@@ -4,7 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/primitive/queue/queue_causes.h"
 #include "coord/primitive/queue/queue_operations.h"
-#include "coord/primitive/usage/storage_quota.h"
+#include "coord/object/storage_quota.h"
 
 enum { LONG_WAIT_MS = 30 * 1000, MINUTE_MS = 60 * 1000 };
 

@@ -10,7 +10,7 @@
 #include "coord/primitive/kv/kv_claim.h"
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/txn/txn.h"
-#include "coord/primitive/usage/storage_quota.h"
+#include "coord/object/storage_quota.h"
 
 /* --- put --- */
 

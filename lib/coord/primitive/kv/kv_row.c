@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/primitive/kv/kv_count.h"
-#include "coord/primitive/usage/storage_quota.h"
+#include "coord/object/storage_quota.h"
 
 enum { ROW_BYTES = 64 /* of a version's row beside key and value, about */ };
 

@@ -44,7 +44,7 @@
 #include "coord/lease/lease.h"
 #include "coord/object/object.h"
 #include "coord/primitive/queue/queue_index.h"
-#include "coord/primitive/usage/storage_quota.h"
+#include "coord/object/storage_quota.h"
 
 enum {
     QUEUE_CODE = 9,
@@ -164,7 +164,7 @@ struct queue_row {
     bool has_copies;                   /* The queue has received dead-letter copies. */
     bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
     uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
-    uint64_t bytes;                    /* The size of its tasks (usage/task_usage.h). */
+    uint64_t bytes;                    /* The size of its tasks (task_usage.h). */
     uint64_t waiters;                  /* The number of waiting claims. */
     uint64_t created_ms, revision;     /* The revision is the index of the last change. */
     uint64_t set_revision;             /* The index of the last settings change, or 0 below level 3. */
@@ -215,7 +215,7 @@ struct queue {
     struct queue_minute minute;  /* The current minute's statistics. Use queue_now. */
     struct recent_worker worker; /* Use queue_worker_get and queue_worker_put. */
     uint64_t saved_bytes;        /* `bytes` of the stored row. */
-    struct storage_quota quota;  /* Valid if `quota_known` is set (usage/task_usage.c). */
+    struct storage_quota quota;  /* Valid if `quota_known` is set (task_usage.c). */
     bool quota_known;
     bool exists;   /* Clients can see the queue. */
     bool kept;     /* The queue has a row. A deleted queue keeps an empty row for a while. */

@@ -4,7 +4,7 @@
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 static bool may_use_dead_letter(const struct queue *queue)
 {

@@ -5,7 +5,7 @@
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 enum { AFTER_TOGETHER_MAX = 10000 };
 

@@ -4,7 +4,7 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 #include "coord/primitive/queue/queue_redrive.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused)
 {

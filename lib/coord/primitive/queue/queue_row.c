@@ -4,7 +4,7 @@
 #include "coord/budget.h"
 #include "coord/codec/record_unrolled.h"
 #include "coord/primitive/queue/queue.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };
 

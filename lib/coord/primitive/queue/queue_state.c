@@ -3,7 +3,7 @@
 #include "coord/codec/fraction.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 enum { STRICT_BITS = 48, SURPLUS_LOOKS = 2 };
 

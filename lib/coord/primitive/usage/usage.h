@@ -1,19 +1,10 @@
-/* The declarations that the files of this folder share.
- *
- * Rows:
- *     KEY_QUOTA name     -> quota_row
- *     KEY_USAGE          -> the number of quotas
- *     KEY_USAGE path     -> the range of a quota that begins at this path (storage_quota.c)
- *     KEY_USAGE 'q' name -> the bytes and the limit of a quota
- *     KEY_USAGE 't'      -> the highest ID that an uncounted task can have, during the migration */
+/* The declarations that the files of this folder share. */
 #ifndef COORDD_COORD_PRIMITIVE_USAGE_USAGE_H
 #define COORDD_COORD_PRIMITIVE_USAGE_USAGE_H
 
+#include "coord/object/quota_rows.h"
 #include "coord/primitive/kv/kv_count.h"
-#include "coord/primitive/usage/storage_quota.h"
 
-enum { USAGE_CODE = 32 };
-enum { USAGE_OF_QUOTA = 'q', USAGE_OF_TASKS = 't' }; /* These also begin the tags of deferred work. */
 #ifndef USAGE_LOOKS /* The rows that one measurement inspects. Tests set a lower limit. */
 #define USAGE_LOOKS 20000
 #endif
@@ -45,14 +36,13 @@ struct slice usage_measure(struct apply *apply, struct path_range range, struct 
 extern const struct record usage_args_record, usage_record;
 void usage_get(struct apply *apply, const void *arguments);
 
-/* --- storage_quota.c --- */
+/* --- quota_store.c --- */
 struct quota_row {
     struct list paths; /* struct slice */
     uint64_t revision;
     bool counting; /* Some of its ranges are not counted yet. */
 };
 bool quota_row_get(struct apply *apply, struct slice name, struct quota_row *row);
-struct storage_quota_use quota_use_of(struct rows *rows, struct slice name);
 /* Returns the sorted ranges (struct path_range) of a list of paths. */
 struct list quota_ranges(struct arena *arena, struct list paths);
 /* Returns the name of a quota other than `name` that overlaps the range, or an empty string. */

@@ -4,7 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/object/page.h"
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 enum { PATH_SIZE_MAX = KV_KEY_MAX + sizeof "/kv/" - 1 };
 

@@ -1,8 +1,8 @@
-#include "coord/primitive/usage/task_usage.h"
+#include "coord/primitive/queue/task_usage.h"
 
 #include "base/hash.h"
 #include "coord/budget.h"
-#include "coord/primitive/usage/usage.h"
+#include "coord/object/quota_rows.h"
 
 enum {
     TASK_BASE_BYTES = 128, /* This stands for a task's metadata, so that a quota also limits empty tasks. */

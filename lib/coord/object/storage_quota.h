@@ -1,6 +1,6 @@
 /* Storage quotas, as the primitives that store data see them. `before` and `after` are sizes in bytes. */
-#ifndef COORDD_COORD_PRIMITIVE_USAGE_STORAGE_QUOTA_H
-#define COORDD_COORD_PRIMITIVE_USAGE_STORAGE_QUOTA_H
+#ifndef COORDD_COORD_OBJECT_STORAGE_QUOTA_H
+#define COORDD_COORD_OBJECT_STORAGE_QUOTA_H
 
 #include "coord/apply.h"
 

@@ -1,7 +1,7 @@
 /* The bytes of tasks. A queue's `bytes` is the sum of the `bytes` of its tasks. A task from before level 6 has 0
  * until the migration has reached it. The caller stores the task and the queue. */
-#ifndef COORDD_COORD_PRIMITIVE_USAGE_TASK_USAGE_H
-#define COORDD_COORD_PRIMITIVE_USAGE_TASK_USAGE_H
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
 
 #include "coord/primitive/queue/queue.h"
 
