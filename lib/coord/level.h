@@ -19,7 +19,8 @@
  *
  * The branch for an old level must stay for as long as coordd promises to open data of that level.
  *
- * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12), 4 (24bcaf0) and 5 (985bbc6c). */
+ * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12), 4 (24bcaf0), 5 (985bbc6c) and
+ * 6 (68ea2961). */
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 

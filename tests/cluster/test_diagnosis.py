@@ -126,7 +126,7 @@ def test_a_node_reports_the_certificate_and_the_rejections_of_another(tmp_path):
 
 @needs_released
 def test_one_upgraded_follower_diagnoses_an_older_cluster(tmp_path):
-    with run(RELEASES[-1], lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
+    with run(RELEASES[4], lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
         until(lambda: "too old" in command([cluster["n1"]], "doctor").stderr, "doctor has no diagnosis", pause_s=0.1)
         restart(cluster, "n2", SHIPPED, {})
         cluster.make_leader("n1")

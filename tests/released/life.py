@@ -24,6 +24,7 @@ LOOKS_OF_LEVEL_3 = ["/v1/kv/gone?at={gone}", "/v1/groups/g/broadcasts", "/v1/que
                     "/v1/queues/paused", "/v1/once/ours", "/v1/once/done", "/v1/counters/c", "/v1/latches/l", "/v1/barriers/b",
                     "/v1/limits/r", "/v1/breakers/open", "/v1/breakers/closed", "/v1/commits/c", "/v1/auth/policies",
                     "/v1/auth/tokens", "/v1/events?kind=action"]
+LOOKS_OF_LEVEL_6 = ["/v1/kv?prefix=team/", "/v1/quotas", "/v1/usage?path=/kv/team/", "/v1/queues/team/tasks"]
 WAITS = ["locks/a/acquire?lease={lease}&owner=waiter0", "locks/a/acquire?ttl=5m&owner=waiter1"]
 WAITS_OF_LEVEL_3 = ["once/ours/begin?owner=next", "elections/e/campaign?candidate=c2&lease={lease}&priority=9&value=7",
                     "locks/acquire?names=a,free", "queues/none/claim?worker=w", "barriers/two/enter?id=w1&parties=2"]
@@ -98,6 +99,13 @@ class Life:
         self.do("POST", "/v1/commits/c", {"participants": ["bank", "shop"], "timeout": "1h", "meta": {"sum": 100}})
         self.do("POST", "/v1/commits/c/vote?participant=bank&vote=yes")
 
+    def begin_of_level_6(self):
+        """Keys that share their first 511 bytes, and values that are packed, give the state format 4."""
+        self.do("PUT", "/v1/quotas/team", {"paths": ["/kv/team/", "/queues/team"], "max_bytes": 10_000})
+        for end in "ab":
+            self.do("PUT", f"/v1/kv/team/{'x' * 520}{end}", end * 1100)
+        self.do("POST", "/v1/queues/team/tasks", {"payload": 1, "headers": {"trace": "t"}})
+
     def wait(self, asked):
         """For what others have; the clients that do."""
         waiting = [self.node.client() for _ in asked]
@@ -135,6 +143,8 @@ class Life:
             self.do("POST", f"/v1/groups/g/members/{id}/heartbeat?token={token}")
         if "token" in facts:
             self.level_3_goes_on()
+        if "/v1/quotas" in facts.get("looks", {}):
+            assert self.node.request("PUT", "/v1/kv/team/large", "x" * 8000)[0] == 507
 
     def level_3_goes_on(self):
         facts = self.facts
@@ -177,6 +187,7 @@ def make(binary, place):
         life = Life(node, {"flags": flags(binary)})
         document = node.request("GET", "/v1/openapi.json")[2]
         life.begin()
+        life.begin_of_level_6()
         node.stop()  # so that this lies in the state, and what follows in the log
         admin = Path(directory, "admin")
         admin.write_text("x" * 40)
@@ -185,7 +196,7 @@ def make(binary, place):
         life.begin_of_level_3(admin.read_text())
         waiting = life.wait(WAITS + WAITS_OF_LEVEL_3)
         leases = [f"/v1/leases/{each['lease']}" for each in life.do("GET", "/v1/leases")["leases"]]
-        life.facts["looks"] = life.looks(LOOKS + LOOKS_OF_LEVEL_3 + leases)
+        life.facts["looks"] = life.looks(LOOKS + LOOKS_OF_LEVEL_3 + LOOKS_OF_LEVEL_6 + leases)
         life.facts["metrics"] = life.metrics()
         life.do("POST", "/v1/leases", {"ttl": "1s", "on_expire": [{"op": "kv.put", "key": "lost", "value": 1}]})
         node.kill9()
