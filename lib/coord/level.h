@@ -30,7 +30,7 @@ struct apply;
 struct rows;
 
 #ifndef COORDD_LEVEL /* Tests override this to build a version with one more level. */
-#define COORDD_LEVEL 6
+#define COORDD_LEVEL 7
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 
