@@ -6,7 +6,9 @@ fixtures that exist at the time. A process takes part by adding itself to `tests
 
 import pytest
 
-from tests.support.node import launched
+pytest.register_assert_rewrite("tests.support")
+
+from tests.support.node import launched  # noqa: E402
 
 fixture_nodes = {}  # the nodes that each module or session fixture started, until that fixture is torn down
 

@@ -11,6 +11,8 @@ from contextlib import nullcontext
 import pytest
 
 from noise import Noise
+from tests.support.access import guarded  # noqa: F401 (a fixture)
+from tests.support.document import document  # noqa: F401 (a fixture)
 from tests.support.node import Node, describe_process, launched, until
 
 numbers = itertools.count(1)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from conftest import Raw
-from test_access import ADMIN, bearer, guarded, make_token  # noqa: F401 (`guarded` is a fixture)
+from tests.support.access import ADMIN, bearer, make_token
 from tests.support.node import until
 
 MIB = 1 << 20
@@ -116,7 +116,7 @@ def test_large_responses_are_limited(client, name):
     assert {(each["body"]["code"], each["retry_after"]) for each in reads if each["status"] != 200} == {("overloaded", 1)}
 
 
-def test_each_operation_is_authorized_and_audited(guarded):  # noqa: F811
+def test_each_operation_is_authorized_and_audited(guarded):
     token = make_token(guarded, "team", ("/kv/team/*", "read use"))
     requests = [put("team/a"), put("other"), *({"op": op, "key": "other"} for op in ("kv.get", "kv.compare"))]
     assert statuses(batch(guarded, requests, bearer(token))) == [201, 403, 403, 403]

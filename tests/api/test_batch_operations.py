@@ -2,7 +2,7 @@
 
 import re
 
-from test_document import SYNTAX, Maker, check, of_operation, situation, without_waiting
+from tests.support.document import SYNTAX, Maker, check, of_operation, situation, without_waiting
 
 
 def test_every_operation_runs_in_a_batch(client, name):

@@ -8,7 +8,7 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import until
-from test_statuses import acquire, problem
+from tests.support.statuses import acquire, problem
 
 MIB = 1 << 20
 ENVELOPE = {"Accept": "application/json"}

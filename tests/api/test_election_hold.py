@@ -1,8 +1,8 @@
 """Elections are as good as locks: held by a connection, asked to yield, preempted, and what a term fences."""
 
 from tests.support.node import until
+from tests.support.statuses import problem
 from tests.support.stream import Stream
-from test_statuses import problem
 
 
 def look(client, name):

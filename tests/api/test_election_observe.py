@@ -3,10 +3,10 @@
 import pytest
 
 from conftest import Raw
+from tests.support.election_calls import act, campaign, look, wait_for
 from tests.support.node import read_answer, until
+from tests.support.statuses import lease, problem
 from tests.support.stream import Stream
-from test_election import act, campaign, look, wait_for
-from test_statuses import lease, problem
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from test_document import Api, Maker, of_operation, resolve, situation, without_waiting
+from tests.support.document import Api, Maker, of_operation, resolve, situation, without_waiting
 
 BODY_MAX = 1536 * 1024
 OPERATIONS_MAX = 128

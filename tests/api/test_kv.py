@@ -9,8 +9,8 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import until
-from test_statuses import lease, problem
 from tests.support.short_history import shorten_history
+from tests.support.statuses import lease, problem
 
 ENVELOPE = {"key", "value", "size", "revision", "create_revision", "version", "lease", "expires_in_ms"}
 JSON = {"Accept": "application/json"}

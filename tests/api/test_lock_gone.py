@@ -6,7 +6,7 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import until
-from test_statuses import acquire, lease, problem
+from tests.support.statuses import acquire, lease, problem
 
 
 def look(client, name):

@@ -4,8 +4,8 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import until
+from tests.support.statuses import acquire, problem
 from tests.support.stream import PERIODIC, Stream
-from test_statuses import acquire, problem
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import threading
 
 from conftest import Raw
 from tests.support.node import read_answer, until
-from test_statuses import acquire, lease, problem
+from tests.support.statuses import acquire, lease, problem
 
 FIELDS = {"locks", "token", "lease", "owner", "mode", "expires_in_ms", "waited_ms"}
 

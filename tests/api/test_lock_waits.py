@@ -4,8 +4,8 @@ import re
 import threading
 
 from tests.support.node import until
+from tests.support.statuses import acquire, lease, problem
 from tests.support.stream import Stream
-from test_statuses import acquire, lease, problem
 
 
 def look(client, name):

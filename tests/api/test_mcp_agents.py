@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from test_mcp import ADMIN, rpc, tool, tools
+from tests.support.mcp import ADMIN, rpc, tool, tools
 from tests.support.node import read_answer, until
 
 

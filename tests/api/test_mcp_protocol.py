@@ -4,7 +4,7 @@ import base64
 
 import pytest
 
-from test_mcp import rpc, tool
+from tests.support.mcp import rpc, tool
 
 VERSION, CAPABILITIES = "io.modelcontextprotocol/protocolVersion", "io.modelcontextprotocol/clientCapabilities"
 META = {VERSION: "2026-07-28", CAPABILITIES: {}}

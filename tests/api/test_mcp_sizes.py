@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from test_mcp import rpc, tool
+from tests.support.mcp import rpc, tool
 
 TEXT = 'ü"\\\n😀\x01 a note. ' * 5000
 

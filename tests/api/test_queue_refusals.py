@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from test_queue import claim, enqueue, see, take
+from tests.support.queue_calls import claim, enqueue, see, take
 
 numbers = itertools.count(1)
 

@@ -7,9 +7,9 @@ import uuid
 import pytest
 
 from conftest import Raw
+from tests.support.mcp import tool
 from tests.support.node import Node, read_answer, until
-from test_mcp import tool
-from test_statuses import acquire, lease, problem
+from tests.support.statuses import acquire, lease, problem
 
 MIB = 1 << 20
 

@@ -1,10 +1,10 @@
 """A candidate whose credential has ended has no influence on the leader."""
 
-from tests.api.test_access import ADMIN, ask, bearer, guarded, make_token  # noqa: F401 (guarded is a fixture)
+from tests.support.access import ADMIN, ask, bearer, make_token
 from tests.support.node import until
 
 
-def test_a_revoked_candidate_no_longer_asks_the_leader_to_yield(guarded):  # noqa: F811
+def test_a_revoked_candidate_no_longer_asks_the_leader_to_yield(guarded):
     token = ask(guarded, ADMIN, "POST", "/v1/elections/e/campaign?candidate=low&ttl=1h")[2]["token"]
 
     def challenger():

@@ -7,7 +7,7 @@ from datetime import datetime
 import pytest
 
 from tests.support.node import until
-from test_statuses import TIME, problem
+from tests.support.statuses import TIME, problem
 
 VIEW = {"schedule", "queue", "cron", "every_ms", "time_zone", "time_zone_rule", "payload", "priority", "key", "group",
         "ttl_ms", "timeout_ms", "overlap", "misfire", "misfire_max", "jitter_ms", "start", "end", "paused", "next",

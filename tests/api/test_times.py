@@ -10,10 +10,9 @@ from zoneinfo import ZoneInfo, available_timezones
 
 import pytest
 
+from tests.support.document import Api, resolve
 from tests.support.node import read_response, until
-from test_document import Api, resolve
-from test_document import document  # noqa: F401 (a fixture)
-from test_statuses import problem
+from tests.support.statuses import problem
 
 TZDATA = Path("/usr/share/zoneinfo")
 
@@ -55,7 +54,7 @@ def is_refused(answer, name):
     return isinstance(answer, dict) and answer.get("field") == name and "must be from" not in answer["detail"]
 
 
-def test_every_duration_takes_all_forms(own_node, document):  # noqa: F811
+def test_every_duration_takes_all_forms(own_node, document):
     api, node = Api(document), own_node()
     found = list(places(api, is_duration))
     assert len({operation for operation, *_ in found}) > 15
@@ -68,7 +67,7 @@ def test_every_duration_takes_all_forms(own_node, document):  # noqa: F811
             assert is_refused(give(client, method, path, where, name, "soon")[2], name), (operation, where, name)
 
 
-def test_every_number_alone_is_warned_of(own_node, document):  # noqa: F811
+def test_every_number_alone_is_warned_of(own_node, document):
     api, node = Api(document), own_node()
     with node.client() as client:
         for operation, method, path, where, name in places(api, is_duration):
@@ -80,7 +79,7 @@ def test_every_number_alone_is_warned_of(own_node, document):  # noqa: F811
                 assert (text in warning) == warned, (operation, where, name)
 
 
-def test_every_time_takes_all_forms(own_node, document):  # noqa: F811
+def test_every_time_takes_all_forms(own_node, document):
     api, node = Api(document), own_node()
     found = list(places(api, is_time))
     assert {name for *_, name in found} >= {"not_before", "start", "end"}

@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from conftest import Raw
-from test_statuses import acquire, lease, problem
+from tests.support.statuses import acquire, lease, problem
 
 MIB = 1 << 20
 

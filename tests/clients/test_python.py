@@ -1,7 +1,6 @@
 """What the conformance suite cannot express, because only the Python library has it."""
 
 import asyncio
-import importlib
 import os
 import signal
 import sys
@@ -11,12 +10,9 @@ from datetime import timedelta
 
 import pytest
 
-from tests.clients.drivers.register_python import LIBRARY
 from tests.clients.relay import PASS, WITHHOLD, Relay, first
 from tests.support.node import Node, until
-
-sys.path.insert(0, str(LIBRARY))
-coordd = importlib.import_module("coordd")
+from tests.support.python_library import coordd
 
 
 @pytest.fixture(scope="module")

@@ -12,8 +12,8 @@ from uuid import UUID
 
 import pytest
 
-from tests.clients.test_python import coordd
 from tests.support.node import binary
+from tests.support.python_library import coordd
 
 T = TypeVar("T")
 Color = enum.Enum("Color", "RED GREEN")

@@ -4,13 +4,15 @@ import subprocess
 
 import pytest
 
-from tests.cluster.test_disk_clock import mounted
-from tests.cluster.test_full_disk import pytestmark  # noqa: F401
-from tests.cluster.test_history_space import VALUE, write
-from tests.cluster.test_late_requests import TOKEN, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import QUICK, STEADY, Cluster
+from tests.support.full_disk import fills_a_disk
+from tests.support.late_requests import TOKEN, succeed
+from tests.support.mounts import mounted
 from tests.support.node import until
+from tests.support.small_member import VALUE, write
+
+pytestmark = fills_a_disk
 
 
 @pytest.fixture

@@ -3,9 +3,11 @@
 import time
 from datetime import datetime
 
-from tests.cluster.test_upgrade import RELEASED, SHIPPED, needs_released, run, swap
-from tests.process.test_clocks import DAY, lead, level_3, off_s, pytestmark, state, with_one_ahead  # noqa: F401
+from tests.support.clocks import DAY, lead, level_3, needs_clock_shim, off_s, state, with_one_ahead
 from tests.support.node import until
+from tests.support.releases import RELEASED, SHIPPED, needs_released, run, swap
+
+pytestmark = needs_clock_shim
 
 
 @needs_released

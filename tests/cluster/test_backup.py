@@ -7,19 +7,10 @@ import threading
 import pytest
 
 from tests.released.life import LOOKS, WAITS, Life
-from tests.released.test_released import changed
+from tests.support.backups import back_up, coordd, put
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import BROKEN, binary, read_answer, until
-
-
-def coordd(*arguments):
-    done = subprocess.run([binary(), *map(str, arguments)], capture_output=True, text=True, timeout=120, check=False)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
-def back_up(cluster, name, file):
-    coordd("backup", file, "--endpoints", f"http://127.0.0.1:{cluster.ports[name]}")
+from tests.support.releases import changed
 
 
 def alone(directory):
@@ -42,12 +33,6 @@ def grows(cluster):
     cluster.wait_ready()
     cluster.stop("n1")
     cluster.wait_leader(but="n1")
-
-
-def put(client, name, value):
-    status, _, answer = client.request("PUT", f"/v1/kv/{name}", value)
-    assert status < 300, answer
-    return answer["revision"]
 
 
 class Writer(threading.Thread):

@@ -7,10 +7,10 @@ import subprocess
 import pytest
 
 from tests.cluster.conftest import PACE, Load, hold, holds, refused, works
-from tests.cluster.test_founding import agreed
-from tests.cluster.test_upgrade import RELEASED, SHIPPED, needs_released, run
 from tests.support.cluster import Cluster, free_ports
+from tests.support.cluster_state import agreed
 from tests.support.node import binary, until
+from tests.support.releases import RELEASED, SHIPPED, needs_released, run
 
 
 def founders(cluster, names=None):

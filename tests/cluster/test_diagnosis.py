@@ -7,12 +7,12 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.cluster.test_disk_clock import fill, founding, mounted
-from tests.cluster.test_max_level import restart
-from tests.cluster.test_upgrade import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, run
 from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster
+from tests.support.cluster_state import subjects
+from tests.support.mounts import fill, founding, mounted
 from tests.support.node import Node, binary, until
+from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, restart, run
 
 ADMIN = "a" * 44
 
@@ -27,10 +27,6 @@ def call(node, method, path, body=None, token=ADMIN):
     status, _, answer = node.request(method, path, body, {"Authorization": f"Bearer {token}"})
     assert status < 300, answer
     return answer
-
-
-def subjects(view, code):
-    return [each["member"] or each["object"] for each in (view or {}).get("problems", []) if each["code"] == code]
 
 
 def wait_problem(cluster, at, code, *expected):

@@ -2,14 +2,11 @@
 finds its own state different from that of the others (odd.c)."""
 
 import os
-import threading
 
 from tests.cluster.conftest import PACE
 from tests.support.cluster import Cluster
+from tests.support.cluster_state import DIFFERS, DIGEST_ENTRIES, write_past_a_digest
 from tests.support.node import until
-
-DIGEST_ENTRIES = 1024
-DIFFERS = "state-1/data.mdb is damaged: the state of this node differs"
 
 
 def launch_odd(cluster, name):
@@ -25,28 +22,6 @@ def launch_odd(cluster, name):
 
 def diverge(node):
     (node.directory / "diverge").touch()
-
-
-def write_past_a_digest(cluster, name):
-    """Writes at that node until the next digest is due everywhere."""
-    def last():
-        return int(cluster[name].request("PUT", "/v1/kv/last", "x")[1]["Coord-Revision"])
-
-    end = (last() // DIGEST_ENTRIES + 1) * DIGEST_ENTRIES
-    reached = []
-
-    def write():
-        with cluster[name].client() as client:
-            while not reached:
-                _, headers, _ = client.request("PUT", "/v1/kv/k", "x")
-                if int(headers["Coord-Revision"]) > end:
-                    reached.append(True)
-
-    threads = [threading.Thread(target=write) for _ in range(8)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
 
 
 def test_the_leader_that_differs_stops_and_two_go_on(cluster):

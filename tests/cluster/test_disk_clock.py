@@ -3,52 +3,24 @@
 import contextlib
 import os
 import shutil
-import subprocess
 import time
 from pathlib import Path
 
 import pytest
 
 from tests.cluster.conftest import SLOW, Load, acquire
-from tests.cluster.test_members import write_much
 from tests.support.cluster import Cluster
+from tests.support.cluster_state import write_much
+from tests.support.mounts import fill, founding, mounted
 from tests.support.node import until
 
 FAKETIME = next((str(path) for path in Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")), None)
-
-
-def founding(cluster):
-    return "--initial-cluster", ",".join(f"{n}={cluster.address(n)}" for n in cluster.founders)
-
-
-@contextlib.contextmanager
-def mounted(disk, size="64m"):
-    disk.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(disk)], capture_output=True).returncode:
-        pytest.skip("no right to mount a small tmpfs")
-    try:
-        yield disk
-    finally:
-        subprocess.run(["umount", "-l", str(disk)], check=True)
 
 
 @pytest.fixture
 def small_disk(tmp_path):
     with mounted(tmp_path / "disk") as disk:
         yield disk
-
-
-def fill(disk):
-    """For a moment the node itself may take all of it: then there is no room for the file that fills it."""
-    def is_full():
-        try:
-            with open(disk / "filler", "wb", buffering=0) as filler:
-                while True:
-                    filler.write(b"x" * 65536)
-        except OSError:
-            return (disk / "filler").exists()
-
-    until(is_full, "the disk is full")
 
 
 @pytest.mark.parametrize("whose", [pytest.param("follower", marks=pytest.mark.campaign), "leader"])

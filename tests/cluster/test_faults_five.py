@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from tests.cluster.test_faults import LONG_SCHEDULE, kill_all, run_schedule
+from tests.support.fault_schedule import LONG_SCHEDULE, kill_all, run_schedule
 
 
 def kill_leader_and_follower(cluster, load):

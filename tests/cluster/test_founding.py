@@ -6,21 +6,8 @@ import pytest
 
 from tests.cluster.conftest import PACE, hold, holds, works
 from tests.support.cluster import STEADY, Cluster
+from tests.support.cluster_state import agreed
 from tests.support.node import until
-
-
-def agreed(cluster):
-    """Every running node tells the same cluster, leader and members; returns it."""
-    cluster.wait_ready()
-
-    def same():
-        views = [cluster.view(name) for name in cluster.running()]
-        if not all(views):
-            return None
-        facts = [(v["cluster_id"], v["leader"], sorted((m["name"], m["id"], m["peer"]) for m in v["members"])) for v in views]
-        return views[0] if all(f == facts[0] for f in facts) and all(m["healthy"] for m in views[0]["members"]) else None
-
-    return until(same, "all tell the same, and are well")
 
 
 @pytest.mark.parametrize("count", [pytest.param(3, marks=pytest.mark.campaign), 5])

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from tests.cluster.conftest import SLOW
-from tests.cluster.test_full_disk import check_recovers, delete_concurrently, fill, one_node
+from tests.support.full_disk import check_recovers, delete_concurrently, fill, one_node
 
 pytestmark = [pytest.mark.campaign, pytest.mark.skipif(SLOW, reason="much to write")]
 

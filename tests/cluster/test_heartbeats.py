@@ -6,9 +6,8 @@ import time
 
 import pytest
 
+from tests.support.member_clients import GROUP, Beater, join, look, nobody_was_suspected
 from tests.support.node import until
-
-GROUP = "/v1/groups/web"
 
 
 def put(cluster, **settings):
@@ -16,21 +15,9 @@ def put(cluster, **settings):
     assert cluster[cluster.wait_leader()].request("PUT", f"{GROUP}?{query}")[0] in (200, 201)
 
 
-def join(cluster, node, member, ttl="30s"):
-    status, _, answer = cluster[node].request("PUT", f"{GROUP}/members/{member}?ttl={ttl}")
-    assert status == 201
-    return answer["token"]
-
-
 def beat(cluster, node, member, token, **said):
     query = "".join(f"&{key}={value}" for key, value in said.items())
     return cluster[node].request("POST", f"{GROUP}/members/{member}/heartbeat?token={token}{query}")
-
-
-def look(cluster, node, member, more=""):
-    status, _, answer = cluster[node].request("GET", f"{GROUP}/members/{member}{more}")
-    assert status == 200
-    return answer
 
 
 def test_what_a_member_says_anywhere_is_known_everywhere(shared):
@@ -126,41 +113,6 @@ def test_a_long_poll_is_told_with_what_the_leader_knows(shared, node):
     poll.join(60)
     status, _, answer = answers[0]
     assert status == 200 and answer["state"] == "draining" and answer["load"] == 77
-
-
-class Beater(threading.Thread):
-    """Members that beat at the nodes that answer, and remember what they were told."""
-
-    def __init__(self, cluster, tokens, think_s=0.2):
-        super().__init__(daemon=True)
-        self.cluster, self.tokens, self.think_s = cluster, tokens, think_s
-        self.ending, self.refused, self.answered, self.place = threading.Event(), [], 0, 0
-
-    def run(self):
-        while not self.ending.is_set():
-            nodes = list(self.cluster.nodes)
-            for member, token in self.tokens.items():
-                try:
-                    status, _, answer = self.cluster.ask(nodes[self.place % len(nodes)], "POST", f"{GROUP}/members/{member}/heartbeat?token={token}&load=9", timeout_s=1)
-                except OSError:
-                    status = 0
-                if status == 200:
-                    self.answered += 1
-                elif status in (404, 409, 410):
-                    self.refused.append(answer)
-                else:
-                    self.place += 1
-            self.ending.wait(self.think_s)
-
-    def goes_on(self, times=30):
-        before = self.answered
-        until(lambda: self.answered >= before + times, "heartbeats are answered")
-
-
-def nobody_was_suspected(cluster, node, tokens):
-    for member in tokens:
-        seen = look(cluster, node, member)
-        assert seen["state"] == "alive" and seen["since"] == seen["joined"], seen
 
 
 @pytest.mark.campaign

@@ -1,17 +1,14 @@
 """The history gives way to writes, backups and snapshots."""
 
-import random
 import subprocess
-from contextlib import contextmanager
 
 import pytest
 
-from tests.cluster.test_disk_clock import founding, mounted
-from tests.cluster.test_full_disk import figure, one_node, pytestmark  # noqa: F401
-from tests.support.cluster import Cluster
+from tests.support.full_disk import figure, fills_a_disk, one_node
 from tests.support.node import until
+from tests.support.small_member import VALUE, without_small_member, write
 
-VALUE = random.Random(1).randbytes(500_000)
+pytestmark = fills_a_disk
 
 
 def put(node, keys):
@@ -54,30 +51,11 @@ def test_a_slow_download_does_not_enlarge_the_history(tmp_path):
         assert history_mb(node) < 350
 
 
-@contextmanager
-def without_small_member(tmp_path, size="200m", *flags):
-    """Yields a cluster whose member n3 has a small disk and is down."""
-    with mounted(tmp_path / "disk", size) as disk:
-        cluster = Cluster(tmp_path, 3, "--log-keep-mb", "16", *flags)
-        cluster.make("n3", *founding(cluster), data=disk / "data")
-        with cluster:
-            cluster.make_leader("n2")
-            cluster.kill9("n3")
-            # A leader that has just heard from n3 would write its snapshot while the state is still small.
-            cluster.make_leader("n1")
-            yield cluster
-
-
 def restart_the_others(cluster):
     for name in ("n1", "n2"):
         cluster.kill9(name)
         cluster.restart(name)
     cluster.make_leader("n1")
-
-
-def write(cluster, keys):
-    for key in keys:
-        until(lambda key=key: cluster["n1"].request("PUT", f"/v1/kv/{key}", VALUE)[0] < 300, "the write succeeds")
 
 
 @pytest.mark.parametrize("restarted", [False, True])

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.cluster.test_late_requests import ADMIN, OBSERVER, PATIENT, TOKEN, flush, observer, observer_ids, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
+from tests.support.late_requests import ADMIN, OBSERVER, PATIENT, TOKEN, flush, observer, observer_ids, succeed
 from tests.support.node import read_answer, until
 
 

@@ -3,28 +3,15 @@
 import subprocess
 
 from tests.cluster.conftest import Load, hold, holds
-from tests.cluster.test_digests import write_past_a_digest
-from tests.cluster.test_members import has_all, write_much
-from tests.cluster.test_upgrade import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, run
 from tests.support.cluster import STEADY, Cluster
+from tests.support.cluster_state import has_all, write_much, write_past_a_digest
 from tests.support.history_keys import KeyLoad
 from tests.support.history_queues import QueueLoad
 from tests.support.node import Node, until
+from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL, launch, level, needs_released, restart, run
 
 OLD_LEVEL = SHIPPED_LEVEL - 1
 LIMITED = {"COORDD_MAX_LEVEL": str(OLD_LEVEL)}
-
-
-def launch(cluster, name, program, environment):
-    cluster[name].environment = dict(environment)
-    run(program, lambda: cluster.launch(name))
-    cluster.wait_ready(name)
-
-
-def restart(cluster, name, program, environment):
-    until(lambda: cluster.can_stop(name), f"{name} may stop", pause_s=0.02)
-    cluster.stop(name)
-    launch(cluster, name, program, environment)
 
 
 def voters(cluster):

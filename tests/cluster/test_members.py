@@ -1,19 +1,14 @@
 """Who belongs to the cluster: join, promote, remove, new addresses, emptied disks, and members that were long away."""
 
-import os
 import shutil
-import threading
 import time
 
 import pytest
 
 from tests.cluster.conftest import PACE, SLOW, Load, hold, holds, refused, works
-from tests.cluster.test_watch import first_index
 from tests.support.cluster import Cluster, free_ports
+from tests.support.cluster_state import REMOVED, VOTERS, has_all, remove, write_much
 from tests.support.node import until
-
-REMOVED = "this node was removed from the cluster"
-VOTERS = ("leader", "follower")
 
 
 def role(cluster, name, at=None):
@@ -27,62 +22,6 @@ def are_voters(cluster, names, at=None):
         return view and sorted(m["name"] for m in view["members"] if m["role"] in ("leader", "follower")) == sorted(names)
 
     until(told, f"the voters are {names}", pause_s=0.01)
-
-
-def remove(cluster, name, at):
-    """Perhaps not at once: it waits for the change before it, and for voters whose answers are late. An answer may be lost."""
-    def removed():
-        status, _, answer = cluster.ask(at, "DELETE", f"/v1/cluster/members/{name}", timeout_s=30.0)
-        assert status in (0, 200, 404, 409, 503, 504), answer
-        return status in (200, 404) or (status == 503 and answer["detail"] == REMOVED)
-
-    until(removed, f"{name} is removed", pause_s=0.1)
-
-
-def write_much(cluster, nodes, megabytes, prefix):
-    """Writes one megabyte of long-lived locks and the rest as large keys. Returns the token of each lock by name.
-
-    With more than one megabyte, it returns only when the leader has trimmed the first of these writes from its log.
-    """
-    tokens, errors = {}, []
-    meta = "m" * 4000
-
-    def work(number):
-        try:
-            with cluster[nodes[number % len(nodes)]].client() as client:
-                for i in range(256 // 4):
-                    for attempt in range(100):  # the leader may change
-                        name = f"{prefix}-{number}-{i}-{attempt}"
-                        status, _, grant = client.request("POST", f"/v1/locks/{name}/acquire", {"ttl": "2h", "meta": meta})
-                        if status not in (503, 504):
-                            break
-                    assert status == 201, grant
-                    tokens[name] = grant["token"]
-        except BaseException as error:
-            errors.append(error)
-
-    threads = [threading.Thread(target=work, args=(number,)) for number in range(4)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert not errors, errors
-    written, first = 1, min(tokens.values())
-    while written < megabytes or (megabytes > 1 and first_index(cluster, cluster.wait_leader()) <= first):
-        assert written < 500, "the log is never trimmed"
-        for part in range(4):
-            status, _, answer = cluster[nodes[0]].request("PUT", f"/v1/kv/{prefix}/{written % megabytes}/{part}", os.urandom(262144))
-            assert status in (200, 201), answer
-        written += 1
-        time.sleep(0.25 if written >= megabytes else 0)
-    return tokens
-
-
-def has_all(cluster, name, tokens):
-    with cluster[name].client() as client:
-        for lock, token in tokens.items():
-            status, _, answer = client.request("GET", f"/v1/locks/{lock}/check?token={token}")
-            assert status == 200 or (status == 503 and holds(cluster, name, lock, token)), (name, lock, answer)
 
 
 def test_join_promote_remove_under_load(cluster):

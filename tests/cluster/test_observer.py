@@ -3,9 +3,9 @@
 import re
 
 from tests.cluster.conftest import hold, holds
-from tests.cluster.test_upgrade import RELEASES, needs_released, run
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
+from tests.support.releases import RELEASES, needs_released, run
 
 NO_EFFECT = "--observer has no effect"
 

@@ -4,8 +4,8 @@ import shutil
 import subprocess
 
 from tests.cluster.conftest import PACE, acquire, refused
-from tests.cluster.test_members import VOTERS, remove
 from tests.support.cluster import Cluster, free_ports
+from tests.support.cluster_state import VOTERS, remove
 from tests.support.node import Node, binary, until
 
 OLD = "its data directory is an older copy of its own data"

@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 from tests.cluster.machines import GUIDE, Machines
-from tests.cluster.test_upgrade import RELEASES, SHIPPED, SHIPPED_LEVEL
 from tests.support.node import TOP, Node, until
+from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL
 
 START = """head -c 32 /dev/urandom | base64 >cluster-secret
 for i in 1 2 3; do

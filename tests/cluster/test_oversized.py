@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.cluster.test_upgrade import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, run
 from tests.support.cluster import STEADY, Cluster, Member
 from tests.support.node import until
+from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, run
 
 TASKS, PAYLOAD = 150, "p" * 1_000_000
 

@@ -5,12 +5,13 @@ import subprocess
 
 import pytest
 
-from tests.cluster.test_full_disk import pytestmark as fills_a_disk
-from tests.cluster.test_history_space import founding, mounted, without_small_member, write
-from tests.cluster.test_late_requests import ADMIN, PATIENT, TOKEN, flush, read_stale, succeed
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
+from tests.support.full_disk import fills_a_disk
+from tests.support.late_requests import ADMIN, PATIENT, TOKEN, flush, read_stale, succeed
+from tests.support.mounts import founding, mounted
 from tests.support.node import read_answer, until
+from tests.support.small_member import without_small_member, write
 
 OPERATOR = {"rules": [{"path": "/cluster", "may": ["operate"]}]}
 

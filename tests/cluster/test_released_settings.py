@@ -5,9 +5,9 @@ import re
 import pytest
 
 from tests.cluster.conftest import PACE
-from tests.cluster.test_upgrade import RELEASED, SHIPPED, needs_released, run, swap
 from tests.support.cluster import Cluster
 from tests.support.node import Node, until
+from tests.support.releases import RELEASED, SHIPPED, needs_released, run, swap
 
 HOSTS = ["coord.example:7400,coord.example", "http://coord.example", "https://coord.example:7400/", "*.example.com,coord.example",
          "coord.example.", "a.example;b.example", "::1,coord.example", "[::1]:7400", "a.example, b.example",

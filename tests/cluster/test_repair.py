@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.conftest import PACE, hold, holds, works
-from tests.cluster.test_disk_clock import fill, mounted
 from tests.support.cluster import Cluster
+from tests.support.mounts import fill, mounted
 from tests.support.node import Node, binary, until
 
 SEGMENT = "log/0000000001.log"

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from tests.cluster.conftest import hold, holds, refused
-from tests.cluster.test_backup import coordd, put
-from tests.cluster.test_founding import agreed
+from tests.support.backups import coordd, put
 from tests.support.cluster import STEADY, Cluster
+from tests.support.cluster_state import agreed
 from tests.support.node import Node, until
 
 RELEASED = [path for path in os.environ.get("TEST_RELEASED", "").split(":") if os.path.exists(path)]

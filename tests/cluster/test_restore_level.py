@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from tests.cluster.test_backup import coordd
-from tests.cluster.test_upgrade import NEXT, NEXT_LEVEL, run
+from tests.support.backups import coordd
 from tests.support.node import Node, binary, until
+from tests.support.releases import NEXT, NEXT_LEVEL, run
 
 HEADER_SIZE = 64  # BACKUP_HEAD_SIZE in storage/snapshot/backup.h
 

@@ -7,8 +7,8 @@ import threading
 import pytest
 
 from tests.cluster.conftest import PACE, SLOW, acquire
-from tests.cluster.test_members import write_much
 from tests.support.cluster import Cluster
+from tests.support.cluster_state import write_much
 from tests.support.history import Caller
 from tests.support.node import BROKEN, Client, readable, until
 

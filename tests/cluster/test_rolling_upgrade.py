@@ -7,15 +7,15 @@ import time
 import pytest
 
 from tests.cluster.conftest import SLOW, Load
-from tests.cluster.test_digests import write_past_a_digest
-from tests.cluster.test_elections import Candidate
-from tests.cluster.test_upgrade import LEVELS, NEXT, NEXT_LEVEL, RELEASED, RELEASES, TOO_OLD, level, needs_released, run, swap
-from tests.cluster.test_watch import Follower, Writer, judge
 from tests.support.cluster import Cluster
+from tests.support.cluster_state import write_past_a_digest
+from tests.support.election_clients import Candidate
 from tests.support.history import Caller
 from tests.support.history_keys import KeyLoad
 from tests.support.history_queues import QueueLoad
 from tests.support.node import until
+from tests.support.releases import LEVELS, NEXT, NEXT_LEVEL, RELEASED, RELEASES, TOO_OLD, level, needs_released, run, swap
+from tests.support.watch_clients import Follower, Writer, judge
 
 FAILOVER_S = 30.0 if SLOW else 5.0  # of a cluster with the default timings on a busy machine
 

@@ -20,10 +20,10 @@ import uuid
 
 import pytest
 
-from tests.cluster.test_upgrade import RELEASES, needs_released, run
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import BROKEN, binary, read_answer, until
+from tests.support.releases import RELEASES, needs_released, run
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="no openssl to make certificates")
 

@@ -3,7 +3,6 @@
 The shim replaces the initial 64 GiB with a few MiB, and can deny the address space for a larger map.
 """
 
-import itertools
 import os
 import re
 import shutil
@@ -12,32 +11,17 @@ import subprocess
 import pytest
 
 from tests.cluster.conftest import hold
-from tests.cluster.test_backup import back_up, put
+from tests.support.backups import back_up, put
 from tests.support.cluster import STEADY, Cluster
-from tests.support.node import binary, preloading, until
+from tests.support.node import binary, until
+from tests.support.state_map import SHIM, VALUE, fill, small_map
 
-SHIM = os.environ.get("TEST_SHIM")
 pytestmark = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
 MIB = 1 << 20
-VALUE = os.urandom(250_000)  # The state cannot compress it.
-
-
-def small_map(directory, mib):
-    return preloading(SHIM) | {"SHIM_MAP": str(mib), "SHIM_NO_ADDRESS_SPACE": str(directory / "no address space")}
 
 
 def metric(node, name):
     return int(re.search(rf"^coordd_{name} (\d+)$", node.request("GET", "/metrics")[2], re.M).group(1))
-
-
-def fill(node, prefix):
-    """Writes until the node responds with 507, and returns the number of keys."""
-    with node.client() as client:
-        for number in itertools.count():
-            status, _, problem = client.request("PUT", f"/v1/kv/{prefix}{number}", VALUE)
-            if status != 201:
-                assert status == 507 and problem["code"] == "storage_full", problem
-                return number
 
 
 def test_the_map_grows_on_every_member_and_in_offline_commands(tmp_path):

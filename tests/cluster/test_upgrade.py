@@ -6,7 +6,6 @@ operation more (next.c): the new side of most tests, so that there is something 
 
 import hashlib
 import json
-import os
 import re
 import shutil
 from pathlib import Path
@@ -14,43 +13,13 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.conftest import PACE, SLOW
-from tests.cluster.test_digests import DIFFERS, write_past_a_digest
-from tests.cluster.test_members import has_all, write_much
 from tests.support.cluster import Cluster
+from tests.support.cluster_state import DIFFERS, has_all, write_much, write_past_a_digest
 from tests.support.node import Node, until
+from tests.support.releases import (LEVELS, NEXT, NEXT_LEVEL, RELEASED, RELEASES, SHIPPED, SHIPPED_LEVEL, TOO_OLD, level,
+                                    needs_released, run, swap)
 
-RELEASES = os.environ.get("TEST_RELEASED", "").split(":")  # the first does what level 1 says, the next level 2
-RELEASED, NEXT, SHIPPED = RELEASES[0], os.environ.get("TEST_NEXT", ""), os.environ.get("TEST_COORDD", "")
-SHIPPED_LEVEL = int(re.search(r"define COORDD_LEVEL (\d+)", (Path(__file__).parents[2] / "lib/coord/level.h").read_text())[1])
-NEXT_LEVEL = SHIPPED_LEVEL + 1
-LEVELS = range(1, len(RELEASES) + 1)
 OLDEST_AND_NEWEST = [pytest.param(old, marks=() if old in (1, len(RELEASES)) else pytest.mark.campaign) for old in LEVELS]
-TOO_OLD = "too old for this cluster"
-
-needs_released = pytest.mark.skipif(not Path(RELEASED).is_file(),
-                                    reason="the released version could not be built: no history here (see cluster.released)")
-
-
-def run(program, start):
-    """Calls start() so that the nodes it starts run that program."""
-    before = os.environ["TEST_COORDD"]
-    os.environ["TEST_COORDD"] = program
-    try:
-        return start()
-    finally:
-        os.environ["TEST_COORDD"] = before
-
-
-def swap(cluster, name, program):
-    """As an operator does it: may it stop, stop, start the other version, is it ready."""
-    until(lambda: cluster.can_stop(name), f"{name} may stop", pause_s=0.02)
-    cluster.stop(name)
-    run(program, lambda: cluster.launch(name))
-    cluster.wait_ready(name)
-
-
-def level(cluster, name):
-    return (cluster.view(name) or {}).get("level")
 
 
 META = {"a": 1, "b": [1.5, None, "\u00e9/\n"], "c": {}}

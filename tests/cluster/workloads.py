@@ -10,12 +10,12 @@ The schedule of faults is printed with the same monotonic clock that the recorde
 import contextlib
 import time
 
-from tests.cluster import test_elections as elections
-from tests.cluster import test_heartbeats as heartbeats
-from tests.cluster import test_keys as revisions
-from tests.cluster import test_schedules as schedules
-from tests.cluster import test_watch as watches
 from tests.cluster.conftest import Load
+from tests.support import election_clients as elections
+from tests.support import key_clients as revisions
+from tests.support import member_clients as heartbeats
+from tests.support import schedule_runs as schedules
+from tests.support import watch_clients as watches
 from tests.support.history_keys import KeyLoad
 from tests.support.history_queues import QueueLoad
 from tests.support.node import until

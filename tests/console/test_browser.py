@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.process.test_disk import fill, small_disk  # noqa: F401
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import Node
 from tests.support.npm import npm_install
+from tests.support.small_disk import fill, small_disk  # noqa: F401
 
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.

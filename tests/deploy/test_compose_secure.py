@@ -6,8 +6,8 @@ import ssl
 import pytest
 
 from tests.deploy.conftest import PORTS, PROJECT, Compose, code_blocks, docker, https, inspect, run
-from tests.deploy.test_monitoring import all_up, prometheus_image  # noqa: F401 (a fixture)
 from tests.support.node import TOP, until
+from tests.support.prometheus import all_up, prometheus_image  # noqa: F401
 
 
 @pytest.mark.campaign

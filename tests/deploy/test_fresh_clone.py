@@ -12,14 +12,11 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.conftest import TREES, run
+from tests.support.bare_system import ENTER
 from tests.support.cluster import free_ports
 from tests.support.node import TOP
 
 pytestmark = [pytest.mark.campaign, pytest.mark.skipif(not TREES.is_dir(), reason="needs the systems of tests/deploy/run.sh")]
-
-# The mounts, and every process that the command leaves running, end with these namespaces.
-ENTER = """mount --bind "$0" "$0"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"; mount -t proc proc "$0/proc"
-chroot "$0" "$@" """
 
 
 def shell(root, user, command):

@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from tests.deploy.test_libraries import program, run
 from tests.support.go import go
+from tests.support.installed_library import program, run
 from tests.support.node import TOP, Node
 
 SCRIPT = TOP / "deploy" / "release" / "go-module.sh"

@@ -14,10 +14,9 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.conftest import TREES, run
-from tests.deploy.test_fresh_clone import ENTER
-from tests.deploy.test_java_library import DEPENDENCY, POM, REPOSITORIES, SETTINGS
-from tests.deploy.test_libraries import program, takes_a_lock  # noqa: F401
-from tests.deploy.test_release import VERSION, System, needs_release
+from tests.support.bare_system import ENTER, VERSION, System, needs_release
+from tests.support.installed_library import program
+from tests.support.maven import DEPENDENCY, POM, REPOSITORIES, SETTINGS
 from tests.support.node import TOP, Node
 
 pytestmark = [pytest.mark.campaign, needs_release]
@@ -82,7 +81,7 @@ def node(tmp_path):
 
 
 @pytest.fixture
-def works(debian, takes_a_lock):  # noqa: F811
+def works(debian, takes_a_lock):
     """Creates the files in a new home directory, runs the lines `install` there, and checks that `start` takes a lock."""
     def check(files, install, start):
         home = Path(tempfile.mkdtemp(dir=debian.root / "home"))

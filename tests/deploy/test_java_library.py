@@ -10,19 +10,14 @@ import zipfile
 
 import pytest
 
-from tests.deploy.test_libraries import node, run, takes_a_lock  # noqa: F401
 from tests.support import java
+from tests.support.installed_library import node, run  # noqa: F401
+from tests.support.maven import DEPENDENCY, POM, README, REPOSITORIES, SETTINGS
 from tests.support.node import TOP
 
 pytestmark = pytest.mark.skipif(bool(java.missing()) or not shutil.which("mvn"), reason="this test needs JDK 17, JUnit and Maven")
 
 SCRIPT = "deploy/release/java.sh"
-README = (java.LIBRARY / "README.md").read_text()
-DEPENDENCY, REPOSITORIES = re.findall(r"(?ms)^```xml\n(.*?)^```$", README)
-SETTINGS = """<settings><localRepository>{}</localRepository><mirrors><mirror>
-<id>debian</id><mirrorOf>*,!coordd</mirrorOf><url>file:///usr/share/maven-repo</url></mirror></mirrors></settings>"""
-POM = """<project><modelVersion>4.0.0</modelVersion><groupId>example</groupId><artifactId>billing</artifactId><version>1</version>
-<properties><maven.compiler.release>17</maven.compiler.release></properties><dependencies>{}</dependencies>{}</project>"""
 
 
 def maven(directory, *arguments):
@@ -51,7 +46,7 @@ def from_a_git_url(project):
 
 
 @pytest.mark.parametrize("install", [from_a_repository_folder, from_a_git_url])
-def test_a_maven_project_takes_a_lock(install, tmp_path, takes_a_lock):  # noqa: F811
+def test_a_maven_project_takes_a_lock(install, tmp_path, takes_a_lock):
     (tmp_path / "pom.xml").write_text(POM.format(DEPENDENCY, install(tmp_path)))
     (tmp_path / "src/main/java").mkdir(parents=True)
     (tmp_path / "src/main/java/Main.java").write_text(re.search(r"(?ms)^```java\n(.*?)^```$", README)[1])

@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from tests.deploy.conftest import IMAGE, PROGRAMS, code_blocks, docker, https, inspect, run
-from tests.deploy.test_monitoring import IMAGE as PROMETHEUS, all_up, prometheus_image  # noqa: F401 (a fixture)
 from tests.support.node import BROKEN, TOP, Client, until
+from tests.support.prometheus import IMAGE as PROMETHEUS, all_up, prometheus_image  # noqa: F401
 
 MANIFEST = TOP / "deploy" / "kubernetes" / "coordd.yaml"
 NETWORK = "coordd-test-pods"

@@ -13,23 +13,13 @@ import zipfile
 
 import pytest
 
-from tests.clients.driver import environment
 from tests.clients.drivers.register_typescript import compiler, tsc
 from tests.support.go import go
-from tests.support.node import TOP, Node
+from tests.support.installed_library import node, program, run  # noqa: F401
+from tests.support.node import TOP
 
 CLIENTS = TOP / "api" / "clients"
 SCRIPT = "deploy/release/libraries.sh"
-
-
-def run(*command, cwd, **variables):
-    done = subprocess.run(command, cwd=cwd, env=environment(**variables), capture_output=True, text=True, timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
-def program(fence):
-    return re.search(rf"(?ms)^```{fence}\n(.*?)^```$", (TOP / "api" / "guide" / "run-one-job.md").read_text())[1]
 
 
 @pytest.fixture(scope="module")
@@ -37,25 +27,6 @@ def packages(tmp_path_factory):
     directory = tmp_path_factory.mktemp("release files")
     run("bash", TOP / SCRIPT, ".", compiler(), cwd=directory)
     return {path.suffix: path for path in directory.iterdir()}
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("node")) as running:
-        yield running
-
-
-@pytest.fixture
-def takes_a_lock(node, tmp_path):
-    def holds():
-        return [hold["reason"] for hold in node.request("GET", "/v1/locks/billing")[2].get("history", [])]
-
-    def check(*command, **variables):
-        before = holds()
-        output = run(*command, cwd=tmp_path, COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", **variables)
-        assert output.split() == ["collect", "charge", "notify"] and holds() == [*before, "released"]
-
-    return check
 
 
 def install_and_run_python(source, directory, takes_a_lock):

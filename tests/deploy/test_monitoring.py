@@ -8,21 +8,11 @@ from urllib.parse import quote
 
 import pytest
 
-from tests.deploy.conftest import PORTS, docker, run
-from tests.support.node import BROKEN, TOP, Client, until
+from tests.deploy.conftest import run
+from tests.support.node import TOP, until
+from tests.support.prometheus import all_up, ask, prometheus_image  # noqa: F401
 
 MONITORING = TOP / "deploy" / "monitoring"
-IMAGE = "prom/prometheus:v2.53.1"
-# As the maker's image is built, of the program that Debian has.
-STAND_IN = """FROM coordd
-USER root
-COPY prometheus /bin/prometheus
-RUN install -d -o 65534 -g 65534 /prometheus
-USER 65534
-ENTRYPOINT ["/bin/prometheus"]
-CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
-HEALTHCHECK NONE
-"""
 MAY_BE_EMPTY = ("Mean wait", "Problems", "Age of the last backup", "Requests: etcd")  # This cluster is idle and healthy.
 
 needs_promtool = pytest.mark.skipif(not shutil.which("promtool"), reason="no promtool here: Debian's package prometheus has it")
@@ -49,30 +39,8 @@ def test_a_stat_shows_what_is_now():
         assert panel.get("options", {}).get("textMode") == ("name" if named else None), panel["title"]
 
 
-def ask(path):
-    try:
-        with Client(9090) as client:
-            status, _, answer = client.request("GET", path)
-            return answer["data"] if status == 200 else None
-    except BROKEN:
-        return None
-
-
 @pytest.fixture(scope="module")
-def prometheus_image(engine, tmp_path_factory):
-    stand_in = not docker("images", "-q", IMAGE)
-    if stand_in:
-        directory = tmp_path_factory.mktemp("prometheus")
-        shutil.copy(shutil.which("prometheus"), directory)
-        (directory / "Dockerfile").write_text(STAND_IN, encoding="ascii")
-        docker("build", "-q", "-t", IMAGE, str(directory))
-    yield
-    if stand_in:
-        docker("rmi", IMAGE)
-
-
-@pytest.fixture(scope="module")
-def prometheus(compose, prometheus_image):
+def prometheus(compose, prometheus_image):  # noqa: F811
     """Scrapes the three nodes, in which there is something of everything."""
     compose("--profile", "monitoring", "up", "-d", "--no-build", "prometheus")
     until(lambda: all_up(), "all nodes are scraped", 120, 0.2)
@@ -85,11 +53,6 @@ def prometheus(compose, prometheus_image):
           "what is a rate has a value", 120, 0.5)
     yield
     compose("--profile", "monitoring", "rm", "-s", "-f", "prometheus")
-
-
-def all_up():
-    found = ask("/api/v1/query?query=up")
-    return found and [row["value"][1] for row in found["result"]] == ["1"] * len(PORTS)
 
 
 def queries():

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.test_upgrade import RELEASED, needs_released
 from tests.deploy.conftest import TREES, code_blocks, https, run, secured_settings
 from tests.support.node import BROKEN, Client, until
+from tests.support.releases import RELEASED, needs_released
 
 SECRET = "/etc/coordd/cluster-secret"
 

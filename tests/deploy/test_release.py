@@ -17,24 +17,18 @@ from urllib.parse import unquote
 import pytest
 
 from tests.deploy.conftest import TREES, run
+from tests.support.bare_system import RELEASE, VERSION, System, needs_release, stem
 from tests.support.node import TOP, Node, Patient
 
-RELEASE = TREES / "release"
-VERSION = re.search(r"project\(coordd VERSION (\S+)", (TOP / "CMakeLists.txt").read_text(encoding="utf-8"))[1]
 H2O_FILES = (TOP / "deploy" / "h2o" / "SHA256SUMS").read_text(encoding="ascii").splitlines()
 NOTICES = "THIRD-PARTY-NOTICES.txt"
 MACHINES = {"amd64": "X86-64", "arm64": "AArch64"}
 
-needs_release = pytest.mark.skipif(not RELEASE.is_dir(), reason="needs the release that tests/deploy/run.sh builds")
 each_architecture = pytest.mark.parametrize("architecture", ["amd64", pytest.param("arm64", marks=pytest.mark.campaign)])
 
 
 def package(architecture):
     return f"coordd_{VERSION}_{architecture}.deb"
-
-
-def stem(architecture):
-    return f"coordd-{VERSION}-linux-{architecture}"
 
 
 def unpack_package(architecture, directory):
@@ -114,24 +108,6 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     assert set(licences) == set(components)
     for name, text in licences.items():
         assert "Copyright" in text and re.search("Permission is (hereby )?granted|Redistribution and use", text), (name, text)
-
-
-class System:
-    """A disposable copy of a bare Debian system, with the release files in /release."""
-
-    def __init__(self, suite, directory):
-        self.root = directory / "root"
-        run("cp", "-a", str(TREES / suite), str(self.root))
-        shutil.copytree(RELEASE, self.root / "release")
-
-    def shell(self, script):
-        return run("chroot", str(self.root), "sh", "-ec", f"cd /release; {script}", stdin=subprocess.DEVNULL)
-
-    def install(self, packages):
-        self.shell(f"apt-get -qq update; DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends {packages}")
-
-    def install_archive(self, architecture):
-        self.shell(f"tar -xzf {stem(architecture)}.tar.gz; install {stem(architecture)}/coordd /usr/local/bin/")
 
 
 @pytest.fixture

@@ -5,13 +5,11 @@ import pytest
 from tests.etcd.http2 import Connection
 from tests.etcd.servers import EtcdNode
 from tests.support.admin import admin_token_flags
+from tests.support.etcd_access import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
 from tests.support.node import until
 
-ADMIN = "an-admin-token-for-tests"
 AUTH_FAILED = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
 NO_TOKEN = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
-INVALID_TOKEN = ("UNAUTHENTICATED", "etcdserver: invalid auth token")
-DENIED = ("PERMISSION_DENIED", "etcdserver: permission denied")
 
 
 @pytest.fixture(scope="module")
@@ -38,19 +36,6 @@ def connect(request, guarded):
 
 def denied(reason):
     return DENIED[0], f"{DENIED[1]}: {reason}"
-
-
-def as_admin(node, method, path, body=None):
-    status, _, response = node.request(method, path, body, {"Authorization": f"Bearer {ADMIN}"})
-    assert status < 300, response
-    return response
-
-
-def create_token(node, name, rules):
-    """`rules` maps paths to rights. An earlier token with that name is revoked."""
-    node.request("DELETE", f"/v1/auth/tokens/{name}", headers={"Authorization": f"Bearer {ADMIN}"})
-    as_admin(node, "PUT", f"/v1/auth/policies/{name}", {"rules": [{"path": path, "may": may} for path, may in rules.items()]})
-    return as_admin(node, "POST", "/v1/auth/tokens", {"name": name, "policies": [name]})["token"]
 
 
 def test_without_access_control_clients_learn_that_they_need_no_token(any_client):

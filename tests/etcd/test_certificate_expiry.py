@@ -9,10 +9,10 @@ import time
 import pytest
 
 from tests.etcd.servers import EtcdNode, metric
-from tests.etcd.test_auth import ADMIN, as_admin
-from tests.etcd.test_lock import contenders, key_of, start
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
+from tests.support.etcd_access import ADMIN, as_admin
+from tests.support.etcd_locks import contenders, key_of, start
 from tests.support.node import read_answer, readable, until
 
 EXPIRED = "the client certificate has expired; connect again with a new certificate"

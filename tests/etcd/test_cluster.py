@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from tests.etcd.servers import EtcdCluster
-from tests.process.test_disk import fill, small_disk  # noqa: F401
 from tests.support.cluster import STEADY
 from tests.support.node import until
+from tests.support.small_disk import fill, small_disk  # noqa: F401
 
 NOSPACE = 1
 

@@ -7,9 +7,10 @@ import threading
 
 import pytest
 
-from tests.cluster.test_state_map import SHIM, fill, small_map
 from tests.etcd.client import prefix_range
+from tests.support.etcd_keys import ADMIN, keys_of, put, put_all, read, successful_calls
 from tests.support.node import until
+from tests.support.state_map import SHIM, fill, small_map
 
 MIB = 1 << 20
 VALUE_MAX = MIB * 3 // 2
@@ -18,15 +19,6 @@ FUTURE = "etcdserver: mvcc: required revision is a future revision"
 DUPLICATE = "etcdserver: duplicate key given in txn request"
 DENIED = "etcdserver: permission denied: "
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
-ADMIN = "an-admin-token-for-tests"
-
-
-def put(key, value=b"", **fields):
-    return {"request_put": {"key": key, "value": value, **fields}}
-
-
-def read(**fields):
-    return {"request_range": fields}
 
 
 def delete(**fields):
@@ -35,22 +27,6 @@ def delete(**fields):
 
 def nested(**fields):
     return {"request_txn": fields}
-
-
-def put_all(client, pairs):
-    for start in range(0, len(pairs), 128):
-        client.call("Txn", success=[put(key, value) for key, value in pairs[start:start + 128]])
-
-
-def keys_of(response):
-    return [kv.key for kv in response.kvs]
-
-
-def successful_calls(node):
-    """Returns the number of parts of ranges that the node has read."""
-    lines = node.request("GET", "/metrics")[2].splitlines()
-    series = 'coordd_requests_total{operation="kv.range",code="ok"'
-    return sum(int(line.split()[-1]) for line in lines if line.startswith(series))
 
 
 # --- both APIs ---

@@ -4,10 +4,10 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.cluster.test_late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, observer, observer_ids, patient_cluster,
-                                              read_stale, replace_observer, replace_observer_before_delivery, succeed)
 from tests.etcd.http2 import Connection, message
 from tests.etcd.servers import EtcdCluster
+from tests.support.late_requests import (OBSERVER, PATIENT, allow_round_trip, flush, observer, observer_ids, patient_cluster,
+                                         read_stale, replace_observer, replace_observer_before_delivery, succeed)
 from tests.support.node import read_answer, until
 
 NOT_FOUND = "NOT_FOUND", "etcdserver: member not found"

@@ -9,6 +9,7 @@ import pytest
 from tests.etcd.client import prefix_range
 from tests.etcd.servers import environment_without_etcd_settings
 from tests.support.admin import admin_token_flags
+from tests.support.etcd_locks import contenders, key_of, start
 from tests.support.node import until
 
 ADMIN = "an-admin-token-for-tests"
@@ -17,25 +18,6 @@ ADMIN = "an-admin-token-for-tests"
 @pytest.fixture
 def name(prefix):
     return prefix + b"name"
-
-
-def key_of(name, lease):
-    return b"%s/%x" % (name, lease)
-
-
-def contenders(client, name):
-    return [kv.key for kv in client.call("Range", **prefix_range(name + b"/"), sort_target="CREATE", sort_order="ASCEND").kvs]
-
-
-def start(client, method, **fields):
-    """Starts a Lock or Campaign as a stream, so that the test can hang up. Returns when its key has been put."""
-    key = key_of(fields["name"], fields["lease"])
-    before = client.get(key)
-    stream = client.stream(method, fields)
-    if hasattr(stream, "finish"):
-        stream.finish()
-    until(lambda: client.get(key) != before, "the contender has put its key")
-    return stream
 
 
 def test_waiters_get_the_lock_in_order(any_client, name):

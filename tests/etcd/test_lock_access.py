@@ -8,10 +8,10 @@ import time
 import pytest
 
 from tests.etcd.servers import EtcdCluster, EtcdNode, metric
-from tests.etcd.test_auth import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
-from tests.etcd.test_lock import contenders, key_of, start
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY
+from tests.support.etcd_access import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
+from tests.support.etcd_locks import contenders, key_of, start
 from tests.support.issuer import Issuer
 from tests.support.node import until
 

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from tests.etcd.client import prefix_range
-from tests.etcd.test_kv import ADMIN, keys_of, put_all
+from tests.support.etcd_keys import ADMIN, keys_of, put_all
 from tests.support.node import binary, until
 from tests.support.stream import Stream
 

@@ -15,29 +15,11 @@ from tests.etcd.servers import metric
 from tests.etcd.small_node import MEMORY, MIB, SmallNode
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
+from tests.support.etcd_memory import LARGEST, OK, serves_large_values, start_many
 from tests.support.node import until
 
-OK = ("OK", "")
 ADMIN = "an-admin-token-for-tests"
-LARGEST = 3 * MIB // 2
 WATCH = message("Watch", create_request={"key": b"a"})
-
-
-def start_many(raw, method, count, body=b"", headers=None, end=False):
-    """Opens the streams with one write, and returns them when the node has read them."""
-    head = header_frames(1, method, headers)[9:]
-    streams = [raw.new_stream() for _ in range(count)]
-    raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, head) + (data_frames(each, body, end) if body else b"")
-                      for each in streams))
-    raw.ping()
-    raw.ping()
-    return streams
-
-
-def serves_large_values(node):
-    with node.grpc() as client:
-        client.put(b"other", bytes(LARGEST))
-        return node.request("PUT", "/v1/kv/other", "x" * MIB)[0] == 200 and len(client.get(b"other").value) == MIB
 
 
 @pytest.mark.parametrize("launcher, budget", [

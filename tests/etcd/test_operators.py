@@ -10,9 +10,9 @@ import pytest
 from tests.etcd.client import EtcdError
 from tests.etcd.http2 import Connection, message
 from tests.etcd.servers import environment_without_etcd_settings
-from tests.process.test_disk import small_disk  # noqa: F401
 from tests.support.node import binary, until
 from tests.support.short_history import shorten_history
+from tests.support.small_disk import small_disk  # noqa: F401
 
 VALUE = random.Random(1).randbytes(1 << 20)
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.etcd.client import prefix_range
-from tests.etcd.test_kv import keys_of, put, put_all, read, successful_calls
+from tests.support.etcd_keys import keys_of, put, put_all, read, successful_calls
 from tests.support.node import until
 
 KEYS = [b"a/%05d" % number for number in range(21000)]  # One part inspects at most 20,000 keys.

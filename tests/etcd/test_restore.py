@@ -11,8 +11,8 @@ from tests.etcd.client import prefix_range
 from tests.etcd.conftest import start_real_etcd
 from tests.etcd.servers import EtcdCluster, EtcdNode, environment_without_etcd_settings
 from tests.etcd.snapshots import BRANCH, HISTORY, PAGE, database, delete, put, restore, save, with_hash
-from tests.etcd.test_watch import create, events, watch
 from tests.support.cluster import STEADY
+from tests.support.etcd_watches import create, events, watch
 from tests.support.node import binary, until
 
 ALL = {"key": b"\0", "range_end": b"\0"}

@@ -7,7 +7,7 @@ import pytest
 from tests.etcd import http2 as h2
 from tests.etcd.http2 import Connection, data_frames, message, window_setting
 from tests.etcd.servers import metric
-from tests.etcd.test_memory import OK, serves_large_values, start_many
+from tests.support.etcd_memory import OK, serves_large_values, start_many
 from tests.support.node import until
 
 KEY = b"e/1"

@@ -11,35 +11,13 @@ from tests.etcd.client import EtcdError, prefix_range, to_json
 from tests.etcd.messages import METHODS
 from tests.etcd.servers import metric
 from tests.support.admin import admin_token_flags
+from tests.support.etcd_watches import ADMIN, create, events, put_together, watch
 from tests.support.node import until
 from tests.support.short_history import shorten_history
 from tests.support.stream import Stream
 
 DELETE = 1
 LARGEST_VALUE = 1536 * 1024
-ADMIN = "an-admin-token-for-tests"
-
-
-def create(**fields):
-    return {"create_request": fields}
-
-
-def watch(client, **fields):
-    """Returns a stream with one watch that has been created."""
-    stream = client.stream("Watch", create(**fields))
-    response = stream.receive()
-    assert response.created and not response.canceled, response
-    return stream
-
-
-def events(stream, count):
-    received = []
-    while len(received) < count:
-        response = stream.receive()
-        assert response.events, response
-        received += response.events
-    assert len(received) == count
-    return received
 
 
 def until_progress(stream):
@@ -49,10 +27,6 @@ def until_progress(stream):
     while (response := stream.receive()).watch_id != -1:
         keys.setdefault(response.watch_id, []).extend(event.kv.key for event in response.events)
     return response.header.revision, keys
-
-
-def put_together(client, keys, value=b""):
-    return client.call("Txn", success=[{"request_put": {"key": key, "value": value}} for key in keys]).header.revision
 
 
 @pytest.mark.parametrize("from_history", [False, True])

@@ -10,8 +10,8 @@ import pytest
 
 from tests.etcd.client import prefix_range
 from tests.etcd.servers import EtcdNode, metric
-from tests.etcd.test_watch import ADMIN, create, put_together, watch
 from tests.support.admin import admin_token_flags
+from tests.support.etcd_watches import ADMIN, create, put_together, watch
 from tests.support.node import until
 from tests.support.stream import Stream
 from tests.support.short_history import shorten_history

@@ -1,14 +1,13 @@
 """A node without space for a copy of its state streams its backups."""
 
-import random
 import socket
 import subprocess
 
 import pytest
 
-from tests.process.test_disk import fill, small_disk  # noqa: F401
 from tests.support.cluster import free_ports
 from tests.support.node import Node, binary, until
+from tests.support.small_disk import fill, load, small_disk  # noqa: F401
 
 pytestmark = pytest.mark.parametrize("small_disk", ["128m"], indirect=True)
 
@@ -16,13 +15,6 @@ pytestmark = pytest.mark.parametrize("small_disk", ["128m"], indirect=True)
 def run(*command):
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, done.stderr
-
-
-def load(node, count):
-    values = {f"key{number}": random.Random(number).randbytes(500_000).hex() for number in range(count)}
-    for key, value in values.items():
-        assert node.request("PUT", f"/v1/kv/{key}", value)[0] < 300
-    return values
 
 
 @pytest.mark.parametrize("client", ["coordd", "etcdctl"])

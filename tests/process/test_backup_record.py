@@ -4,9 +4,8 @@ import socket
 
 import pytest
 
-from tests.process.test_backup_full_disk import load
-from tests.process.test_disk import fill, small_disk  # noqa: F401
 from tests.support.node import Node, until
+from tests.support.small_disk import fill, load, small_disk  # noqa: F401
 
 
 def download(node):

@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.client import FAMILY, STUBBORN, alive, ended, holders, keeper_of, lines, pids
-from tests.support.node import Client, binary, until
+from tests.support.fake_servers import Lossy
+from tests.support.node import binary, until
 
 
 def test_exit_codes(node, client):
@@ -63,31 +64,6 @@ def test_somebody_of_the_same_name(node, client):
         code, _, said = ended(client(*own, "--", "true"))
         assert code == 124 and "--on-conflict takeover" in said
         assert ended(client(*own, "--on-conflict", "takeover", "--", "true"))[0] == 0
-
-
-class Lossy(http.server.BaseHTTPRequestHandler):
-    """Passes requests on to a node. Of each, the first answer is lost."""
-
-    def answer(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        with Client(self.server.node.port) as node:
-            node.send(self.command, self.path, body, dict(self.headers))
-            response = node.connection.getresponse()
-            data = response.read()
-        request = (self.command, self.path, self.headers.get("Idempotency-Key"))
-        self.close_connection = True
-        if request in self.server.seen:
-            self.send_response(response.status)
-            self.send_header("Coord-Node", "n1")
-            self.send_header("Content-Length", str(len(data)))
-            self.end_headers()
-            self.wfile.write(data)
-        self.server.seen.add(request)
-
-    do_GET = do_POST = do_PUT = do_DELETE = answer
-
-    def log_message(self, *_):
-        pass
 
 
 def test_answers_are_lost(node, client):

@@ -1,55 +1,22 @@
 """A script can trust the exit code of a command, whatever responds at the endpoint."""
 
-import contextlib
 import http.server
-import json
 import os
 import pty
-import shutil
 import signal
 import socket
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.support.client import ended, holders
-from tests.support.node import Client, Node, binary, until
+from tests.support.fake_servers import Scripted, from_node, need_namespaces
+from tests.support.node import Node, binary, until
 
 PAGE = (200, {"Content-Type": "text/html"}, b"<html>Please sign in</html>")
-
-
-def from_node(status, body, **headers):
-    return status, {"Coord-Node": "n1"} | headers, json.dumps(body).encode()
-
-
-class Scripted(http.server.BaseHTTPRequestHandler):
-    """Sends what `server.respond(path)` returns, or forwards the request to the node if that is None."""
-
-    def respond(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.seen.append((time.monotonic(), self.path, self.headers))
-        status, headers, data = self.server.respond(self.path) or self.forward(body)
-        with contextlib.suppress(ConnectionError):
-            self.send_response(status)
-            for name, value in (headers | {"Content-Length": len(data)}).items():
-                self.send_header(name, str(value))
-            self.end_headers()
-            self.wfile.write(data)
-
-    def forward(self, body):
-        with Client(self.server.node.port) as node:
-            node.send(self.command, self.path, body, dict(self.headers))
-            response = node.connection.getresponse()
-            return response.status, {"Coord-Node": response.headers["Coord-Node"]}, response.read()
-
-    do_GET = do_POST = do_PUT = do_DELETE = respond
-
-    def log_message(self, *_):
-        pass
 
 
 @pytest.fixture
@@ -192,11 +159,6 @@ def test_a_backup_is_not_written_to_a_terminal(client):
     os.close(master)
     os.close(slave)
     assert code == 2 and "terminal" in error
-
-
-def need_namespaces(*flags):
-    if not shutil.which("unshare") or subprocess.run(["unshare", *flags, "true"], check=False).returncode:
-        pytest.skip("cannot create namespaces")
 
 
 @pytest.mark.parametrize("command", ["watch", "call lock.hold job", "get k"])

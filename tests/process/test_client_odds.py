@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-from tests.process.test_client import Lossy
 from tests.support.client import FAMILY, alive, ended, holders, keeper_of, lines, pids
+from tests.support.fake_servers import Lossy
 from tests.support.node import until
 
 

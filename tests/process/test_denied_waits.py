@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from tests.api.test_access import ADMIN, ask, bearer, make_token
+from tests.support.access import ADMIN, ask, bearer, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import STEADY, Cluster
 from tests.support.issuer import Issuer

@@ -14,20 +14,10 @@ import pytest
 
 from tests.support.node import BROKEN, Node, read_answer, until
 from tests.support.short_history import shorten_history
+from tests.support.small_disk import fill, small_disk  # noqa: F401
 
 SHIM = os.environ.get("TEST_SHIM")
 SANITIZED = bool(os.environ.get("TEST_SANITIZE"))
-
-
-@pytest.fixture
-def small_disk(tmp_path, request):
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    size = getattr(request, "param", "64m")
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(disk)], capture_output=True).returncode:
-        pytest.skip("no right to mount a small tmpfs")
-    yield disk
-    subprocess.run(["umount", "-l", str(disk)], check=True)
 
 
 @pytest.fixture
@@ -58,16 +48,6 @@ def fuse_overlay(tmp_path):
         pytest.skip("no right to mount with fuse-overlayfs")
     yield tmp_path / "disk"
     subprocess.run(["umount", "-l", str(tmp_path / "disk")], check=True)
-
-
-def fill(disk):
-    """The node may have taken the last of the room for its log meanwhile: then there is not even a filler."""
-    try:
-        with open(disk / "filler", "wb", buffering=0) as filler:
-            while True:
-                filler.write(b"x" * 65536)
-    except OSError:
-        pass
 
 
 def make_room(disk):

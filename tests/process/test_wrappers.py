@@ -12,17 +12,9 @@ import pytest
 from tests.clients.relay import PASS, Relay, response
 from tests.support.client import alive, ended, holders, keeper_of, lines, pids, state_and_parent
 from tests.support.node import binary, until
+from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 SLEEP = ["--", "sh", "-c", "echo $$ >>pids; exec sleep 1000"]
-UNTIL_GO = "echo $$ >>pids; until [ -e go ]; do sleep 0.05; done"
-
-
-def enqueue(node, **fields):
-    return "/v1/queues/jobs/tasks/" + node.request("POST", "/v1/queues/jobs/tasks", {"payload": 1} | fields)[2]["id"]
-
-
-def get(node, path):
-    return node.request("GET", path)[2]
 
 
 def member(node):

@@ -8,10 +8,10 @@ import threading
 
 import pytest
 
-from tests.process.test_client_failures import Scripted, from_node, need_namespaces
-from tests.process.test_wrappers import UNTIL_GO, enqueue, get
 from tests.support.client import ended
+from tests.support.fake_servers import Scripted, from_node, need_namespaces
 from tests.support.node import binary, until
+from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 
 def test_the_task_file_has_the_whole_claim(node, client):

@@ -14,11 +14,10 @@ import pytest
 from tests.released.layout import comparable
 from tests.released.life import Life, flags
 from tests.support.node import Node
+from tests.support.releases import changed
 
 VERSIONS = sorted(path.parent for path in Path(__file__).parent.glob("*/life.json"))
 TEXTS = {"title", "summary", "description", "example", "examples"}
-PASSING = {"expires_in_ms", "waited_ms", "oldest_ready_ms", "oldest_claimed_ms", "rates", "waiters", "waiter_count",
-           "candidates", "candidate_count", "revision", "uptime_ms", "up_ms", "retry_after_ms"}
 
 
 # A wait in vain was a success: curl -f went on.
@@ -117,16 +116,6 @@ def test_the_command_line_only_grows(version):
     now = flags(os.environ["TEST_COORDD"])
     for command, its in json.loads((version / "life.json").read_text()).get("flags", {}).items():
         assert not set(its) - set(now[command]), command
-
-
-def changed(old, new, where=""):
-    """What the new answer does not say as the old one did."""
-    if isinstance(old, dict) and isinstance(new, dict):
-        return [found for key in old if key not in PASSING
-                for found in (changed(old[key], new[key], f"{where}.{key}") if key in new else [f"{where}.{key} is gone"])]
-    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        return [found for i, each in enumerate(old) for found in changed(each, new[i], f"{where}[{i}]")]
-    return [] if old == new else [f"{where}: {old!r} became {new!r}"]
 
 
 def test_its_data_go_on(version, tmp_path):

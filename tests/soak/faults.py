@@ -3,12 +3,12 @@
 import contextlib
 
 from tests.cluster import damage
-from tests.cluster.test_diagnosis import subjects
-from tests.cluster.test_upgrade import SHIPPED, SHIPPED_LEVEL, level, swap
 from tests.etcd.programs.program import run
 from tests.soak.secured import SecuredCluster
 from tests.soak.workloads import check_writes
+from tests.support.cluster_state import subjects
 from tests.support.node import binary
+from tests.support.releases import SHIPPED, SHIPPED_LEVEL, level, swap
 
 FAULT_CODES = "no_leader", "member_down", "member_behind", "member_repairing", "disk_full", "storage_full"
 

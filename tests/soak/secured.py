@@ -4,11 +4,11 @@ import itertools
 import uuid
 from http.client import HTTPSConnection
 
-from tests.cluster.test_disk_clock import founding
 from tests.etcd.programs.stores import ADMIN
 from tests.etcd.servers import EtcdMember
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import Cluster
+from tests.support.mounts import founding
 from tests.support.node import BROKEN, Client, until
 
 

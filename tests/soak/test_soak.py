@@ -9,15 +9,15 @@ import pytest
 
 from tests.clients.driver import LANGUAGES, Driver, missing_tools
 from tests.cluster.damage import REPAIRING
-from tests.cluster.test_disk_clock import mounted
-from tests.cluster.test_upgrade import RELEASES, needs_released, run
 from tests.etcd.programs.control_plane import control_plane
 from tests.etcd.programs.kubernetes import PACKAGES
 from tests.etcd.programs.program import from_conda
-from tests.etcd.programs.test_control_plane import deploy
 from tests.soak import faults, workloads
 from tests.soak.resources import Curves
 from tests.soak.secured import SecuredCluster
+from tests.support.kubernetes import deploy
+from tests.support.mounts import mounted
+from tests.support.releases import RELEASES, needs_released, run
 
 pytestmark = [pytest.mark.campaign, needs_released]
 DURATION_S = 60 * float(os.environ.get("TEST_SOAK_MINUTES", 60))

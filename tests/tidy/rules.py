@@ -141,6 +141,13 @@ def h2o_internals_in_one_file(top):
             for number, line in enumerate(code_of(top, name).splitlines(), 1) if private.search(line)]
 
 
+def test_files_are_not_imported(top):
+    imports = re.compile(r"\s*(from|import) ([\w.]+\.|tests[\w.]* import )?test_\w+")
+    return [f"{name}:{number}: move what this line imports to tests/support"
+            for name in files(top) if name.startswith("tests/") and name.endswith(".py")
+            for number, line in enumerate(lines_of(top, name), 1) if imports.match(line)]
+
+
 def short_files(top):
     """A long file is only a warning, so that a file is split by its jobs and not by its line count."""
     return [f"{name}: {count} lines; check whether it does more than one job" for name in written(top)
@@ -251,4 +258,5 @@ def formatted(top):
 
 
 RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
-         working_links, shared_api_names_no_protocol, h2o_internals_in_one_file, node_state_has_one_writer, formatted)
+         working_links, shared_api_names_no_protocol, h2o_internals_in_one_file, node_state_has_one_writer, formatted,
+         test_files_are_not_imported)

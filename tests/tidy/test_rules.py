@@ -50,6 +50,9 @@ GOOD = {
 
 BODY = "    x();\n"
 BROKEN = [
+    (rules.test_files_are_not_imported, "tests/y.py", "from test_x import a\n", "tests/y.py:1"),
+    (rules.test_files_are_not_imported, "tests/y.py", "from tests.api.test_x import a\n", "tests/y.py:1"),
+    (rules.test_files_are_not_imported, "tests/y.py", "from tests.api import test_x\n", "tests/y.py:1"),
     (rules.known_places, "attic/x.c", "int x;\n", "attic/x.c"),
     (rules.known_places, "api/clients/x.c", "int x;\n", "api/clients/x.c"),
     (rules.known_places, "notes.txt", "x\n", "notes.txt"),

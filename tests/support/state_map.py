@@ -1,0 +1,23 @@
+"""A node whose memory map cannot grow."""
+
+import itertools
+import os
+
+from tests.support.node import preloading
+
+SHIM = os.environ.get("TEST_SHIM")
+VALUE = os.urandom(250_000)  # The state cannot compress it.
+
+
+def small_map(directory, mib):
+    return preloading(SHIM) | {"SHIM_MAP": str(mib), "SHIM_NO_ADDRESS_SPACE": str(directory / "no address space")}
+
+
+def fill(node, prefix):
+    """Writes until the node responds with 507, and returns the number of keys."""
+    with node.client() as client:
+        for number in itertools.count():
+            status, _, problem = client.request("PUT", f"/v1/kv/{prefix}{number}", VALUE)
+            if status != 201:
+                assert status == 507 and problem["code"] == "storage_full", problem
+                return number
