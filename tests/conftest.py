@@ -8,6 +8,7 @@ import pytest
 
 pytest.register_assert_rewrite("tests.support")
 
+from tests.support import rejections  # noqa: E402
 from tests.support.node import launched  # noqa: E402
 
 fixture_nodes = {}  # the nodes that each module or session fixture started, until that fixture is torn down
@@ -37,9 +38,17 @@ def pytest_runtest_logstart():
     launched.clear()
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    rejections.expected = {code for marker in item.iter_markers("expects") for code in marker.args}
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport():
     report = (yield).get_result()
+    if rejections.unexpected and report.passed:
+        report.outcome, report.longrepr = "failed", rejections.unexpected[0]
+    rejections.unexpected.clear()
     if report.failed:
         shared = [node for nodes in fixture_nodes.values() for node in nodes]
         report.sections.extend(node.failure_report() for node in dict.fromkeys(shared + launched))

@@ -20,6 +20,8 @@ import time
 import uuid
 from pathlib import Path
 
+from tests.support import rejections
+
 TOP = Path(__file__).resolve().parents[2]
 READY = re.compile(r'(?:fact=ready\b.*\blisten=|"fact":"ready".*"listen":")[^" ]*:(\d+)')
 COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "WARNING: ThreadSanitizer", "runtime error:")
@@ -118,11 +120,8 @@ class Client:
         self.connection.request(method, path, body=body, headers=headers or {})
 
     def request(self, method, path, body=None, headers=None):
-        while True:
-            self.send(method, path, body, headers)
-            answer = read_answer(self.connection)
-            if answer[0] != 504 or method != "PUT":  # the node took more than 5 s, but putting again is harmless
-                return answer
+        self.send(method, path, body, headers)
+        return read_answer(self.connection)
 
     def close(self):
         self.connection.close()
@@ -136,13 +135,15 @@ class Client:
 
 class Patient(Client):
     """Of a node that has others: on a busy machine the leader may lose its place at any time. `request` asks again, for two
-    minutes, as long as the answer is that (503, 504); the key lets it be done once."""
+    minutes, as long as the answer is that (503, 504); the key lets it be done once. The errors in rejections.py fail the
+    test unless it expects them."""
 
     def request(self, method, path, body=None, headers=None):
         headers = {"Idempotency-Key": uuid.uuid4().hex} | (headers or {})
         end = time.monotonic() + 120
         while True:
             answer = super().request(method, path, body, headers)
+            rejections.check(method, path, answer)
             under_way = answer[0] == 409 and answer[2]["code"] == "duplicate_in_flight"
             if not (under_way or answer[0] in (503, 504)) or time.monotonic() > end:
                 return answer
