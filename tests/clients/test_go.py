@@ -1,9 +1,7 @@
 """Runs the Go library's own tests against a node."""
 
 import re
-import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -13,7 +11,6 @@ from tests.support.go import go
 from tests.support.node import Node, binary
 
 pytestmark = pytest.mark.skipif(bool(missing_tools("go")), reason=missing_tools("go"))
-DEBIAN_SOURCES = Path("/usr/share/gocode")
 
 
 def test_the_go_tests_pass(tmp_path):
@@ -25,14 +22,8 @@ def test_the_go_tests_pass(tmp_path):
     assert done.returncode == 0 and "--- SKIP" not in done.stdout, done.stdout + done.stderr
 
 
-def test_the_tracing_module(tmp_path):
-    """Debian's packages of Go libraries are not modules, so this builds in GOPATH mode."""
-    if not (DEBIAN_SOURCES / "src" / "go.opentelemetry.io").is_dir():
-        pytest.skip("golang-opentelemetry-otel-dev is not installed")
-    copy = shutil.copytree(LIBRARY, tmp_path / "src" / "coordd")
-    place = {"cwd": copy / "coorddotel", "GO111MODULE": "off", "GOPATH": f"{tmp_path}:{DEBIAN_SOURCES}"}
-    go("vet", **place)
-    assert "--- PASS" in go("test", "-v", "-vet=off", COORD_BINARY=binary(), **place)
+def test_the_tracing_module():
+    assert "--- PASS" in go("test", "-v", "-vet=off", "-count=1", cwd=LIBRARY / "coorddotel", COORD_BINARY=binary())
 
 
 def test_the_test_in_the_readme_passes(tmp_path):

@@ -9,8 +9,8 @@ import pytest
 
 from tests.clients.driver import environment
 from tests.clients.drivers.register_python import LIBRARY, README
-from tests.support import conda
-from tests.support.node import TOP, binary
+from tests.support import pip
+from tests.support.node import binary
 
 APPLICATION = """
 import asyncio, os, subprocess, sys, time, coordd, pytest
@@ -140,10 +140,11 @@ def run(tmp_path_factory):
         done = subprocess.run([python, *arguments], cwd=project, capture_output=True, text=True, timeout=300,
                               env=environment(COORD_BINARY=binary(), PYTHONPATH=str(packages)))
         assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
 
     project, packages, source = map(tmp_path_factory.mktemp, ("project", "packages", "source"))
     shutil.copytree(LIBRARY, source, dirs_exist_ok=True)
-    run("-m", "pip", "--isolated", "install", "--no-index", "--no-build-isolation", "--no-cache-dir", "-t", packages, source)
+    pip.install("--target", packages, source)
     readme = README.read_text()
     modules = dict(re.findall(r"```py\n# (\S+)\n(.*?)```", readme, re.S))
     modules |= {"shop.py": re.search(r"```python\n(.*?)```", readme, re.S)[1], "test_app.py": APPLICATION}
@@ -153,7 +154,7 @@ def run(tmp_path_factory):
 
 
 def test_an_application_tests_itself_with_the_plugin(run):
-    run("-m", "pytest", "test_app.py", "test_shop.py")
+    assert " passed" in run("-m", "pytest", "test_app.py", "test_shop.py").splitlines()[-1]
 
 
 def test_a_type_checker_rejects_wrong_calls(run):
@@ -161,6 +162,4 @@ def test_a_type_checker_rejects_wrong_calls(run):
 
 
 def test_a_trace_continues_in_the_worker(run):
-    if not (programs := conda.install(TOP / "build" / "programs" / "opentelemetry-sdk", "opentelemetry-sdk")):
-        pytest.skip("this test needs micromamba to install opentelemetry-sdk")
-    run("-c", TRACED, python=programs / "python")
+    run("-c", TRACED, python=pip.environment_with("opentelemetry-sdk") / "bin/python")

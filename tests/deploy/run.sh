@@ -10,6 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin # Debian's docker, whichever others there are
 export DEBIAN_FRONTEND=noninteractive
 unset TMPDIR # The bare systems inherit the environment, and that directory does not exist in them.
+unset CMAKE_C_COMPILER_LAUNCHER # The release is built exactly as it ships, without a compiler cache.
 
 mode=${1:-}
 if [ "$mode" != full ] && [ "$mode" != campaign ]; then
@@ -111,8 +112,8 @@ installed() {
 
 # Debian has neither a Kubernetes API server nor version 2 of Docker Compose.
 programs() {
-    micromamba create -y -p "$ENGINE_DIR/programs" -c conda-forge kubernetes-server kubernetes-client etcd \
-        docker-compose=2 docker-buildx
+    micromamba create -y -p "$ENGINE_DIR/programs" -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 \
+        etcd=3.4.16 docker-compose=2.40.1 docker-buildx=0.34.1
 }
 
 [ "$(id -u)" -eq 0 ] || skip "installing into a bare system needs root"

@@ -1,8 +1,7 @@
 """The installation lines in the READMEs of the client libraries work as written on a bare Debian.
 
 Each case runs the lines in a new home directory with a clone of the last commit, and then takes a lock with the library.
-Debian's packages provide the toolchains, including the build tools of pip and Maven. npm downloads the library's development
-dependencies from its registry.
+Debian's packages provide the toolchains. pip, Maven and npm download their build tools from the usual registries.
 """
 
 import re
@@ -16,19 +15,20 @@ import pytest
 from tests.deploy.conftest import TREES, run
 from tests.support.bare_system import ENTER, VERSION, System, needs_release
 from tests.support.installed_library import program
-from tests.support.maven import DEPENDENCY, POM, REPOSITORIES, SETTINGS
+from tests.support.maven import DEPENDENCY, POM, REPOSITORIES
 from tests.support.node import TOP, Node
+from tests.support.npm import PINNED_AT
 
 pytestmark = [pytest.mark.campaign, needs_release]
 
 PYTHON, JAVA, GO, TYPESCRIPT = (f"api/clients/{language}" for language in ("python", "java", "go", "typescript"))
-PYTHON_AND_JAVA = """git python3-venv python3-setuptools-whl python3-wheel-whl default-jdk-headless maven libsurefire-java \
-libmaven-compiler-plugin-java libmaven-install-plugin-java libmaven-jar-plugin-java libmaven-resources-plugin-java"""
+PYTHON_AND_JAVA = "ca-certificates git python3-venv default-jdk-headless maven"
 # Debian 12's Go and Node.js are older than the READMEs require.
 PACKAGES = {"bookworm": PYTHON_AND_JAVA, "trixie": f"{PYTHON_AND_JAVA} golang-go nodejs npm"}
 only_debian_13 = pytest.mark.parametrize("debian", ["trixie"], indirect=True)
 
-SESSION = """export PIP_NO_INDEX=1 PIP_FIND_LINKS=/usr/share/python-wheels GOPROXY=off NODE_EXTRA_CA_CERTS=/host-ca.crt
+SESSION = """export PIP_CONSTRAINT=/origin/tests/support/constraints.txt PIP_CERT=/etc/ssl/certs/ca-certificates.crt
+export NPM_CONFIG_BEFORE={pinned_at} NODE_EXTRA_CA_CERTS=$PIP_CERT
 export HOME={home} MAVEN_OPTS=-Duser.home={home}
 cd
 git config --global user.name Test
@@ -51,25 +51,15 @@ def inside(system, script):
             "su", "--login", "--whitelist-environment=COORDD_ENDPOINTS", "root", "-c", f"set -e; {script}")
 
 
-def add_pinned_artifacts(system):
-    """Stands in for Maven Central. The library's POM names exact versions, which Debian 12 has but Debian 13 may lack."""
-    pom = (TOP / JAVA / "pom.xml").read_text(encoding="utf-8")
-    for artifact, version in re.findall(r"<artifactId>(.*)</artifactId>\s*<version>(.*)</version>", pom):
-        for folder in Path("/usr/share/maven-repo").glob(f"**/{artifact}/{version}"):
-            copy = system.root / folder.relative_to("/")
-            if not copy.exists():
-                shutil.copytree(folder, copy)
-
-
 @pytest.fixture(scope="module", params=PACKAGES)
 def debian(request):
     with tempfile.TemporaryDirectory(dir=TREES) as directory:
         system = System(request.param, Path(directory))
         run("git", "-c", "safe.directory=*", "clone", "--quiet", "--no-hardlinks", str(TOP), str(system.root / "origin"))
-        shutil.copy("/etc/ssl/certs/ca-certificates.crt", system.root / "host-ca.crt")  # The host may reach npm through a proxy.
+        authorities = "usr/local/share/ca-certificates"  # The host may reach the registries through a proxy.
+        shutil.copytree(Path("/", authorities), system.root / authorities, dirs_exist_ok=True)
         run(*inside(system, f"apt-get -qq update; apt-get -qq install --no-install-recommends {PACKAGES[request.param]}"),
             stdin=subprocess.DEVNULL)
-        add_pinned_artifacts(system)
         yield system
 
 
@@ -88,7 +78,8 @@ def works(debian, takes_a_lock):
         for name, text in files.items():
             (home / name).parent.mkdir(parents=True, exist_ok=True)
             (home / name).write_text(text, encoding="utf-8")
-        takes_a_lock(*inside(debian, SESSION.format(home=f"/home/{home.name}", install=install, start=start)))
+        script = SESSION.format(home=f"/home/{home.name}", install=install, start=start, pinned_at=PINNED_AT)
+        takes_a_lock(*inside(debian, script))
 
     return check
 
@@ -109,9 +100,10 @@ def test_java(works, source):
     else:
         folder = documented(JAVA, r"repository/coordd/[^`]*")
         install, repositories = f"mkdir -p {folder}; cp /release/*.jar /release/*.pom {folder}", REPOSITORIES
-    files = {".m2/settings.xml": SETTINGS.format("${user.home}/cache"), "pom.xml": POM.format(DEPENDENCY, repositories),
+    files = {"pom.xml": POM.format(DEPENDENCY, repositories),
              "src/main/java/Main.java": documented(JAVA, r"(?s)(?<=```java\n).*?(?=```)")}
-    works(files, f"{install}\nmvn compile", f"java -cp target/classes:cache/coordd/coordd/{VERSION}/coordd-{VERSION}.jar Main")
+    jar = f".m2/repository/coordd/coordd/{VERSION}/coordd-{VERSION}.jar"
+    works(files, f"{install}\nmvn compile", f"java -cp target/classes:{jar} Main")
 
 
 @only_debian_13

@@ -1,8 +1,6 @@
-"""A Maven project outside the checkout takes a lock with the Java library, as its README describes.
+"""A Maven project outside the checkout takes a lock with the Java library, as its README describes."""
 
-Maven runs offline, and takes its plugins from Debian's packages.
-"""
-
+import fcntl
 import re
 import shutil
 import subprocess
@@ -11,19 +9,30 @@ import zipfile
 import pytest
 
 from tests.support import java
+from tests.support.cache import CACHE
 from tests.support.installed_library import node, run  # noqa: F401
-from tests.support.maven import DEPENDENCY, POM, README, REPOSITORIES, SETTINGS
+from tests.support.maven import DEPENDENCY, POM, README, REPOSITORIES
 from tests.support.node import TOP
 
 pytestmark = pytest.mark.skipif(bool(java.missing()) or not shutil.which("mvn"), reason="this test needs JDK 17, JUnit and Maven")
 
 SCRIPT = "deploy/release/java.sh"
+LOCAL_REPOSITORY = CACHE / "maven"
+
+
+@pytest.fixture(autouse=True)
+def without_an_installed_library():
+    """The local repository keeps Maven's plugins between runs, but each case must install the library itself."""
+    LOCAL_REPOSITORY.mkdir(parents=True, exist_ok=True)
+    with open(LOCAL_REPOSITORY / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        shutil.rmtree(LOCAL_REPOSITORY / "coordd", ignore_errors=True)
+        yield
 
 
 def maven(directory, *arguments):
-    (directory / "settings.xml").write_text(SETTINGS.format(directory / "cache"))
-    run("mvn", "--batch-mode", "--quiet", "--offline", "-Daether.offline.protocols=file", "-s", "settings.xml",
-        "-gs", "settings.xml", *arguments, cwd=directory, MAVEN_OPTS=" ".join(java.QUICK))
+    run("mvn", "--batch-mode", "--quiet", f"-Dmaven.repo.local={LOCAL_REPOSITORY}", *arguments, cwd=directory,
+        MAVEN_OPTS=" ".join(java.QUICK))
 
 
 def from_a_repository_folder(project):
@@ -51,7 +60,7 @@ def test_a_maven_project_takes_a_lock(install, tmp_path, takes_a_lock):
     (tmp_path / "src/main/java").mkdir(parents=True)
     (tmp_path / "src/main/java/Main.java").write_text(re.search(r"(?ms)^```java\n(.*?)^```$", README)[1])
     maven(tmp_path, "compile")
-    (jar,) = (tmp_path / "cache/coordd").rglob("*.jar")
+    (jar,) = (LOCAL_REPOSITORY / "coordd").rglob("*.jar")
     with zipfile.ZipFile(jar) as archive:
         assert archive.read("META-INF/LICENSE") == (TOP / "LICENSE").read_bytes()
     takes_a_lock("java", *java.QUICK, "--module-path", jar, "--add-modules", "coordd", "-cp", "target/classes", "Main")

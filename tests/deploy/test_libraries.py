@@ -1,6 +1,6 @@
 """Installs each client library outside the checkout, as a user would, and takes a lock with it.
 
-The programs are those of api/guide/run-one-job.md. No installation contacts a package registry.
+The programs are those of api/guide/run-one-job.md. Only build tools come from package registries.
 """
 
 import json
@@ -14,6 +14,7 @@ import zipfile
 import pytest
 
 from tests.clients.drivers.register_typescript import compiler, tsc
+from tests.support import pip
 from tests.support.go import go
 from tests.support.installed_library import node, program, run  # noqa: F401
 from tests.support.node import TOP
@@ -31,8 +32,7 @@ def packages(tmp_path_factory):
 
 def install_and_run_python(source, directory, takes_a_lock):
     target = directory / "site-packages"
-    run(sys.executable, "-m", "pip", "--isolated", "install", "--no-index", "--no-build-isolation", "--no-cache-dir",
-        "--no-compile", "--target", target, source, cwd=directory)
+    pip.install("--no-compile", "--target", target, source)
     sources = {path.name for path in (CLIENTS / "python" / "coordd").iterdir() if path.is_file()}
     assert {path.name for path in (target / "coordd").iterdir()} == sources  # This includes py.typed and the stubs.
     takes_a_lock(sys.executable, "-S", "-c", program("python"), PYTHONPATH=str(target))

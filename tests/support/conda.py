@@ -1,21 +1,18 @@
 """Installs programs from conda-forge for the tests that need them."""
 
-import fcntl
 import shutil
 import subprocess
 
+from tests.support.cache import CACHE, digest, once
 
-def install(prefix, *packages):
-    """Installs the packages in `prefix` once, and returns the directory of their programs, or None without micromamba."""
-    prefix.parent.mkdir(parents=True, exist_ok=True)
-    with open(f"{prefix}.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / "installed").exists():
-            if not shutil.which("micromamba"):
-                return None
-            shutil.rmtree(prefix, ignore_errors=True)
-            command = ["micromamba", "create", "--yes", "--prefix", prefix, "--override-channels", "-c", "conda-forge", *packages]
-            done = subprocess.run(command, capture_output=True, text=True, timeout=600)
-            assert done.returncode == 0, done.stdout + done.stderr
-            (prefix / "installed").touch()
-    return prefix / "bin"
+
+def install(*packages):
+    """Installs packages with versions ("name=1.2.3") once. Returns their bin directory, or None without micromamba."""
+    def create(prefix):
+        prefix.rmdir()  # micromamba refuses a directory that it has not created.
+        command = ["micromamba", "create", "--yes", "--prefix", prefix, "--override-channels", "-c", "conda-forge", *packages]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=900)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    assert all("=" in package for package in packages), f"pin the versions of {packages}"
+    return shutil.which("micromamba") and once(CACHE / "conda" / digest(packages), create) / "bin"

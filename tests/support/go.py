@@ -1,4 +1,4 @@
-"""Runs the Go toolchain for tests. A toolchain that has to be installed goes into build/go, as does the build cache."""
+"""Runs the Go toolchain for tests. toolchains.py selects its version."""
 
 import fcntl
 import functools
@@ -10,16 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import conda
-from tests.support.node import TOP
+from tests.support.cache import CACHE
+from tests.support.toolchains import directory_of
 
 OLDEST = (1, 21)
-PACKAGE = "go-nocgo=1.21.13"  # The oldest release that the library supports also has the smallest standard library.
-DIRECTORY = TOP / "build" / "go"
+DIRECTORY = CACHE / "go"
 # Compiling the standard library dominates the cost. All commands use the same flags, so they share that work.
-VARIABLES = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "GOWORK": "off", "GOENV": "off", "CGO_ENABLED": "0", "GOGC": "400",
+VARIABLES = {"GOTOOLCHAIN": "local", "GOWORK": "off", "GOENV": "off", "CGO_ENABLED": "0", "GOGC": "400",
              "GOCACHE": str(DIRECTORY / "cache"), "GOPATH": str(DIRECTORY / "path"),
-             "GOFLAGS": "'-gcflags=all=-N -l -dwarf=false' '-ldflags=-s -w' -buildvcs=false -trimpath"}
+             "GOFLAGS": "'-gcflags=all=-N -l -dwarf=false' '-ldflags=-s -w' -buildvcs=false -trimpath -modcacherw"}
 
 
 def installed():
@@ -43,7 +42,7 @@ def toolchain():
     """Returns the path of `go`, which it installs once if necessary. Returns None if the machine has no way to get it."""
     if program := installed():
         return program
-    programs = conda.install(DIRECTORY / PACKAGE.replace("=", "-"), PACKAGE)
+    programs = directory_of("go", "oldest")
     return programs and programs / "go"
 
 

@@ -1,12 +1,11 @@
-"""Compiles and runs Java programs with Debian's JDK and libraries. Classes are cached in build/java."""
+"""Compiles and runs Java programs with the JDK on PATH and Debian's libraries. Classes are cached in build/java."""
 
-import fcntl
-import hashlib
 import re
 import shutil
 import subprocess
 from pathlib import Path
 
+from tests.support.cache import digest, once
 from tests.support.node import TOP
 
 LIBRARY = TOP / "api" / "clients" / "java"
@@ -48,15 +47,8 @@ def javac(output, sources, *dependencies):
 
 def cached(name, sources, *dependencies):
     """Returns a directory with the classes of these sources. Concurrent test processes compile them only once."""
-    digest = hashlib.sha256(repr((JAVAC, dependencies, [path.read_bytes() for path in sources])).encode()).hexdigest()
-    classes = TOP / "build" / "java" / f"{name}-{digest[:16]}"
-    classes.mkdir(parents=True, exist_ok=True)
-    with open(classes / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (classes / "complete").exists():
-            javac(classes, sources, *dependencies)
-            (classes / "complete").touch()
-    return classes
+    inputs = digest(Path(shutil.which("javac")).resolve(), JAVAC, dependencies, [path.read_bytes() for path in sources])
+    return once(TOP / "build" / "java" / f"{name}-{inputs}", lambda classes: javac(classes, sources, *dependencies))
 
 
 def library():

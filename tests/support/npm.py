@@ -1,15 +1,14 @@
-"""Installs npm packages that tests need. They go into build/npm, and are never committed."""
+"""Installs npm packages that tests need."""
 
-import fcntl
-import hashlib
 import shutil
 import subprocess
 
 import pytest
 
-from tests.support.node import TOP
+from tests.support.cache import CACHE, digest, once
 
 NODE_VERSION = 20
+PINNED_AT = "2026-12-30"  # npm ignores versions that were published later, which pins indirect dependencies.
 
 
 def missing():
@@ -24,16 +23,12 @@ def npm_install(*packages):
     """Installs packages with exact versions ("name@1.2.3") once, and returns the directory that contains their node_modules.
 
     Skips the test if the machine lacks npm or a recent Node.js."""
+    def create(directory):
+        (directory / "package.json").write_text('{"private": true, "type": "module"}\n')
+        command = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", f"--before={PINNED_AT}", *packages]
+        done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=600)
+        assert done.returncode == 0, done.stdout + done.stderr
+
     if reason := missing():
         pytest.skip(reason)
-    directory = TOP / "build" / "npm" / hashlib.sha256(" ".join(packages).encode()).hexdigest()[:12]
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (directory / "installed").exists():
-            (directory / "package.json").write_text('{"private": true, "type": "module"}\n')
-            command = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *packages]
-            done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=600)
-            assert done.returncode == 0, done.stdout + done.stderr
-            (directory / "installed").touch()
-    return directory
+    return once(CACHE / "npm" / digest(packages, PINNED_AT), create)

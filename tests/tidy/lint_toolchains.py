@@ -13,14 +13,12 @@ from lint import EXEMPT, run, sources
 from tests.clients.drivers.register_go import DRIVER
 from tests.support import conda, java
 from tests.support.go import go
-from tests.support.node import TOP
 from tests.support.npm import npm_install
 
 # typescript-eslint parses with the JavaScript API of TypeScript 5. The library's own compiler is newer and lacks that API.
 ESLINT = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
-# go vet needs the library that this program imports, which only the campaign installs.
+# go vet must compile etcd's library for this program, so only the campaign checks it.
 ETCD_PROGRAM = "tests/etcd/programs/recipes.go"
-TRACING_MODULE = "api/clients/go/coorddotel/"  # tests/clients/test_go.py vets it with Debian's OpenTelemetry sources.
 
 
 def gofmt(top, _):
@@ -29,9 +27,9 @@ def gofmt(top, _):
     return [f"{name}: run gofmt -w" for name in done.stdout.splitlines()] + done.stderr.splitlines()
 
 
-def vet(directory, target, **variables):
+def vet(directory, target):
     try:
-        go("vet", target, cwd=directory, **variables)
+        go("vet", target, cwd=directory)
     except AssertionError as failure:
         return [str(failure)]
     return []
@@ -41,8 +39,6 @@ def go_vet(top, _):
     """A file outside any module is a whole program. It is checked in the driver's module, where it can import the library."""
     targets = set()
     for name in set(sources(top, "go")) - {ETCD_PROGRAM}:
-        if name.startswith(TRACING_MODULE):
-            continue
         module = next((top / parent for parent in Path(name).parents if (top / parent / "go.mod").is_file()), None)
         targets.add((module, "./...") if module else (DRIVER, str(top / name)))
     return [line for target in sorted(targets) for line in vet(*target)]
@@ -65,7 +61,7 @@ def eslint(top, _):
 
 
 def actionlint(top, _):
-    programs = conda.install(TOP / "build" / "programs" / "actionlint", "actionlint=1.7.12")
+    programs = conda.install("actionlint=1.7.12")
     if not programs:
         pytest.skip("this test needs micromamba to install actionlint")
     return run(top, [str(programs / "actionlint"), "-oneline", *sources(top, "workflow")])

@@ -1,10 +1,10 @@
 """Registers the blocking and the asyncio form of the Python library."""
 
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
+from tests.support import pip
 from tests.support.node import TOP
 
 LIBRARY = TOP / "api" / "clients" / "python"
@@ -21,8 +21,7 @@ def drivers(_directory):
 
 def packaged_drivers(directory):
     source, target = shutil.copytree(LIBRARY, directory / "source"), directory / "site-packages"
-    subprocess.run([sys.executable, "-m", "pip", "--isolated", "install", "--quiet", "--no-index", "--no-build-isolation",
-                    "--no-cache-dir", "--target", target, source], timeout=600, check=True)
+    pip.install("--target", target, source)
     python = ["env", f"PYTHONPATH={target}", sys.executable, "-B"]
     return {f"python-{form}": [*python, Path(__file__).with_name(f"python_{form}.py")]
             for form in ("blocking", "asyncio", "gevent")}

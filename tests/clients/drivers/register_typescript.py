@@ -1,12 +1,11 @@
 """Registers the TypeScript library. It is compiled once for all test files, into build/typescript."""
 
-import fcntl
-import hashlib
 import json
 import shutil
 import subprocess
 from pathlib import Path
 
+from tests.support.cache import digest, once
 from tests.support.node import TOP
 from tests.support.npm import missing, npm_install
 
@@ -36,20 +35,12 @@ def copy_sources(target):
 
 def package():
     """Compiles the library in strict mode unless it is unchanged, and returns a directory laid out like the installed package."""
+    def build(directory):
+        (copy_sources(directory / "coordd") / "node_modules").symlink_to(compiler())
+        subprocess.run(["node", "build.mjs"], cwd=directory / "coordd", timeout=600, check=True)
+
     inputs = [LIBRARY / "package.json", LIBRARY / "tsconfig.json", LIBRARY / "build.mjs", *sorted((LIBRARY / "src").iterdir())]
-    digest = hashlib.sha256(b"".join(path.name.encode() + path.read_bytes() for path in inputs)).hexdigest()
-    directory = TOP / "build" / "typescript"
-    directory.mkdir(parents=True, exist_ok=True)
-    stamp, built = directory / "digest", directory / "coordd"
-    with open(directory / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not stamp.exists() or stamp.read_text() != digest:
-            stamp.unlink(missing_ok=True)
-            shutil.rmtree(built, ignore_errors=True)
-            (copy_sources(built) / "node_modules").symlink_to(compiler())
-            subprocess.run(["node", "build.mjs"], cwd=built, timeout=600, check=True)
-            stamp.write_text(digest)
-    return built
+    return once(TOP / "build" / "typescript" / digest([(path.name, path.read_bytes()) for path in inputs]), build) / "coordd"
 
 
 def project(directory, *packages):

@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 
 from tests.support import conda
-from tests.support.node import TOP, describe_process, launched, until
+from tests.support.node import describe_process, launched, until
 
 # No setting of the user may redirect a program to another server or through a proxy.
 ENVIRONMENT = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"}
@@ -16,7 +16,7 @@ ENVIRONMENT = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"}
 
 def from_conda(*packages):
     """Returns the directory with the programs of the packages. Skips the test if they cannot be installed."""
-    programs = conda.install(TOP / "build" / "programs" / packages[0].replace("=", "-"), *packages)
+    programs = conda.install(*packages)
     return programs or pytest.skip(f"this test needs micromamba to install {packages[0]}")
 
 

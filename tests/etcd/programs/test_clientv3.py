@@ -7,16 +7,13 @@ import pytest
 from tests.etcd.programs.program import Program
 from tests.support.go import go
 
-DEBIAN_SOURCES = Path("/usr/share/gocode")
 EVERY_CLIENT = {f"{event} {name}" for event in ("locked", "elected") for name in ("ann", "bob", "cy")}
 
 
 @pytest.fixture(scope="module")
 def recipes(tmp_path_factory):
-    if not (DEBIAN_SOURCES / "src/go.etcd.io/etcd/clientv3").exists():
-        pytest.skip("Debian 12's golang-etcd-server-dev is not installed")
     program = tmp_path_factory.mktemp("go") / "recipes"
-    go("build", "-o", program, "recipes.go", cwd=Path(__file__).parent, GO111MODULE="off", GOPATH=str(DEBIAN_SOURCES))
+    go("build", "-o", program, "recipes.go", cwd=Path(__file__).parent)
     return program
 
 
