@@ -3,6 +3,8 @@
 lint_toolchains.py has the linters that need the toolchain of another language.
 """
 
+import functools
+import json
 import os
 import re
 import subprocess
@@ -10,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import rules
+from tests.support.cache import CACHE, digest
 
 EXEMPT = Path(__file__).with_name("exempt.txt")
 LINE_MAX = 130
@@ -21,7 +24,7 @@ LANGUAGES = {".c": "c", ".h": "c", ".sh": "shell", ".bash": "shell", ".py": "pyt
 INTERPRETERS = {"sh": "shell", "bash": "shell", "python3": "python"}
 # Documents, settings and test inputs need no linter.
 NOT_SOURCE = re.compile(r"\.(md|txt|html|css|svg|png|json|ya?ml|xml|toml|ini|conf|env|service|timer|tpl"
-                        r"|mod|typed|patch|script|xz)$"
+                        r"|mod|sum|typed|patch|script|xz)$"
                         r"|(^|/)(\.clang-\w+|\.\w+ignore|LICENSE|SHA256SUMS|Dockerfile|Kustomization)$|^tests/fuzz/seeds-")
 
 
@@ -67,7 +70,7 @@ def headers_of(top, names):
     while pending:
         name = pending.pop()
         for header in re.findall(r'^#include "(.+?)"', (Path(top) / name).read_text(encoding="utf-8"), re.M):
-            places = (os.path.normpath(Path(directory, header)) for directory in (Path(name).parent, ".", "lib"))
+            places = (os.path.normpath(Path(directory, header)) for directory in (Path(name).parent, ".", "lib", "tests"))
             found = next((place for place in places if (Path(top) / place).is_file()), None)
             if found and found not in included:
                 included.add(found)
@@ -87,19 +90,38 @@ def translation_units(top):
     return units + sorted(unseen)
 
 
+@functools.cache
+def system_version():
+    """Identifies clang-tidy and the system's headers."""
+    commands = ["clang-tidy", "--version"], ["dpkg-query", "--show", "*-dev", "clang-tidy*"]
+    return digest([subprocess.check_output(command) for command in commands])
+
+
 def clang_tidy(top, build):
-    """`build` has compile_commands.json; a file that it does not build is looked at with the tree's include paths."""
+    """`build` has compile_commands.json; a file that it does not build is looked at with the tree's include paths.
+
+    A file is not analyzed again if it has passed with the same text, headers, flags, settings and tools."""
     flags = ["-std=c11", "-D_GNU_SOURCE", "-DH2O_USE_LIBUV=0", '-DCOORDD_VERSION="0"', f"-I{top}", f"-I{top}/lib"]
-    commands = (Path(build) / "compile_commands.json")
-    built = commands.read_text(encoding="utf-8") if commands.is_file() else ""
+    database = Path(build) / "compile_commands.json"
+    units = json.loads(database.read_bytes()) if database.is_file() else []
     tidy = ["clang-tidy", "--quiet", f"--config-file={top}/.clang-tidy", *SHORT]
-    calls, ignored = [], exempt()
-    for name in translation_units(top):
+    ignored = exempt()
+
+    def analyze(name):
+        commands = [unit["command"] for unit in units if unit["file"].endswith(f"/{name}")]
         # The path analyzer takes four fifths of the time. Tests are spared it, because they run under the sanitizers.
         call = [*tidy, "--checks=-clang-analyzer-*"] if name.startswith("tests/") or name in ignored else tidy
-        calls.append([*call, "-p", str(build), name] if f"/{name}\"" in built else [*call, name, "--", *flags])
+        call = [*call, "-p", str(build), name] if commands else [*call, name, "--", *flags]
+        texts = [Path(top, each).read_bytes() for each in (".clang-tidy", name, *sorted(headers_of(top, [name])))]
+        passed = CACHE / "clang-tidy" / digest(system_version(), " ".join(call + commands).replace(str(top), ""), texts)
+        lines = [] if passed.exists() else run(top, call)
+        if not lines:
+            passed.parent.mkdir(parents=True, exist_ok=True)
+            passed.touch()
+        return lines
+
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        complaints = {line for lines in pool.map(lambda call: run(top, call), calls) for line in lines}
+        complaints = {line for lines in pool.map(analyze, translation_units(top)) for line in lines}
     complaints = {line for line in complaints if re.match(r"(\S+: )?error: |clang-tidy ", line)}  # The rest quote source.
     return sorted(line for line in complaints if os.path.normpath(line.partition(":")[0]) not in ignored)
 

@@ -53,13 +53,20 @@ def test_new_files_pass(linter):
 
 @pytest.mark.campaign
 def test_the_program_for_the_library_of_etcd_passes():
-    assert not toolchains.vet(TOP, toolchains.ETCD_PROGRAM, GO111MODULE="off", GOPATH="/usr/share/gocode")
+    assert not toolchains.vet((TOP / toolchains.ETCD_PROGRAM).parent, ".")
 
 
 @pytest.mark.parametrize("linter, name, text", BROKEN, ids=[f"{linter.__name__}-{name}" for linter, name, _ in BROKEN])
 def test_a_broken_file_does_not(tmp_path, linter, name, text):
     complaints = complaints_about({name: text}, linter, tmp_path)
     assert complaints and name in complaints[0], complaints
+
+
+def test_a_file_that_has_passed_is_analyzed_again_after_an_indirect_header_changes(tmp_path):
+    files = {"lib/x.c": '#include "x.h"\n', "lib/x.h": '#include "y.h"\n', "lib/y.h": "int y(void);\n"}
+    assert not complaints_about(files, lint.clang_tidy, tmp_path)
+    for _ in range(2):
+        assert complaints_about({"lib/y.h": HEADER}, lint.clang_tidy, tmp_path)
 
 
 def test_every_linter_and_every_suffix_has_a_broken_sample():
