@@ -8,3 +8,14 @@ foreach(commit ${released_versions})
     ${released_builds}/${commit} $<TARGET_FILE:test_random_all> ${level})
   set_tests_properties(released.entries.${commit} PROPERTIES FIXTURES_REQUIRED released SKIP_REGULAR_EXPRESSION "^SKIPPED")
 endforeach()
+
+# The releases have client libraries from the fifth on.
+list(SUBLIST released_versions 4 -1 with_libraries)
+foreach(commit ${with_libraries})
+  set(name released.libraries.${commit})
+  set(command /usr/bin/python3 -B -m tests.released.libraries ${commit})
+  add_tier_test(${name} full nodes ${command} -m "not timing and not campaign")
+  add_tier_test(${name}.campaign campaign timing ${command} -m "timing or campaign")
+  set_tests_properties(${name} ${name}.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} TIMEOUT 2400
+    ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
+endforeach()

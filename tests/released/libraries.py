@@ -1,0 +1,64 @@
+"""Runs the library tests and examples of a release against today's libraries and server.
+
+    python3 -m tests.released.libraries COMMIT [PYTEST_ARGUMENT]...
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.clients.drivers import register_typescript
+from tests.support import pip
+from tests.support.cache import CACHE
+from tests.support.node import TOP, binary
+from tests.support.npm import PINNED_AT
+
+# The examples and the Go tests of a release are among the files of its libraries.
+FROM_THE_RELEASE = "*.md", "*_test.go"
+# These test the server or the project's tools, and use no library.
+OTHER_TESTS = "clients", "generated_tables", "openapi_tools", "toolchains", "typescript_lint"
+
+
+def replace_libraries(tree):
+    for path in (tree / "api/clients").rglob("*"):
+        if path.is_file() and not any(map(path.match, FROM_THE_RELEASE)):
+            path.unlink()
+    ignored = shutil.ignore_patterns(*FROM_THE_RELEASE, "node_modules", "dist", "build", "__pycache__")
+    shutil.copytree(TOP / "api/clients", tree / "api/clients", ignore=ignored, dirs_exist_ok=True)
+
+
+def share_downloads(tree):
+    """A release looks for its downloads in its build directory."""
+    links = {"go": CACHE / "go", "npm": CACHE / "released-npm",
+             "programs/opentelemetry-sdk": pip.environment_with("opentelemetry-sdk")}
+    (tree / "build/programs").mkdir(parents=True)
+    for name, target in links.items():
+        target.mkdir(parents=True, exist_ok=True)
+        (tree / "build" / name).symlink_to(target)
+
+
+def main(commit, *arguments):
+    archive = subprocess.run(["git", "-c", "safe.directory=*", "-C", TOP, "archive", commit], capture_output=True, check=False)
+    if archive.returncode:
+        print(f"SKIPPED: the git history lacks commit {commit}")
+        return 0
+    with tempfile.TemporaryDirectory() as directory:
+        tree = Path(directory)
+        subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
+        replace_libraries(tree)
+        share_downloads(tree)
+        for name in "libraries_plugin.py", "corrected.txt":
+            shutil.copy(Path(__file__).with_name(name), tree)
+        variables = {"TEST_COORDD": binary(), "TEST_RELEASE": commit, "PYTHONPATH": directory, "NPM_CONFIG_BEFORE": PINNED_AT,
+                     "TEST_TYPESCRIPT": "" if register_typescript.MISSING else str(register_typescript.package())}
+        print("Running pytest", flush=True)  # This line makes count.py require a summary.
+        return subprocess.call([sys.executable, "-B", "-m", "pytest", "-q", "-p", "libraries_plugin", "tests/clients",
+                                *(f"--ignore=tests/clients/test_{name}.py" for name in OTHER_TESTS), *arguments],
+                               cwd=tree, env=os.environ | variables)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
