@@ -13,7 +13,7 @@ foreach(type RELEASE RELWITHDEBINFO MINSIZEREL) # Assertions stay on in producti
 endforeach()
 
 option(COORDD_TESTS "build the tests" ON)
-option(COORDD_WERROR "treat warnings as errors, as tests/run.sh does" OFF)
+option(COORDD_WERROR "treat warnings as errors, as CI does" OFF)
 option(COORDD_STATIC "link h2o, LMDB, zstd, zlib, jansson and nghttp2 into the program, as a release does" OFF)
 set(COORDD_SANITIZE "" CACHE STRING "sanitizers for everything, e.g. address,undefined or thread")
 

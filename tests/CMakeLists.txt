@@ -35,6 +35,9 @@ foreach(source ${unit_tests})
   target_link_libraries(${name} PRIVATE ${links} PkgConfig::CMOCKA)
   target_compile_options(${name} PRIVATE -O0) # what they test is optimized as it ships; they are compiled in a quarter of the time
   target_link_options(${name} PRIVATE $<$<BOOL:${gold}>:-fuse-ld=gold>)
+  if(NOT COORDD_SANITIZE) # Copying the debug information takes most of the linker's time. A Debug build keeps it.
+    target_link_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:LINKER:--strip-debug>)
+  endif()
   if(name MATCHES "^test_peers") # These use real sockets and the real clock.
     add_tier_test(unit.${name} full timing $<TARGET_FILE:${name}>)
   else()
@@ -53,7 +56,7 @@ endforeach()
 # The commit of each release, and where cluster.released.COMMIT builds it.
 file(STRINGS released/versions.txt released_versions)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS released/versions.txt)
-set(released_builds ${CMAKE_CURRENT_BINARY_DIR}/cluster/released)
+set(released_builds $ENV{HOME}/.cache/coordd-tests/released)
 
 file(GLOB parts CONFIGURE_DEPENDS */CMakeLists.txt)
 foreach(part ${parts})

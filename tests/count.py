@@ -1,7 +1,8 @@
-"""Summarizes the steps of run.sh: count.py DIRECTORY... prints each failure and each skip, then `N passed, N failed`.
+"""Summarizes the steps of run.sh: count.py DIRECTORY... prints what was slowest, each failure and skip, and `N passed, N failed`.
 
-In each directory, a step leaves NAME.log, the report NAME.xml of `ctest --output-junit` if it ran tests, and NAME.failed
-if it failed. A cmocka program or a pytest run counts by its cases, and any other test counts as one. A test or a step
+In each directory, a step leaves NAME.log, NAME.seconds, the report NAME.xml of `ctest --output-junit` if it ran tests,
+and NAME.failed if it failed.
+A cmocka program or a pytest run counts by its cases, and any other test counts as one. A test or a step
 that failed without naming a failed case (a crash, a time limit, a compiler error) counts as one failure, and so does a
 cmocka program or a pytest run that exits before its summary.
 With --skips FILE, a skip also counts as a failure unless that file names it.
@@ -23,6 +24,9 @@ PYTEST = re.compile(r"^(?:=+ )?((?:\d+ \w+, )*\d+ \w+) in [\d.]+s", re.M)
 WORDS = {"passed": "passed", "failed": "failed", "error": "failed", "errors": "failed", "skipped": "skipped",
          "xfailed": "skipped"}
 PYTEST_SKIP = re.compile(r"^SKIPPED \[(\d+)\] \S+: (.*)", re.M)
+PYTEST_XFAIL = re.compile(r"^XFAIL .*? - (?:reason: )?(.*)", re.M)
+PYTEST_NOTHING = re.compile(r"^no tests ran in ", re.M)
+PYTEST_STOPPED = re.compile(r"^!+ _pytest.outcomes.Exit", re.M)
 CMOCKA_SKIP = re.compile(r"^\[  SKIPPED \] (\w+)$", re.M)
 SCRIPT_SKIP = re.compile(r"^SKIPPED: (.*)", re.M)
 # The markers of a pytest file can assign all its cases to its other tests (see add_pytest in tiers.cmake).
@@ -44,10 +48,12 @@ def cases(output):
 def count(test):
     """The same, for one testcase element of a report."""
     output = test.findtext("system-out") or ""
+    if PYTEST_START in output and (PYTEST_STOPPED.search(output) or not (PYTEST.search(output) or PYTEST_NOTHING.search(output))):
+        return {"passed": 0, "failed": 1, "skipped": 0}
     if test.find("skipped") is not None and "SKIP" in (test.find("skipped").get("message") or ""):
         return {"passed": 0, "failed": 0, "skipped": 0 if ALL_ELSEWHERE.search(output) else 1}
     found = cases(output)
-    ended_early = (CMOCKA_START.search(output) or output.startswith(PYTEST_START)) and not any(found.values())
+    ended_early = CMOCKA_START.search(output) and not any(found.values())
     passed = test.get("status") == "run" and not ended_early
     if passed and not any(found.values()):
         found["skipped" if SCRIPT_SKIP.search(output) else "passed"] = 1
@@ -59,7 +65,7 @@ def count(test):
 def skip_reasons(output, skipped):
     """Returns one reason for each skipped case. cmocka has no reasons, so the name of the case takes that place."""
     reasons = [reason for number, reason in PYTEST_SKIP.findall(output) for _ in range(int(number))]
-    reasons += sorted(set(CMOCKA_SKIP.findall(output))) + SCRIPT_SKIP.findall(output)
+    reasons += sorted(set(CMOCKA_SKIP.findall(output))) + SCRIPT_SKIP.findall(output) + PYTEST_XFAIL.findall(output)
     return (reasons + ["no reason was given"] * skipped)[:skipped]
 
 
@@ -74,11 +80,25 @@ def show(title, text):
     print(f"\n==== FAILED: {title}", *omitted, *lines[-LINES_SHOWN:], sep="\n")
 
 
+def tests_of(step):
+    report = step.with_suffix(".xml")
+    return xml.parse(report).getroot().iter("testcase") if report.exists() else []
+
+
+def show_slowest(directories):
+    files = {f"{path.parent.name}/{path.stem}": path for each in directories for path in Path(each).glob("*.seconds")}
+    steps = [(int(path.read_text()), step) for step, path in files.items()]
+    tests = [(float(test.get("time", 0)), f"{test.get('name')} ({step})")
+             for step, path in files.items() for test in tests_of(path)]
+    for title, times, shown in ("steps", steps, 5), ("tests", tests, 10):
+        lines = [f"{seconds:6.0f} s  {name}" for seconds, name in sorted(times, reverse=True)[:shown]]
+        print(f"The slowest {title}:", *lines, sep="\n")
+
+
 def count_step(log, skips):
     """Returns the counts of a step, and adds "STEP TEST REASON" to the counter `skips` for each skipped case."""
     sums = Counter()
-    report = log.with_suffix(".xml")
-    for test in xml.parse(report).getroot().iter("testcase") if report.exists() else []:
+    for test in tests_of(log):
         found = count(test)
         sums.update(found)
         reasons = skip_reasons(test.findtext("system-out") or "", found["skipped"])
@@ -94,6 +114,7 @@ def count_step(log, skips):
 
 
 def main(directories, allowed):
+    show_slowest(directories)
     sums, skips = Counter(), Counter()
     for directory in directories:
         logs = sorted(Path(directory).glob("*.log"))

@@ -35,13 +35,14 @@ step() {
     trap 'exit 130' INT # Ctrl-C must end the whole run, even if the command handles it.
     touch "$reports/$name.failed"
     if "$@" >"$reports/$name.log" 2>&1 </dev/null; then rm "$reports/$name.failed"; else result=FAILED; fi
+    echo $((SECONDS - began)) >"$reports/$name.seconds"
     printf '%-22s %-6s %4d s\n' "$name" $result $((SECONDS - began))
     [ $result = ok ]
 }
 
-# build DIRECTORY configures and builds one of the four variants.
+# build DIRECTORY configures and builds one of the four variants. The plain one reuses the objects of deploy/quickstart.sh.
 build() {
-    local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON) optimization=-O1
+    local targets=(all) options=(-DCOORDD_TESTS=ON ${TEST_WERROR:+-DCOORDD_WERROR=ON}) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
     build-tsan) # Its tests mostly wait.
@@ -74,6 +75,14 @@ deploy() {
     step deploy env TEST_REPORT="$reports/deploy.xml" timeout --foreground $((2 * time_limit)) bash tests/deploy/run.sh "$tier"
 }
 
+# use_oldest_toolchains puts them at the front of PATH. Only the test clients.newest uses the newest ones.
+use_oldest_toolchains() {
+    local path
+    path=$(/usr/bin/python3 -B -m tests.support.toolchains oldest printenv PATH) || return
+    export PATH=$path TEST_TOOLCHAINS=oldest
+    unset GOROOT JAVA_HOME
+}
+
 # idle FUNCTION only gets processor time that other work leaves unused, so a compiler never delays a node.
 idle() (
     chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
@@ -86,18 +95,27 @@ together() {
     { idle "$2" >&3 | "$1"; } 3>&1
 }
 
-quick() {
+quick_nodes() {
+    run nodes build -L quick -L nodes -j $((3 * cores))
+}
+
+quick_compute() {
     run compute build -L quick -L compute
-    run nodes build -L quick -L nodes
+}
+
+quick() {
+    together quick_nodes quick_compute
 }
 
 nodes() {
     run nodes build -L full -L nodes -FA released
 }
 
-build_with_sanitizers() {
+build_and_lint() {
     step build-tsan build build-tsan
     step build-asan build build-asan
+    step build-fuzz build build-fuzz
+    run lint build -L full -R '^tidy\.'
 }
 
 # Both mostly wait or use one core, so they run while the compute tests do.
@@ -110,36 +128,35 @@ sanitized_nodes_and_deploy() {
 nodes_with_sanitizers() {
     run tsan-nodes build-tsan -L nodes -LE campaign \
         -R '^(api\.(client_limits|connections|fake_node|limits|lock_hold|waiting|watch)|process\.(life|offline|reload|tls))$'
-    run asan-nodes build-asan -L nodes -L quick
+    run asan-nodes build-asan -L nodes -L 'quick|long'
 }
 
 # The campaign runs these slow tests under ASan.
 slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
 compute() {
-    run compute build -L full -L compute -E '^(cluster\.released\.|sim\.seeds$)' -FA released
-    run asan-compute build-asan -L quick -L compute -E "$slow_with_asan"
-    run tsan-compute build-tsan -L threads
-    step build-fuzz build build-fuzz
+    run compute build -L full -L compute -LE long -E '^(cluster\.released\.|tidy\.|sim\.seeds$)' -FA released
 }
 
-simulate() {
+timing() {
+    run timing build -L full -L timing -FA released
+}
+
+# These tests start no node and no compiler. At idle priority, they give way to a timing test immediately.
+pure_computation() {
+    run asan-compute build-asan -L 'quick|long' -L compute -E "$slow_with_asan"
+    run tsan-compute build-tsan -L threads
+    run long build -L long -L compute
     run seeds build/tests/sim -R '^sim\.seeds$'
 }
 
-install_and_test() {
-    step packages bash deploy/setup.sh full proxy deploy || return
-    step rebuild build build || return # The new packages add targets.
+full() {
+    step toolchains use_oldest_toolchains || return
     run released build -R '^cluster\.released\.'
-    together nodes build_with_sanitizers
+    together nodes build_and_lint
     together sanitized_nodes_and_deploy compute
     run fuzz build-fuzz -L full -R '^fuzz\.' # Fuzzing ends after a fixed time, so it must not wait for the processor.
-    return 0 # The steps record their own failures.
-}
-
-# The simulator fills the gaps that installing and waiting leave. Nothing else runs during the timing tests.
-full() {
-    together install_and_test simulate && run timing build -L full -L timing -FA released
+    together timing pure_computation
 }
 
 if [ "$tier" = campaign ]; then
@@ -151,7 +168,9 @@ fi
 
 rm -rf "$reports"
 mkdir -p "$reports" || exit 1
-bash deploy/setup.sh build test || { echo "0 passed, 1 failed"; exit 1; }
+packages=(build test)
+[ "$tier" = quick ] || packages+=(full proxy deploy)
+bash deploy/setup.sh "${packages[@]}" || { echo "0 passed, 1 failed"; exit 1; }
 use_memory_for_test_data
 echo "Running the $tier tier. Each step writes its log to build/reports/$tier."
 step build build build && "$tier"

@@ -2,9 +2,11 @@
 
 # costs.txt has the approximate seconds of the long tests, so that ctest starts them first.
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/costs.txt costs)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/costs.txt)
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/long.txt long_tests REGEX "^[a-z]")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/costs.txt ${CMAKE_CURRENT_LIST_DIR}/long.txt)
 # The first line of the output makes count.py require a summary.
-set(pytest sh -c [[echo Running pytest && exec "$@"]] sh /usr/bin/python3 -B -m pytest -q)
+set(expect_summary sh -c [[echo Running pytest && exec "$@"]] sh)
+set(pytest ${expect_summary} /usr/bin/python3 -B -m pytest -q)
 
 # add_tier_test(NAME TIER KIND [CORES count] COMMAND...) adds a test with two labels: its tier (quick, full or campaign)
 # and its kind (compute, nodes or timing). run.sh gives ctest two slots for each core. A compute test takes both, a
@@ -12,6 +14,9 @@ set(pytest sh -c [[echo Running pytest && exec "$@"]] sh /usr/bin/python3 -B -m 
 function(add_tier_test name tier kind)
   cmake_parse_arguments(PARSE_ARGV 3 TEST "" CORES "")
   add_test(NAME ${name} COMMAND ${TEST_UNPARSED_ARGUMENTS})
+  if(name IN_LIST long_tests)
+    set(tier full long)
+  endif()
   set(cost 1)
   if("${costs}" MATCHES "(^|;)${name} ([0-9]+)")
     set(cost ${CMAKE_MATCH_2})

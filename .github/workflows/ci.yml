@@ -15,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: debian:12
       # The tests mount small file systems and enter bare systems. --init reaps the processes that they orphan.
@@ -28,6 +28,11 @@ jobs:
           fetch-depth: 0 # The upgrade tests build released commits.
           persist-credentials: false
       - uses: ./.github/actions/toolchains
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/coordd-tests
+          key: tests-${{ github.sha }}
+          restore-keys: tests-
       - name: Run the quick and the full tier
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && bash .ci/run
       - name: Keep the logs of a failed run

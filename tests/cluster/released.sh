@@ -4,7 +4,12 @@
 # Without the history (a shallow clone, an archive) there is nothing to build: it says so, and the tests are skipped.
 set -euo pipefail
 source=$1 commit=$2 place=$3/$2
-[ -x "$place/build/coordd" ] && exit 0
+mkdir -p "$3"
+exec 9>"$place.lock"
+flock 9
+# A build is reused while this script and the compiler are unchanged, and while its shared libraries exist.
+recipe=$({ cat "$0"; "${CC:-cc}" --version; } | sha256sum)
+if grep -qsxF "$recipe" "$place/recipe" && "$place/build/coordd" version; then exit 0; fi
 history=(git -c safe.directory='*' -C "$source")
 if ! "${history[@]}" cat-file -e "$commit^{commit}" 2>/dev/null; then
     echo "SKIPPED: $source has no history with commit $commit; fetch it all (git fetch --unshallow) to test upgrades"
@@ -17,3 +22,4 @@ mkdir -p "$place"
 export PKG_CONFIG_PATH=$4${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 cmake -G Ninja -DCOORDD_TESTS=OFF -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-w -S "$place" -B "$place/build" >/dev/null
 cmake --build "$place/build" --target coordd
+echo "$recipe" >"$place/recipe"

@@ -17,7 +17,7 @@ from relink import Relinker
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
 CI_SEEDS = 530  # The quick and the full tier run these seeds of the simulator together.
-CRASH_RUNS = 8  # The quick tier runs these seeds of the crash test.
+CRASH_RUNS = 8  # The full tier runs these seeds of the crash test.
 TIMEOUT_SECONDS = 1800
 CPU_SECONDS = 60  # for each process; the simulator runs each seed in a separate one
 TARGETS = {"script": "script_run", "sim": "sim", "handoffs": "sim", "largest": "sim", "crash": "crash"}

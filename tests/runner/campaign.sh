@@ -15,6 +15,7 @@ prepare() {
     fuzz) packages+=(full) ;;
     esac
     step packages bash deploy/setup.sh "${packages[@]}" || return
+    [ "$1" != nodes ] || step toolchains use_oldest_toolchains || return
     case $1 in
     deploy) ;;
     tsan | asan | fuzz) step build build "build-$1" ;;

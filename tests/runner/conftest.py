@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.node import TOP
 
-COPIED = (".ci/run .gitignore tests/run.sh tests/count.py tests/tiers.cmake tests/costs.txt tests/pytest.ini "
+COPIED = (".ci/run .gitignore tests/run.sh tests/count.py tests/tiers.cmake tests/costs.txt tests/long.txt tests/pytest.ini "
           "tests/runner/campaign.sh tests/runner/complete.py").split()
 CMAKE = """cmake_minimum_required(VERSION 3.25)
 project(miniature NONE)
@@ -39,6 +39,10 @@ class Project:
     def add_tests(self, *tests):
         self.append("CMakeLists.txt", "".join(f"recorded({test})\n" for test in tests))
 
+    def add_conftest(self):
+        for name in "tests/conftest.py", "tests/support/node.py", "tests/support/rejections.py":
+            self.append(name, (TOP / name).read_text())
+
     def run(self, command):
         """Returns the exit status and the output. `ran` then has "BUILD TEST" for each test that started."""
         (self.top / "build/ran").write_text("")
@@ -52,7 +56,8 @@ class Project:
 def project(tmp_path):
     project = Project(tmp_path)
     files = {"CMakeLists.txt": CMAKE, "record.sh": RECORD, "tests/deploy/run.sh": DEPLOY, "deploy/setup.sh": "",
-             "tests/sim/CMakeLists.txt": "recorded(sim.seeds full compute)\n", "tests/skips.txt": "", "build/ran": ""}
+             "tests/sim/CMakeLists.txt": "recorded(sim.seeds full compute)\n", "tests/skips.txt": "", "build/ran": "",
+             "tests/support/toolchains.py": "import os\nprint(os.environ['PATH'])\n"}
     for name, text in (files | {name: (TOP / name).read_text() for name in COPIED}).items():
         project.append(name, text)
     return project

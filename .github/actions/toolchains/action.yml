@@ -7,10 +7,6 @@ runs:
     - uses: actions/setup-node@v4
       with:
         node-version: "20"
-    - uses: actions/setup-go@v5
-      with:
-        go-version: stable
-        cache: false
     - uses: mamba-org/setup-micromamba@v2
       with:
         micromamba-binary-path: /usr/local/bin/micromamba # tests/deploy/run.sh searches only the standard directories.
