@@ -16,6 +16,7 @@ from tests.support.cache import CACHE
 from tests.support.node import TOP, binary
 from tests.support.npm import PINNED_AT
 
+HERE = Path(__file__).resolve().parent
 # The examples and the Go tests of a release are among the files of its libraries.
 FROM_THE_RELEASE = "*.md", "*_test.go"
 # These test the server or the project's tools, and use no library.
@@ -50,9 +51,10 @@ def main(commit, *arguments):
         subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
         replace_libraries(tree)
         share_downloads(tree)
-        for name in "libraries_plugin.py", "corrected.txt":
-            shutil.copy(Path(__file__).with_name(name), tree)
-        variables = {"TEST_COORDD": binary(), "TEST_RELEASE": commit, "PYTHONPATH": directory, "NPM_CONFIG_BEFORE": PINNED_AT,
+        shutil.copy(HERE / "libraries_plugin.py", tree)
+        for correction in sorted((HERE / commit).glob("*.patch")):
+            subprocess.run(["patch", "--quiet", "--batch", "--fuzz=0", "-p1", "-d", tree, "-i", correction], check=True)
+        variables = {"TEST_COORDD": binary(), "PYTHONPATH": directory, "NPM_CONFIG_BEFORE": PINNED_AT,
                      "TEST_TYPESCRIPT": "" if register_typescript.MISSING else str(register_typescript.package())}
         print("Running pytest", flush=True)  # This line makes count.py require a summary.
         return subprocess.call([sys.executable, "-B", "-m", "pytest", "-q", "-p", "libraries_plugin", "tests/clients",
