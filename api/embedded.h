@@ -1,4 +1,4 @@
-/* Files that are built into the program. embed_files() of deploy/embed.cmake defines the tables. */
+/* Files that are built into the program. deploy/embed.cmake defines the tables. */
 #ifndef COORDD_API_EMBEDDED_H
 #define COORDD_API_EMBEDDED_H
 
@@ -16,5 +16,9 @@ struct embedded_file {
  * yields its file with the name `index`. */
 const struct embedded_file *embedded_find(const struct embedded_file *files, struct slice path,
                                           const char *base, const char *index);
+/* Returns the Content-Type. The file's name must have an extension. */
+const char *embedded_type(const struct embedded_file *file);
+/* Whether an If-None-Match header matches the file's ETag, which is its digest. */
+bool embedded_is_unchanged(const struct embedded_file *file, struct slice if_none_match);
 
 #endif

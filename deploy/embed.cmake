@@ -19,10 +19,21 @@ if(NOT CMAKE_SCRIPT_MODE_FILE)
         -P "${CMAKE_CURRENT_FUNCTION_LIST_FILE}")
     target_sources(${target} PRIVATE "${out}")
   endfunction()
+
+  # Embeds all files of a generated directory. The command that writes them has STAMP as its output.
+  function(embed_directory target symbol base stamp)
+    set(out "${CMAKE_CURRENT_BINARY_DIR}/${symbol}.c")
+    add_custom_command(OUTPUT "${out}" DEPENDS "${stamp}" "${CMAKE_CURRENT_FUNCTION_LIST_FILE}" VERBATIM
+      COMMAND "${CMAKE_COMMAND}" "-DSYMBOL=${symbol}" "-DBASE=${base}" "-DOUT=${out}" -P "${CMAKE_CURRENT_FUNCTION_LIST_FILE}")
+    target_sources(${target} PRIVATE "${out}")
+  endfunction()
   return()
 endif()
 
 # The build runs the rest of this file as a script.
+if(NOT DEFINED PATHS)
+  file(GLOB_RECURSE PATHS "${BASE}/*")
+endif()
 set(data "")
 set(table "")
 set(index 0)

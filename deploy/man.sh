@@ -58,6 +58,6 @@ cat <<'END'
 curl \-X POST 'localhost:7400/v1/locks/deploy/acquire?ttl=30s&owner=alice'
 .fi
 .SH SEE ALSO
-http://localhost:7400/v1/openapi.json of a running node,
+http://localhost:7400/guide/ and /v1/openapi.json of a running node,
 /usr/share/doc/coordd/
 END

@@ -117,6 +117,12 @@ build() {
     quietly ninja -C "$build" -j "$(nproc)" coordd manual
 }
 
+archive() { # Packs a folder of the scratch directory.
+    local name=$1
+    tar -C "$scratch" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" |
+        gzip -9n >"$files/$name.tar.gz"
+}
+
 package() {
     local architecture=$1 libraries=()
     local build=$work/$architecture name=coordd-$version-linux-$architecture
@@ -128,8 +134,7 @@ package() {
     dpkg-deb -x "$files/coordd_${version}_$architecture.deb" "$installed"
     mkdir "$scratch/$name"
     cp "$installed/usr/bin/coordd" "$installed"/usr/share/doc/coordd/{LICENSE,THIRD-PARTY-NOTICES.txt} "$scratch/$name"
-    tar -C "$scratch" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" |
-        gzip -9n >"$files/$name.tar.gz"
+    archive "$name"
 
     [ "$architecture" = amd64 ] || libraries=("$work/arm64-libraries/packages")
     bash "$top/deploy/release/sbom.sh" "$scratch/$name/coordd" "$version" "$architecture" "${libraries[@]}" >"$files/$name.cdx.json"
@@ -157,6 +162,8 @@ for architecture in "${architectures[@]}"; do
     done
     package "$architecture"
 done
+cp -r "$work/amd64/guide/site" "$scratch/coordd-$version-manual"
+archive "coordd-$version-manual"
 cp "$work/amd64/THIRD-PARTY-NOTICES.txt" "$files"
 (cd "$files" && sha256sum -- *) >"$scratch/SHA256SUMS"
 mv "$files"/* "$scratch/SHA256SUMS" "$output"

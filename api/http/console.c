@@ -1,9 +1,6 @@
 #include "api/http/console.h"
 
 #include "api/embedded.h"
-#include "base/check.h"
-
-#include <stdio.h>
 
 /* Scripts come only from this node and cannot turn strings into markup. No other page may frame the console. */
 #define POLICY                                                                                               \
@@ -27,27 +24,6 @@ bool console_has(struct slice path)
     return redirects(path) || find(path);
 }
 
-/* CMakeLists.txt embeds only files with these extensions. */
-static const char *type_of(const struct embedded_file *file)
-{
-    const char *extension = strrchr(file->name, '.');
-    if (strcmp(extension, ".html") == 0) return "text/html; charset=utf-8";
-    if (strcmp(extension, ".js") == 0) return "text/javascript; charset=utf-8";
-    if (strcmp(extension, ".css") == 0) return "text/css; charset=utf-8";
-    CHECK(strcmp(extension, ".svg") == 0);
-    return "image/svg+xml";
-}
-
-/* The header may list several tags, and a proxy that compresses responses marks them as weak (W/). */
-static bool has_tag(struct slice if_none_match, uint64_t tag)
-{
-    char quoted[24];
-    int size = snprintf(quoted, sizeof quoted, "\"%llu\"", (unsigned long long)tag);
-    if (!if_none_match.size) return false;
-    return slice_is(if_none_match, "*") ||
-           memmem(if_none_match.data, if_none_match.size, quoted, (size_t)size);
-}
-
 struct reply console_reply(struct slice path, struct slice if_none_match, struct buffer *body)
 {
     if (redirects(path)) {
@@ -59,9 +35,9 @@ struct reply console_reply(struct slice path, struct slice if_none_match, struct
     /* The tag depends only on the contents, so all nodes behind a load balancer agree on it. */
     struct reply reply = {
         .status = 304, .tagged = true, .revision = file->digest, .policy = POLICY, .revalidate = true};
-    if (has_tag(if_none_match, file->digest)) return reply;
+    if (embedded_is_unchanged(file, if_none_match)) return reply;
     buffer_add(body, file->bytes, file->size);
     reply.status = 200;
-    reply.type = type_of(file);
+    reply.type = embedded_type(file);
     return reply;
 }

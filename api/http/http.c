@@ -87,7 +87,7 @@ static void open_thread(struct loop *loop, const struct port *port)
 
 static void end_pass(void)
 {
-    http_thread.freed_bytes = http_thread.metrics_bytes = 0;
+    http_thread.freed_bytes = http_thread.metrics_bytes = http_thread.manual_bytes = 0;
 }
 
 static uint64_t deadline_ms(void)

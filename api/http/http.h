@@ -40,6 +40,7 @@ extern __thread struct http_thread {
     struct heap delayed_errors; /* delayed error responses */
     size_t freed_bytes;         /* bytes of aborted large requests that were freed in this pass */
     size_t metrics_bytes;       /* bytes of metrics that were generated in this pass */
+    size_t manual_bytes;        /* bytes of the manual that were unpacked in this pass */
 
     uint64_t view_version;     /* the version of the node's view from which the next two were formatted */
     char leader[64], term[24]; /* the values of Coord-Leader and Coord-Term */
@@ -121,8 +122,8 @@ struct request_head read_head(h2o_req_t *req);
 
 /* The h2o handler for every path. */
 int on_request(h2o_handler_t *handler, h2o_req_t *req);
-void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method,
-                struct slice path, struct slice if_none_match, const struct traffic_viewer *viewer);
+void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, const struct request_head *head,
+                struct slice path, const struct traffic_viewer *viewer);
 struct request_info request_info_of(const struct request *request, const struct request_head *head,
                                     struct slice path);
 /* Applies the client's quotas. Returns false and sets `problem` if one is exceeded. */

@@ -171,8 +171,9 @@ static void send_response(struct exchange *exchange, struct call *call)
     struct request *request = request_of(exchange);
     struct loop *loop = request->connection->loop;
     if (call_allows_page(call))
-        serve_page(loop, request->req, call->request.page, slice_of_iovec(request->req->input.method),
-                   slice_text(call->request.page->path), (struct slice){0}, call->response.result);
+        serve_page(loop, request->req, call->request.page,
+                   &(struct request_head){.method = slice_of_iovec(request->req->input.method)},
+                   slice_text(call->request.page->path), call->response.result);
     else if (call->response.file_size)
         file_send(loop, request->req, exchange, call);
     else if (http_thread.reply.status == 401 || outcome_facts(call->response.outcome)->status == 403)

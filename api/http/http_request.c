@@ -41,38 +41,44 @@ bool request_admit(struct request *request, const struct caller *caller, size_t 
 
 /* --- pages --- */
 
-void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method,
-                struct slice path, struct slice if_none_match, const struct traffic_viewer *viewer)
+/* Generating a megabyte of metrics takes 4 ms, and unpacking the manual is similar. A burst of such requests
+ * must not delay renewals. Returns the reason to reject the page, or NULL. */
+static const char *page_backlog(const struct page *page)
 {
-    if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
+    enum { BYTES_PER_PASS = 8 * 1024 * 1024 };
+    if ((page->metrics || page->traffic) && http_thread.metrics_bytes >= BYTES_PER_PASS)
+        return "too many clients are reading the metrics; retry later";
+    if (page->manual && http_thread.manual_bytes >= BYTES_PER_PASS)
+        return "too many clients are reading the manual; retry later";
+    return NULL;
+}
+
+void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, const struct request_head *head,
+                struct slice path, const struct traffic_viewer *viewer)
+{
+    if (!slice_is(head->method, "GET") && !slice_is(head->method, "HEAD")) {
         refuse(loop, req, METRICS_PAGES,
                &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED,
                                  .detail = SLICE("this method is not allowed on this path; use GET or HEAD"),
                                  .allow = "GET, HEAD"});
         return;
     }
-    /* A megabyte of metrics takes 4 ms, and a burst of such requests must not delay renewals. */
-    enum { METRICS_BYTES_PER_PASS = 8 * 1024 * 1024 };
-    if ((page->metrics || page->traffic) && http_thread.metrics_bytes >= METRICS_BYTES_PER_PASS) {
+    const char *busy = page_backlog(page);
+    if (busy) {
         metric_add(&loop->metrics->refused[REFUSED_BACKLOG], 1);
         refuse(loop, req, METRICS_PAGES,
-               &(struct problem){.outcome = OUTCOME_OVERLOADED,
-                                 .detail = SLICE("too many clients are reading the metrics; retry later")});
+               &(struct problem){.outcome = OUTCOME_OVERLOADED, .detail = slice_text(busy)});
         return;
     }
     loop->scratch.size = 0;
     struct slice query = slice_of_iovec(req->input.path);
     slice_take_until(&query, '?');
-    struct page_request request = {&http_thread.shared->pages,
-                                   loop_view(loop),
-                                   loop_now_ms(loop),
-                                   path,
-                                   query,
-                                   if_none_match,
-                                   OUTCOME_OK,
-                                   viewer};
+    struct page_request request = {
+        &http_thread.shared->pages,     loop_view(loop), loop_now_ms(loop), path,  query,
+        head->conditions.if_none_match, head->accept,    OUTCOME_OK,        viewer};
     struct reply reply = page->write(&request, &loop->scratch);
     if (page->metrics || page->traffic) http_thread.metrics_bytes += loop->scratch.size;
+    if (page->manual) http_thread.manual_bytes += loop->scratch.size;
     const struct capacity *capacity = loop->api->shared.capacity;
     if (!capacity_has_bytes(capacity, loop->scratch.size) &&
         !(page->vital && capacity_may_overdraw(capacity))) {
@@ -264,8 +270,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     struct problem problem = {0};
     begin_request(connection, req);
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
-    /* The console's files contain no data, so links from other sites may open them. */
-    if (page && page->console) head.origin = head.site = (struct slice){0};
+    /* The console and the manual contain no data, so links from other sites may open them. */
+    if (page && (page->console || page->manual)) head.origin = head.site = (struct slice){0};
     if (connection->plaintext_on_tls && !(page && page->open)) {
         metric_add(&loop->metrics->wrong_plain, 1);
         req->http1_is_persistent = 0;
@@ -290,7 +296,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
                                       : page->metrics && loop_view(loop)->metrics_protected)) {
         serve_protected_page(request, &head, page);
     } else if (page) {
-        serve_page(loop, req, page, head.method, path, head.conditions.if_none_match, NULL);
+        serve_page(loop, req, page, &head, path, NULL);
     } else if (loop->draining) {
         refuse(loop, req, NULL, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
     } else if (guest) {

@@ -1,95 +1,24 @@
 #include "api/http/manual.h"
 
-#include <string.h>
+#include "api/embedded.h"
+#include "base/check.h"
 
-/* If a link on this page leads outside api/guide/, this skips the "../" of *target and returns the directory
- * of the source tree that they lead to. Otherwise it returns NULL. */
-static const char *outside_directory(const struct embedded_file *page, const char **target)
-{
-    int levels_up = 0;
-    for (; strncmp(*target, "../", 3) == 0; *target += 3) levels_up++;
-    for (const char *at = page->name; *at; at++) levels_up -= *at == '/';
-    if (levels_up <= 0) return NULL;
-    return levels_up == 1 ? "api/" : "";
-}
+#include <zlib.h>
 
-void manual_page(const struct embedded_file *page, struct buffer *out)
-{
-    const char *rest = page->bytes;
-    for (const char *text_end = rest; (text_end = strstr(text_end, "](../")); text_end++) {
-        const char *target = text_end + 2, *directory = outside_directory(page, &target);
-        const char *end = strchr(target, ')');
-        const char *start = text_end > rest ? memrchr(rest, '[', (size_t)(text_end - rest)) : NULL;
-        if (!directory || !start || !end) continue;
-        buffer_add(out, rest, (size_t)(start - rest));
-        buffer_printf(out, "%.*s (`%s%.*s` in the source tree)", (int)(text_end - start - 1), start + 1,
-                      directory, (int)(end - target), target);
-        rest = end + 1;
-    }
-    buffer_add_text(out, rest);
-}
+#define POLICY "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'"
+#define MARKDOWN "text/markdown; charset=utf-8"
 
-static const char *next_line(const char *text)
-{
-    text += strcspn(text, "\n");
-    return text + (*text == '\n');
-}
+/* The names are URL paths without the first slash. Each file has its size in four bytes, then a zlib
+ * stream. */
+extern const struct embedded_file manual_files[];
 
-/* Skips blank lines, headings and comments. */
-static const char *first_paragraph(const char *text)
-{
-    while (*text && strchr("\r\n#<", *text)) text = next_line(text);
-    return text;
-}
-
-/* Appends the sentence on one line. Links become plain text, because they are relative to their page. */
-static void add_sentence(const char *text, struct buffer *out)
-{
-    bool in_code = false;
-    for (; *text; text++) {
-        if (*text == '`') in_code = !in_code;
-        if (*text == '\r' || (!in_code && *text == '[')) continue;
-        if (!in_code && text[0] == ']' && text[1] == '(' && strchr(text, ')')) {
-            text = strchr(text, ')');
-            continue;
-        }
-        if (*text == '\n' && strchr("\r\n", text[1])) return; /* strchr also finds the end of the page. */
-        buffer_add_byte(out, *text == '\n' ? ' ' : (uint8_t)*text);
-        if (!in_code && strchr(".?!", *text) && strchr(" \r\n", text[1])) return;
-    }
-}
-
-static void add_section(const struct embedded_file *pages, const char *heading, bool reference,
-                        struct buffer *out)
-{
-    buffer_printf(out, "\n## %s\n\n", heading);
-    for (const struct embedded_file *page = pages; page->name; page++) {
-        if (slice_starts_with(slice_text(page->name), SLICE("reference/")) != reference) continue;
-        const char *title = page->bytes + strspn(page->bytes, "# ");
-        buffer_printf(out, "- [%.*s](guide/%s): ", (int)strcspn(title, "\r\n"), title, page->name);
-        add_sentence(first_paragraph(page->bytes), out);
-        buffer_add_byte(out, '\n');
-    }
-}
-
-void manual_index(const struct embedded_file *pages, struct buffer *out)
-{
-    buffer_add_text(
-        out,
-        "# coordd\n\n"
-        "> coordd is a replicated coordination service with locks, leases, elections, task queues and keys "
-        "over HTTP.\n\n"
-        "This is the manual of version " COORDD_VERSION
-        ", which this node runs. The [OpenAPI specification](v1/openapi.json) describes every operation.\n");
-    add_section(pages, "Guide", false, out);
-    add_section(pages, "Reference", true, out);
-}
-
-const char *manual_moved_to(struct slice path)
+/* Returns the URL that replaces a path, or NULL. It is relative, so that it works behind a path prefix. */
+static const char *moved_to(struct slice path)
 {
     static const struct {
         const char *from, *to;
     } moved[] = {
+        {"/guide", "guide/"},
         {MANUAL_PATH "barriers.md", "more-primitives.md#barriers"},
         {MANUAL_PATH "breakers.md", "more-primitives.md#circuit-breakers"},
         {MANUAL_PATH "cluster.md", "architecture.md"},
@@ -107,4 +36,76 @@ const char *manual_moved_to(struct slice path)
     for (size_t i = 0; i < sizeof moved / sizeof *moved; i++)
         if (slice_is(path, moved[i].from)) return moved[i].to;
     return NULL;
+}
+
+/* Browsers list HTML first. So does Java's HttpURLConnection by default, which is not a browser. */
+static bool is_browser(struct slice accept)
+{
+    return slice_is(slice_take_until(&accept, ','), "text/html") &&
+           !slice_starts_with(accept, SLICE(" image/gif, image/jpeg"));
+}
+
+static bool has_extension(const struct embedded_file *file, const char *extension)
+{
+    return strcmp(strrchr(file->name, '.'), extension) == 0;
+}
+
+static const struct embedded_file *html_of(const struct embedded_file *page)
+{
+    bool index = strcmp(strrchr(page->name, '/'), "/README.md") == 0;
+    size_t stem = strlen(page->name) - strlen(index ? "README.md" : ".md");
+    struct buffer path = {0};
+    buffer_printf(&path, "/%.*s%s", (int)stem, page->name, index ? "" : ".html");
+    const struct embedded_file *html = embedded_find(manual_files, buffer_slice(&path), "/", "index.html");
+    buffer_free(&path);
+    CHECK(html);
+    return html;
+}
+
+/* Fails only if zlib cannot allocate its memory. */
+static bool unpack(const struct embedded_file *file, struct buffer *body)
+{
+    struct slice packed = slice_of(file->bytes, file->size);
+    uint32_t expected = 0;
+    CHECK(take_u32le(&packed, &expected));
+    uLongf size = expected;
+    if (uncompress(buffer_reserve(body, size), &size, packed.data, packed.size) != Z_OK) return false;
+    body->size += size;
+    return true;
+}
+
+static struct reply fail(struct page_request *request, enum outcome outcome, const char *detail,
+                         struct buffer *body)
+{
+    request->outcome = outcome;
+    return reply_to_problem(&(struct problem){.outcome = outcome, .detail = slice_text(detail)}, body);
+}
+
+struct reply manual_reply(struct page_request *request, struct buffer *body)
+{
+    const char *location = moved_to(request->path);
+    if (location) {
+        buffer_printf(body, "This page has moved to [%s](%s).\n", location, location);
+        return (struct reply){.status = 301, .type = MARKDOWN, .location = location};
+    }
+    const struct embedded_file *file = embedded_find(manual_files, request->path, "/", "README.md");
+    if (!file)
+        return fail(request, OUTCOME_ROUTE_NOT_FOUND,
+                    "the manual has no page with this path; /guide/ and /llms.txt list all pages", body);
+
+    /* The response for a Markdown page depends on the Accept header, so it must not be cached. */
+    bool cacheable = !has_extension(file, ".md");
+    if (!cacheable && is_browser(request->accept)) file = html_of(file);
+    struct reply reply = {.tagged = cacheable, .revision = file->digest, .revalidate = cacheable};
+    if (has_extension(file, ".html")) reply.policy = POLICY;
+    if (cacheable && embedded_is_unchanged(file, request->if_none_match)) {
+        request->outcome = OUTCOME_UNCHANGED;
+        reply.status = 304;
+        return reply;
+    }
+    if (!unpack(file, body))
+        return fail(request, OUTCOME_OVERLOADED, "the node is low on memory; retry later", body);
+    reply.status = 200;
+    reply.type = slice_is(request->path, "/llms.txt") ? MARKDOWN : embedded_type(file);
+    return reply;
 }

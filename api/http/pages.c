@@ -124,28 +124,6 @@ static struct reply write_openapi(struct page_request *request, struct buffer *b
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_manual_index(struct page_request *request, struct buffer *body)
-{
-    (void)request;
-    manual_index(manual_pages, body);
-    return (struct reply){.status = 200, .type = MANUAL_TYPE};
-}
-
-static struct reply write_manual_page(struct page_request *request, struct buffer *body)
-{
-    const char *moved_to = manual_moved_to(request->path);
-    if (moved_to) {
-        buffer_printf(body, "This page has moved to [%s](%s).\n", moved_to, moved_to);
-        return (struct reply){.status = 301, .type = MANUAL_TYPE, .location = moved_to};
-    }
-    const struct embedded_file *page = embedded_find(manual_pages, request->path, MANUAL_PATH, "README.md");
-    if (!page)
-        return error_reply("the manual has no page with this path; GET /llms.txt lists all pages",
-                           request->outcome = OUTCOME_ROUTE_NOT_FOUND, body);
-    manual_page(page, body);
-    return (struct reply){.status = 200, .type = MANUAL_TYPE};
-}
-
 static struct reply write_console(struct page_request *request, struct buffer *body)
 {
     struct reply reply = console_reply(request->path, request->if_none_match, body);
@@ -165,9 +143,9 @@ static const struct page all[] = {
     {"/v1/stats", .metrics = true, .write = write_stats},
     {"/v1/clients", .traffic = true, .write = page_write_clients},
     {"/v1/slow-requests", .traffic = true, .write = page_write_slow_requests},
-    {"/llms.txt", .write = write_manual_index},
-    {"/guide", .write = write_manual_page},
-    {MANUAL_PATH, .prefix = true, .write = write_manual_page},
+    {"/llms.txt", .manual = true, .write = manual_reply},
+    {"/guide", .manual = true, .write = manual_reply},
+    {MANUAL_PATH, .prefix = true, .manual = true, .write = manual_reply},
 };
 
 const struct page *page_find(const struct pages *pages, struct slice path)

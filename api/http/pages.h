@@ -18,7 +18,7 @@ struct page_request {
     uint64_t now_ms;
     struct slice path; /* without the query string */
     struct slice query;
-    struct slice if_none_match;
+    struct slice if_none_match, accept;
     enum outcome outcome;                /* OUTCOME_OK, unless `write` changes it */
     const struct traffic_viewer *viewer; /* for a `traffic` page; NULL if access control is off */
 };
@@ -33,6 +33,7 @@ struct page {
     /* A part of the web console. Other sites may link to it, and it does not count against request quotas,
      * because a browser loads dozens of these files at once. */
     bool console;
+    bool manual; /* A part of the manual. Other sites may link to it. */
     struct reply (*write)(struct page_request *request, struct buffer *body);
 };
 

@@ -1,10 +1,13 @@
 """A node serves its own manual at /llms.txt and /guide/."""
 
+import functools
 import http.client
+import json
 import os
 import re
 import secrets
-from contextlib import closing, suppress
+import signal
+from contextlib import ExitStack, closing, suppress
 from urllib.parse import urldefrag, urljoin
 
 from tests.support.admin import admin_token_flags
@@ -13,37 +16,100 @@ from tests.support.node import TOP, Node, until
 from tests.tidy.links import anchors
 
 GUIDE = TOP / "api/guide"
-PAGES = {str(path.relative_to(GUIDE)): path.read_bytes() for path in GUIDE.rglob("*.md")}
-MARKDOWN = "text/markdown; charset=utf-8"
+FOLDERS = {"": ("api/guide", "**/*.md"), "libraries/": ("api/clients", "*.md", "*/*.md"), "install/": ("deploy", "**/*.md"),
+           "benchmarks/": ("tests/bench", "**/*.md")}
+PAGES = {f"{place}{path.relative_to(TOP / folder)}": path.read_text()
+         for place, (folder, *patterns) in FOLDERS.items() for pattern in patterns for path in (TOP / folder).glob(pattern)}
+MARKDOWN, HTML = "text/markdown; charset=utf-8", "text/html; charset=utf-8"
+BROWSER = {"Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}
 
 
-def as_served(name):
-    def plain_if_outside(link):
-        path = os.path.normpath((GUIDE / name).parent / link[2])
-        if path.startswith(f"{GUIDE}/"):
-            return link[0]
-        return f"{link[1]} (`{os.path.relpath(path, TOP)}{link[3]}` in the source tree)"
-
-    return re.sub(r"\[([^\[\]]*)\]\((\.\./[^)]*?)(/?)\)", plain_if_outside, PAGES[name].decode())
+def connect(node):
+    return closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=60))
 
 
-def test_every_page_is_served_unchanged_except_for_links_that_leave_the_manual(node):
-    assert "locks.md" in PAGES and "reference/errors.md" in PAGES
+def get(node, path, headers=None):
+    with connect(node) as connection:
+        connection.request("GET", path, headers=headers or {})
+        response = connection.getresponse()
+        return response.status, response.headers, response.read().decode(errors="replace")
+
+
+def test_every_page_is_served_unchanged_except_for_its_links(node):
+    def without_links(text):
+        return re.sub(r"\[|\]\([^)\s]+\)| \(`\S+` in the source tree\)", "", text), re.findall(r"(?ms)^```.*?^```", text)
+
+    assert {"locks.md", "reference/errors.md", "install/README.md", "libraries/python/README.md"} <= set(PAGES)
     aliases = {"": "README.md", "reference/": "reference/README.md", "locks.md?a=b": "locks.md"}
-    with closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)) as connection:
-        for path, name in ({name: name for name in PAGES} | aliases).items():
-            connection.request("GET", f"/guide/{path}")
-            response = connection.getresponse()
-            assert (response.status, response.getheader("Content-Type")) == (200, MARKDOWN), path
-            assert response.read().decode() == as_served(name), f"{name} may have changed since coordd was built"
-    assert "(`deploy/README.md` in the source tree)" in as_served("README.md")
+    for path, name in ({name: name for name in PAGES} | aliases).items():
+        status, headers, text = get(node, f"/guide/{path}")
+        assert (status, headers["Content-Type"]) == (200, MARKDOWN), path
+        assert without_links(text) == without_links(PAGES[name]), f"{name} may have changed since coordd was built"
+        assert not re.search(r"\(`(api/guide|api/clients|deploy)/\S*\.md` in the source tree", text), name
+    assert "simulator (`tests/sim/README.md` in the source tree)" in get(node, "/guide/guarantees.md")[2]
+
+
+def test_a_browser_gets_html_and_a_program_gets_markdown(node):
+    for name in PAGES:
+        assert get(node, f"/guide/{name}", BROWSER)[1]["Content-Type"] == HTML, name
+    for path, same in ("", "index.html"), ("install/README.md", "install/index.html"), ("locks.md", "locks.html"):
+        _, headers, text = get(node, f"/guide/{path}", {"Accept": "text/html"})
+        assert text == get(node, f"/guide/{same}")[2]
+        assert headers["Cache-Control"] == "no-store" and "default-src 'self'" in headers["Content-Security-Policy"]
+    java = "text/html, image/gif, image/jpeg, */*; q=0.2"
+    for accept in "", ",", "*/*", "application/json", "text/markdown, text/html", "text/html;q=0, */*", java:
+        assert get(node, "/guide/locks.md", {"Accept": accept})[1]["Content-Type"] == MARKDOWN, accept
+    assert get(node, "/llms.txt", BROWSER)[1]["Content-Type"] == MARKDOWN
+
+
+def test_every_link_of_the_html_pages_and_of_the_search_leads_to_its_anchor(node):
+    @functools.cache
+    def text_at(path):
+        status, _, text = get(node, path)
+        assert status == 200 and path.startswith("/guide/"), path
+        return text
+
+    sections = json.loads(text_at("/guide/search-index.js").partition("=")[2].rstrip(";\n"))
+    links = {f"/guide/{section['url']}" for section in sections}
+    pages = {urldefrag(link).url for link in links}
+    assert len(pages) == len(PAGES)
+    for page in pages:
+        targets = set(re.findall(r'(?:href|src)="(?!\w+:)([^"]*)"', text_at(page)))
+        assert all(re.match(r"[^/].*[^/]$", target) for target in targets), f"{page} would not work as a static file"
+        links |= {urljoin(page, target) for target in targets}
+    for path, anchor in map(urldefrag, links):
+        assert text_at(path) and (not anchor or text_at(path).count(f' id="{anchor}"') == 1), f"{path}#{anchor}"
+
+
+def test_a_browser_can_cache_the_files(node):
+    tag = {"If-None-Match": get(node, "/guide/search-index.js")[1]["ETag"]}
+    assert get(node, "/guide/search-index.js", tag)[::2] == (304, "")
+    assert get(node, "/guide/manual.js", tag)[0] == 200
+
+
+def test_a_burst_of_large_files_is_limited(tmp_path):
+    with Node(tmp_path, "--api-threads", "1") as node, ExitStack() as stack:
+        connections = [stack.enter_context(connect(node)) for _ in range(30)]
+
+        def burst_is_limited():
+            os.kill(node.pid, signal.SIGSTOP)
+            try:
+                for connection in connections:
+                    connection.request("HEAD", "/guide/search-index.js")
+            finally:
+                os.kill(node.pid, signal.SIGCONT)
+            responses = [connection.getresponse() for connection in connections]
+            return {(response.status, response.read()) for response in responses} == {(200, b""), (503, b"")}
+
+        until(burst_is_limited, "a part of a burst is rejected")
+        assert get(node, "/guide/search-index.js")[0] == 200
 
 
 def test_every_relative_link_leads_to_a_page(node):
     seen, pending = {"/llms.txt"}, [("/llms.txt", None)]
     while pending:
         path, source = pending.pop()
-        status, headers, text = node.request("GET", path)
+        status, headers, text = get(node, path)
         assert status == 200, f"{source} links to {path}"
         if headers["Content-Type"] != MARKDOWN:
             continue
@@ -60,8 +126,9 @@ def test_the_index_lists_every_page_with_its_title_and_first_sentence(node):
     entries = re.findall(r"(?m)^- \[(.+)\]\(guide/(\S+)\): (.+)$", index)
     assert sorted(name for _, name, _ in entries) == sorted(PAGES)
     for title, name, sentence in entries:
-        text = PAGES[name].decode()
+        text = PAGES[name]
         assert text.startswith(f"# {title}\n"), name
+        sentence = re.sub(r" \(`\S+` in the source tree\)", "", sentence)
         assert sentence in re.sub(r"\]\(.*?\)|\[", "", text.replace("\n", " ")) or sentence in text.replace("\n", " "), name
     assert ("Settings", "reference/settings.md", "This page lists every setting of `coordd serve`.") in entries
 
@@ -75,8 +142,13 @@ def test_the_pages_of_earlier_releases_lead_to_their_new_homes(node):
         assert page in PAGES and anchor in anchors(GUIDE / page) | {""}, name
 
 
+def test_the_first_page_needs_no_final_slash(node):
+    status, headers, _ = get(node, "/guide")
+    assert (status, headers["Location"]) == (301, "guide/")
+
+
 def test_an_unknown_page_points_to_the_index(node):
-    for path in ("/guide", "/guide/locks", "/guide/none.md", "/guide/../README.md", "/guide/locks.md/", "/guide//"):
+    for path in ("/guide/locks", "/guide/none.md", "/guide/../README.md", "/guide/locks.md/", "/guide//"):
         status, _, problem = node.request("GET", path)
         assert (status, problem["code"]) == (404, "route_not_found") and "/llms.txt" in problem["detail"], path
 
@@ -86,6 +158,7 @@ def test_the_method_and_the_host_are_checked(node):
         assert node.request("HEAD", path)[::2] == (200, "")
         assert node.request("POST", path)[0] == 405
         assert node.request("GET", path, headers={"Host": "elsewhere.example"})[2]["code"] == "bad_host"
+        assert get(node, path, {"Sec-Fetch-Site": "cross-site"})[0] == 200, "other sites may link to the manual"
 
 
 def test_the_manual_needs_no_token(tmp_path):

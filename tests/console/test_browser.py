@@ -16,7 +16,8 @@ from tests.support.small_disk import fill, small_disk  # noqa: F401
 
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
-MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "failures.js")
+MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "manual.js",
+           "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 

@@ -42,7 +42,7 @@ def test_every_file_has_its_checksum():
     lines = (RELEASE / "SHA256SUMS").read_text(encoding="ascii").splitlines()
     assert set(H2O_FILES) <= set(lines)
     expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in H2O_FILES)}
-    expected |= {f"coordd-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
+    expected |= {f"coordd-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom", "-manual.tar.gz")}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
         expected |= {package(architecture), f"{stem(architecture)}.tar.gz", f"{stem(architecture)}.cdx.json"}
     assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}
@@ -62,6 +62,15 @@ def test_the_archive_holds_the_binary_of_the_package(architecture, tmp_path):
     assert MACHINES[architecture] in elf and ".symtab" not in elf and "RUNPATH" not in elf, elf
     assert set(re.findall(r"Shared library: \[(lib[^.]+)", elf)) - {"libm"} == {"libc", "libssl", "libcrypto"}, elf
     assert not [path for path in (TOP, TREES) if binary.count(f"{path}/".encode())], "the binary names a path of this machine"
+
+
+@needs_release
+def test_the_static_manual_is_the_one_that_a_node_serves(tmp_path, monkeypatch):
+    monkeypatch.setenv("TEST_COORDD", str(unpack_package("amd64", tmp_path / "package") / "bin" / "coordd"))
+    top = f"coordd-{VERSION}-manual"
+    with tarfile.open(RELEASE / f"{top}.tar.gz") as archive, Node(tmp_path) as node:
+        for name in "index.html", "install/index.html", "libraries/go/index.html", "locks.md", "manual.css", "search-index.js":
+            assert archive.extractfile(f"{top}/{name}").read().decode() == node.request("GET", f"/guide/{name}")[2], name
 
 
 @needs_release

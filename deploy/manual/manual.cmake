@@ -1,0 +1,21 @@
+# Renders the manual into BUILD/guide/site, and builds a compressed copy into the library `api`. See README.md.
+find_program(MANUAL_PYTHON python3)
+find_program(MANUAL_CMARK cmark-gfm)
+if(NOT MANUAL_PYTHON OR NOT MANUAL_CMARK)
+  message(FATAL_ERROR "The manual needs the programs python3 and cmark-gfm. On Debian, run: bash deploy/setup.sh build")
+endif()
+
+# .dockerignore must admit all of these. api/clients is not searched recursively, because it can contain node_modules.
+file(GLOB_RECURSE manual_pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} api/guide/*.md deploy/*.md tests/bench/*.md)
+file(GLOB library_pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} api/clients/*.md api/clients/*/*.md)
+set(manual_sources ${manual_pages} ${library_pages} deploy/examples/console/console.png deploy/helm/coordd/values.yaml
+  deploy/monitoring/prometheus-secure.yml tests/bench/compare.svg)
+file(GLOB manual_tools CONFIGURE_DEPENDS deploy/manual/*.*)
+
+set(manual_output ${CMAKE_BINARY_DIR}/guide)
+add_custom_command(OUTPUT ${manual_output}/stamp VERBATIM WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} COMMENT "Rendering the manual"
+  DEPENDS ${manual_sources} ${manual_tools} api/console/style.css api/console/icon.svg
+  COMMAND ${CMAKE_COMMAND} -E rm -rf ${manual_output}
+  COMMAND ${MANUAL_PYTHON} -B deploy/manual/render.py ${MANUAL_CMARK} ${PROJECT_VERSION} ${manual_output} ${manual_sources}
+  COMMAND ${CMAKE_COMMAND} -E touch ${manual_output}/stamp)
+embed_directory(api manual_files ${manual_output}/packed ${manual_output}/stamp)

@@ -1,0 +1,95 @@
+// The search and the menu of the manual. This is a classic script, because browsers load no modules from file: URLs.
+"use strict";
+
+/** @typedef {{url: string, part: string, page: string, heading: string, text: string}} Section */
+
+const RESULTS_MAX = 20;
+const root = new URL(".", document.currentScript.src);
+const search = document.querySelector("[role=search]");
+const [input, results, summary, matches] = ["input", ".results", "[role=status]", ".matches"].map((each) => search.querySelector(each));
+const menu = document.getElementById("Menu");
+/** @type {Promise<Section[] | null> | null} */
+let loading = null;
+
+/** Loads the index on first use. After a failure, it returns null and the next call tries again.
+ * @returns {Promise<Section[] | null>} */
+function loadSections() {
+  return (loading ??= new Promise((resolve) => {
+    const script = document.createElement("script");
+    script.src = new URL("search-index.js", root).href;
+    script.onload = () => resolve(window.manualSections);
+    script.onerror = () => resolve((loading = null));
+    document.head.append(script);
+  }));
+}
+
+/** Makes "dead letter" find "dead-letter" and "dead_letter".
+ * @param {string} text @returns {string} */
+const normalize = (text) => text.toLowerCase().replace(/[-_]/g, " ");
+
+/** Returns 0 unless the section has every word. Headings count most, and the guide comes before the other parts.
+ * @param {Section} section @param {string[]} words @returns {number} */
+function score(section, words) {
+  const [heading, page, text] = [section.heading, section.page, section.text].map(normalize);
+  const points = (/** @type {string} */ term) =>
+    (` ${heading}`.includes(` ${term}`) ? 5 + (10 * term.length) / heading.length : Number(heading.includes(term))) +
+    (page.includes(term) ? 2 : 0) + Math.log2(text.split(term, 8).length);
+  const each = words.map(points);
+  if (each.includes(0)) return 0;
+  return each.reduce((sum, one) => sum + one, 2 * points(words.join(" "))) * (section.part === "Guide" ? 1.3 : 1);
+}
+
+/** @param {Section} section @param {string[]} words @returns {HTMLElement} */
+function resultLink({ url, part, page, heading, text }, words) {
+  const found = [words.join(" "), ...words].map((term) => normalize(text).indexOf(term)).find((at) => at >= 0) ?? 0;
+  const start = text.lastIndexOf(" ", found - 40) + 1, end = found + 110;
+  const excerpt = `${start ? "…" : ""}${text.slice(start, end)}${end < text.length ? "…" : ""}`;
+  const link = Object.assign(document.createElement("a"), { href: new URL(url, root).href });
+  for (const [tag, textContent] of [["b", heading], ["small", page === heading ? part : `${part} › ${page}`], ["div", excerpt]]) {
+    link.append(Object.assign(document.createElement(tag), { textContent }));
+  }
+  return link;
+}
+
+/** @returns {Promise<void>} */
+async function showResults() {
+  const query = input.value, words = normalize(query).match(/\S+/g);
+  results.hidden = !words;
+  summary.textContent = "Searching…";
+  const sections = await loadSections();
+  if (!words || query !== input.value) return;
+  const found = (sections ?? []).map((section) => ({ section, points: score(section, words) })).filter(({ points }) => points);
+  const best = found.sort((a, b) => b.points - a.points).slice(0, RESULTS_MAX);
+  matches.replaceChildren(...best.map(({ section }) => resultLink(section, words)));
+  if (!sections) summary.textContent = "The search index could not be loaded. Type again to retry.";
+  else summary.textContent = found.length ? `Results: ${best.length} of ${found.length}` : `No results for “${query}”`;
+}
+
+search.hidden = false;
+input.addEventListener("input", showResults);
+input.addEventListener("focus", showResults);
+search.addEventListener("keydown", (event) => {
+  if (results.hidden) return;
+  const stops = [input, ...matches.children], step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (step) {
+    event.preventDefault();
+    stops[stops.indexOf(event.target) + step]?.focus();
+  } else if (event.key === "Enter" && event.target === input) {
+    stops[1]?.click();
+  } else if (event.key === "Escape") {
+    input.focus();
+    results.hidden = true;
+  }
+});
+document.addEventListener("keydown", (event) => {
+  if (event.key !== "/" || event.target === input || event.ctrlKey || event.metaKey) return;
+  event.preventDefault();
+  input.focus();
+});
+document.addEventListener("click", ({ target }) => {
+  if (target !== input) results.hidden = true;
+  if (target.closest("a")) menu.togglePopover(false);
+});
+
+const current = menu.querySelector("[aria-current]");
+if (current) current.parentElement.scrollTop = current.offsetTop - innerHeight / 2;
