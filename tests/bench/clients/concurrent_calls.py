@@ -1,16 +1,13 @@
-"""Compares concurrent calls with release 0.5, and jobs with BullMQ. It rewrites a table in README.md, which has the method."""
+"""Measures concurrent calls, and compares jobs with BullMQ. It rewrites a table in README.md, which has the method."""
 
 import argparse
 import contextlib
-import os
 import shutil
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
-from unittest import mock
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2]))
@@ -21,10 +18,10 @@ from tests.bench.compare.servers import Coordd, CoorddAlone, Redis, cpu_s  # noq
 from tests.support.node import TOP  # noqa: E402
 from tests.support.npm import npm_install  # noqa: E402
 
-RELEASE, BULLMQ = "985bbc6c", ("bullmq@6.9.0", "ioredis@6.2.0")
+BULLMQ = ("bullmq@6.9.0", "ioredis@6.2.0")
 CALLERS, ROUNDS, ROUND_MS = 1000, 3, 1500
 WORKER_CONCURRENCY, JOBS = 100, 15_000
-HEADINGS = ["Work", "Compared with", "Per second", "The other's", "Ratio", "CPU of client + servers", "The other's", "CPU ratio"]
+HEADINGS = ["Work", "Per second", "CPU of the client (µs)", "CPU of the servers (µs)"]
 
 
 def one_round(servers, process, work):
@@ -38,15 +35,13 @@ def one_round(servers, process, work):
     return rate, *((cpu_s(pids) - earlier) * 1e6 / count for pids, earlier in zip(groups, before))
 
 
-def compare(work, *sides):
-    """Each of the two sides consists of servers and the command line of a client. The first round is the warm-up."""
+def measure(work, *sides):
+    """Returns the cells of each side, which consists of servers and a client's command line. The first round is the warm-up."""
     with contextlib.ExitStack() as stack:
         running = [(servers, stack.enter_context(started(servers.ports[servers.leader()], command)))
                    for servers, command in sides]
         rounds = [[one_round(*side, work) for side in running] for _ in range(1 + ROUNDS)][1:]
-    (rate, *cpu), (other_rate, *other_cpu) = ([statistics.mean(column) for column in zip(*side)] for side in zip(*rounds))
-    return [number(rate), number(other_rate), f"{rate / other_rate:.1f}",
-            *(" + ".join(map(number, each)) + " µs" for each in (cpu, other_cpu)), f"{sum(other_cpu) / sum(cpu):.1f}"]
+    return [[number(statistics.mean(column)) for column in zip(*side)] for side in zip(*rounds)]
 
 
 def folder(parent, name):
@@ -54,17 +49,10 @@ def folder(parent, name):
     return parent / name
 
 
-def measure_calls(directory, forms, released_binary):
-    old = folder(directory, "release")
-    archive = subprocess.check_output(["git", "archive", f"{RELEASE}:api/clients"], cwd=TOP)
-    subprocess.run(["tar", "-x"], input=archive, cwd=old, check=True)
-    old_forms, _ = build(folder(old, "programs"), old)
-    with mock.patch.dict(os.environ, TEST_COORDD=str(released_binary.resolve())):
-        old_nodes = Coordd(folder(old, "nodes"))
+def measure_calls(directory, forms):
     mode = ["crowd", str(CALLERS), str(ROUND_MS)]
-    with contextlib.closing(old_nodes), contextlib.closing(Coordd(folder(directory, "nodes"))) as nodes:
-        return [[f"{name}: {work}", "coordd 0.5",
-                 *compare(work, (nodes, forms[name] + mode), (old_nodes, old_forms[name] + mode))]
+    with contextlib.closing(Coordd(folder(directory, "nodes"))) as nodes:
+        return [[f"{name}: {work}", *measure(work, (nodes, forms[name] + mode))[0]]
                 for work in ("writes", "locks") for name in ("Go", "TypeScript", "Python, asyncio")]
 
 
@@ -74,19 +62,18 @@ def measure_jobs(directory):
 
     (directory / "node_modules" / "bullmq").symlink_to(npm_install(*BULLMQ) / "node_modules" / "bullmq")
     with contextlib.closing(CoorddAlone(folder(directory, "alone"))) as node, contextlib.closing(Redis(directory)) as redis:
-        return ["TypeScript: jobs", "BullMQ", *compare("jobs", (node, command("coordd")), (redis, command("bullmq")))]
+        own, other = measure("jobs", (node, command("coordd")), (redis, command("bullmq")))
+    return [["TypeScript: jobs", *own], ["BullMQ on Redis: jobs", *other]]
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("released_binary", type=Path, help=f"an optimized build of commit {RELEASE}")
-    released_binary = parser.parse_args().released_binary
+    argparse.ArgumentParser(description=__doc__).parse_args()
     if not shutil.which("redis-server"):
         sys.exit("this benchmark needs redis-server")
     (TOP / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=TOP / "build") as directory:
         forms, versions = build(Path(directory))
-        rows = [*measure_calls(Path(directory), forms, released_binary), measure_jobs(Path(directory))]
+        rows = [*measure_calls(Path(directory), forms), *measure_jobs(Path(directory))]
     text = f"{where(commit(), *versions, BULLMQ[0])}\n\n{table(HEADINGS, rows)}"
     print(text, end="")
     write("concurrent calls", text, HERE / "README.md")

@@ -18,7 +18,7 @@ from tests.clients.driver import environment  # noqa: E402
 from tests.support import java  # noqa: E402
 from tests.support.node import TOP  # noqa: E402
 
-GOALS = {1: 2, 64: 8}
+THREADS = 1, 64
 ROUNDS, ROUND_SECONDS = 3, 2
 WARM_UP_SECONDS = {Coordd: 10, ZooKeeper: 30}  # With ZooKeeper, four JVMs have to compile their code.
 
@@ -47,11 +47,11 @@ def measure(scale):
         for rate, seconds in zip((ours, theirs), WARM_UP_SECONDS.values()):
             for threads, share in (1, 0.1), (64, 0.7), (1, 0.2):
                 rate(threads, seconds * share * scale)
-        for threads, goal in GOALS.items():
+        for threads in THREADS:
             rounds = [[rate(threads, ROUND_SECONDS * scale) for rate in (ours, theirs)] for _ in range(ROUNDS)]
             ratios = sorted(first / second for first, second in rounds)
             yield [str(threads), *(number(statistics.median(rates)) for rates in zip(*rounds)),
-                   f"{statistics.median(ratios):.1f} ({ratios[0]:.1f} to {ratios[-1]:.1f})", str(goal)]
+                   f"{statistics.median(ratios):.1f} ({ratios[0]:.1f} to {ratios[-1]:.1f})"]
 
 
 def version(jar):
@@ -62,7 +62,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--scale", type=float, default=1, help="multiply all durations; below 1, only print the table")
     scale = parser.parse_args().scale
-    rows = table(["Threads", "coordd, pairs per second", "Curator, pairs per second", "Ratio", "Goal"], list(measure(scale)))
+    rows = table(["Threads", "coordd, pairs per second", "Curator, pairs per second", "Ratio"], list(measure(scale)))
     text = where(commit(), "Curator " + version("curator-recipes"), "ZooKeeper " + version("zookeeper")) + "\n\n" + rows
     print(text, end="")
     if scale >= 1:

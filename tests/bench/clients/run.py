@@ -27,9 +27,9 @@ HEADINGS = ["Library", "Lock and release", "Raw HTTP", "Time ratio", "Client CPU
             "Tasks per second", "Threads with 1,000 locks", "Connections with 1,000 locks"]
 
 
-def build(directory, libraries=TOP / "api" / "clients"):
+def build(directory):
     """Returns the command line of each form, and the versions of the languages."""
-    go = toolchain()
+    go, libraries = toolchain(), TOP / "api" / "clients"
     if not go:
         sys.exit("this benchmark needs Go 1.21 or later, or micromamba to install it")
     shutil.copy(HERE / "client.go", directory)
@@ -41,10 +41,7 @@ def build(directory, libraries=TOP / "api" / "clients"):
     package = shutil.copytree(libraries / "typescript", directory / "node_modules" / "coordd",
                               ignore=shutil.ignore_patterns("node_modules", "dist"))
     (package / "node_modules").symlink_to(register_typescript.compiler())
-    if (package / "build.mjs").exists():
-        subprocess.run(["node", "build.mjs"], cwd=package, check=True)
-    else:  # Release 0.5 has no build script.
-        register_typescript.tsc(package)
+    subprocess.run(["node", "build.mjs"], cwd=package, check=True)
     python = ["env", f"PYTHONPATH={libraries}/python", sys.executable, "-B"]
     forms = {"Python, blocking": [*python, HERE / "client_blocking.py"],
              "Python, asyncio": [*python, HERE / "client_asyncio.py"],

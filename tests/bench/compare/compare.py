@@ -1,7 +1,7 @@
 """Compares coordd with etcd, ZooKeeper, beanstalkd, Redis, and the floor that bench_floor measures.
 
     /usr/bin/python3 tests/bench/compare/compare.py [--build DIRECTORY] [--rounds N] [--seconds S]
-        [--parts rates,failover,keys] [--baseline BINARY] [--no-build]
+        [--parts rates,failover,keys] [--no-build]
 
 The script installs missing packages (deploy/setup.sh bench), builds, and starts all systems on loopback. It drives them
 with the same load generators, one after the other, N times. The medians go into ../README.md, ../compare.svg and the
@@ -22,12 +22,10 @@ TOP = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(TOP))
 
 from tests.bench.compare import failover, figures, servers, steady  # noqa: E402
-from tests.bench.compare.history import BASELINE, build_baseline  # noqa: E402
 
 # column -> (its class, its name in bench_load, its name in bench_queue)
 SYSTEMS = {
     "coordd": (servers.Coordd, "coordd", "coordd-next"),
-    BASELINE: (servers.CoorddBaseline, "coordd", None),
     "coordd, gRPC": ("coordd", "grpc", None),
     "Floor": (servers.Floor, "coordd", None),
     "coordd, 1 node": (servers.CoorddAlone, "coordd", "coordd-next"),
@@ -37,7 +35,10 @@ SYSTEMS = {
     "beanstalkd": (servers.Beanstalkd, None, "beanstalkd"),
     "Redis": (servers.Redis, None, "redis"),
 }
-CURRENT = ("coordd", "coordd, 1 node")
+NATIVE = ("coordd", "coordd, 1 node")
+REPLICATED = ("coordd", "etcd, gRPC", "ZooKeeper")
+QUEUES = ("coordd", "coordd, 1 node", "beanstalkd", "Redis")
+COORDINATION = [system for system, (_, load, _) in SYSTEMS.items() if load]
 WARM_S = 6
 WRITES, BATCHES = "Write a key, 64 clients", "Write a key in batches of 100, 16 clients"
 ONE_LOCK, LOCKS = "Acquire and release a lock, 1 client", "Acquire and release a lock, 64 clients"
@@ -61,13 +62,12 @@ AT_FOLLOWER = "Write a key through a follower, 64 clients"
 ONLY = {
     "Hand off one contended lock with existing leases, 64 clients": ("coordd", "Floor", "coordd, 1 node"),
     AT_FOLLOWER: ("coordd", "coordd, gRPC", "etcd, gRPC", "ZooKeeper"),
-    "Read a key, 64 clients": [system for system in SYSTEMS if system not in ("Floor", BASELINE)],
-    "Hand off one contended lock, 64 clients": [system for system in SYSTEMS if system != BASELINE],
-    BATCHES: CURRENT,
+    "Read a key, 64 clients": [system for system in SYSTEMS if system != "Floor"],
+    BATCHES: NATIVE,
 }
-PICTURE = ["Acquire and release a lock, 1 client", "Acquire and release a lock, 64 clients",
-           "Hand off one contended lock, 64 clients", "Write a key, 64 clients", "Read a key, 64 clients",
-           "Process a task, 64 clients"]
+PICTURE = [LOCKS, "Hand off one contended lock, 64 clients", WRITES, "Read a key, 64 clients"]
+SUMMARY = ["Acquire latency, 1 client, median (ms)", "Acquire latency, 64 clients, p99 (ms)",
+           "Resident memory after all workloads (MB)"]
 # row -> field of /proc/PID/status
 MEMORY = {"Resident memory after all workloads (MB)": "VmRSS", "Of that, heap and stacks (MB)": "RssAnon",
           "Of that, pages of mapped files (MB)": "RssFile"}
@@ -95,7 +95,7 @@ def measure(build, server, system, work, seconds):
         node = next(name for name in server.names if name != node)
     port = str((server.etcd_ports if system == "coordd, gRPC" else server.ports)[node])
     command = ["bench_load", port, f"{load}:{kind}"] if isinstance(kind, str) else ["bench_queue", port, queue, str(kind)]
-    settles = system in ("coordd", BASELINE) and work in (WRITES, BATCHES, LOCKS)
+    settles = system == "coordd" and work in (WRITES, BATCHES, LOCKS)
     seconds *= 2 if settles else 1
     before = servers.cpu_s(server.pids)
     output = steady.run(build, *command, clients, seconds)
@@ -123,17 +123,17 @@ def rates(build, rounds, seconds, directory):
             started[system] = kind(directory / kind.__name__)
         for work in (WRITES, LOCKS):  # This warms up the JVM.
             measure(build, started["ZooKeeper"], "ZooKeeper", work, WARM_S * seconds)
-        for system in (BASELINE, *CURRENT):
+        for system in NATIVE:
             steady.fill_with_writes(build, started[system])
         latencies = {system: steady.fixed_rate(build, started[system], SYSTEMS[system][1], 5 * seconds)
-                     for system in ("coordd", BASELINE, "etcd, gRPC", "ZooKeeper")}
+                     for system in REPLICATED}
         for work in WORK:
-            for system in CURRENT if work == TASK_BATCHES else ():
+            for system in NATIVE if work == TASK_BATCHES else ():
                 steady.fill_with_tasks(build, started[system])
             for system in list(started) * rounds:
                 if one := measure(build, started[system], system, work, seconds):
                     found.setdefault(work, {}).setdefault(system, []).append(one)
-        own = [system for system, (kind, *_) in SYSTEMS.items() if not isinstance(kind, str) and system != BASELINE]
+        own = [system for system, (kind, *_) in SYSTEMS.items() if not isinstance(kind, str)]
         memory = {field: {system: servers.memory_mb(started[system].pids, field) for system in own} for field in MEMORY.values()}
     finally:
         for server in started.values():
@@ -151,22 +151,31 @@ def versions():
             f"Redis {said('redis-server', '-v')}"]
 
 
-def table(heading, rows, systems=tuple(SYSTEMS)):
+def table(heading, rows, systems):
     """rows maps the title of each row to {system: value}."""
     return figures.table([heading, *systems], [
         [title, *(figures.number(row[system]) if system in row else "" for system in systems)] for title, row in rows.items()])
 
 
-def goals(found):
-    def ratio(work, key, other, own="coordd"):
-        return found[work][own][key] / found[work][other][key]
+def publish(where, throughput, costs):
+    def rows(all_rows, about_tasks):
+        return {title: row for title, row in all_rows.items() if ("task" in title) == about_tasks}
 
-    rows = [("Batched writes per second of the three nodes' CPU time", 1e6 / found[BATCHES]["coordd"]["cpu_us"], "90,000"),
-            (f"CPU time per write, relative to {BASELINE}", ratio(WRITES, "cpu_us", BASELINE), "at most 0.75"),
-            (f"CPU time per acquire and release, relative to {BASELINE}", ratio(LOCKS, "cpu_us", BASELINE), "at most 0.75"),
-            ("Batched tasks on one node, relative to Redis", ratio(TASK_BATCHES, "rate", "Redis", "coordd, 1 node"), "0.7"),
-            ("Locks of one client, relative to the floor", ratio(ONE_LOCK, "rate", "Floor"), "0.75")]
-    return figures.table(["Ratio", "Result", "Goal"], [[title, figures.number(value, 2), goal] for title, value, goal in rows])
+    higher, lower = "Operations per second", "Lower is better"
+    memory = {title: costs[title] for title in MEMORY if title in costs}
+    summary = table(lower, {title: costs[title] for title in SUMMARY if title in costs}, REPLICATED)
+    parts = {
+        "summary": [summary, where + "\n"],
+        "coordination": [table(higher, rows(throughput, False), COORDINATION), table(lower, rows(costs, False), COORDINATION)],
+        "queues": [table(higher, rows(throughput, True), QUEUES), table(lower, rows(costs, True) | memory, QUEUES)]}
+    for part, blocks in parts.items():
+        figures.write(part, "\n".join(blocks))
+        print(*blocks, sep="\n")
+    if throughput:
+        figures.write("headline", table(higher, {work: throughput[work] for work in HEADLINE}, REPLICATED), TOP / "README.md")
+        figures.picture(figures.README.with_name("compare.svg"), [
+            (f"{work} (per second)", [(system, throughput[work][system], system == "coordd") for system in REPLICATED])
+            for work in PICTURE])
 
 
 def show(found):
@@ -179,18 +188,7 @@ def show(found):
               for key in steady.PERCENTILES if "fixed rate" in found}
     others = MEMORY | {"Failover after `kill -9` of the leader (s)": "failover"}
     costs |= {title: found[key] for title, key in others.items() if key in found}
-    text = "\n".join([found["where"] + "\n", table("Operations per second (higher is better)", throughput),
-                      table("Latency and cost (lower is better)", costs), *([goals(found)] if throughput else [])])
-    figures.write("compare", text)
-    if throughput:
-        headline = table("Operations per second", {work: throughput[work] for work in HEADLINE},
-                         ("coordd", "etcd, gRPC", "ZooKeeper"))
-        figures.write("headline", headline, TOP / "README.md")
-        figures.picture(figures.README.with_name("compare.svg"), [
-            (f"{work} (per second)", [(system, rate, system.startswith("coordd")) for system, rate in throughput[work].items()
-                                      if system != BASELINE])
-            for work in PICTURE])
-    print(text)
+    publish(found["where"], throughput, costs)
 
 
 def main():
@@ -199,7 +197,6 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=1)
     parser.add_argument("--parts", default="rates,failover,keys")
-    parser.add_argument("--baseline", help=f"an optimized binary of {BASELINE} (default: build one)")
     parser.add_argument("--no-build", action="store_true", help="install and build nothing")
     options = parser.parse_args()
     build = os.path.abspath(options.build)
@@ -211,7 +208,6 @@ def main():
     found = {"where": figures.where(figures.commit(), *versions())}
     with tempfile.TemporaryDirectory(dir=build) as directory:
         if "rates" in options.parts:
-            os.environ["BENCH_BASELINE"] = os.path.abspath(options.baseline or build_baseline(Path(build)))
             found |= rates(build, options.rounds, options.seconds, Path(directory))
             show(figures.keep(build, "compare", found))
         if "failover" in options.parts:

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 README = Path(__file__).resolve().parents[1] / "README.md"
+SCALING = README.with_name("scaling.md")
 
 
 def commit():
@@ -59,18 +60,19 @@ STYLE = """text { font: 13px sans-serif; fill: #1f2328 } .head { font-weight: bo
 
 
 def picture(file, groups):
-    """Draws bar charts, two in each row. groups is [(title, [(name, value, whether it is coordd)])]."""
-    width, high, bar = 430, 30 + 22 * max(len(bars) for _, bars in groups), 180
-    lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{2 * width}" height="{high * ((len(groups) + 1) // 2)}">',
+    """Draws bar charts, one below the other. groups is [(title, [(name, value, whether it is coordd)])]."""
+    width, high, bar = 440, 36 + 22 * max(len(bars) for _, bars in groups), 280
+    height = high * len(groups)
+    lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
              f"<style>{STYLE}</style>"]
     for index, (title, bars) in enumerate(groups):
-        x, y = index % 2 * width, index // 2 * high + 16
-        lines.append(f'<text class="head" x="{x}" y="{y}">{title}</text>')
+        y = index * high + 16
+        lines.append(f'<text class="head" x="0" y="{y}">{title}</text>')
         most = max(value for _, value, _ in bars)
         for line, (name, value, own) in enumerate(bars, 1):
             size = max(1, round(bar * value / most))
             at, kind = y + 22 * line, "own" if own else "other"
-            lines.append(f'<text x="{x + 118}" y="{at}" text-anchor="end">{name}</text>'
-                         f'<rect class="{kind}" x="{x + 126}" y="{at - 12}" width="{size}" height="15"/>'
-                         f'<text x="{x + 132 + size}" y="{at}">{number(value)}</text>')
+            lines.append(f'<text x="82" y="{at}" text-anchor="end">{name}</text>'
+                         f'<rect class="{kind}" x="90" y="{at - 12}" width="{size}" height="15"/>'
+                         f'<text x="{96 + size}" y="{at}">{number(value)}</text>')
     file.write_text("\n".join([*lines, "</svg>"]) + "\n", encoding="utf-8")

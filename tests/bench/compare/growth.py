@@ -3,7 +3,7 @@
     /usr/bin/python3 tests/bench/compare/growth.py [--build DIRECTORY] [--seconds S] [--parts PART,...]
 
 The parts are clients, values, nodes, tasks, waiters and others. Each part starts its own nodes, removes their data, and
-writes one table into ../README.md. The cases that compare.py measures are left out, so that each result appears only once.
+writes one table into ../scaling.md. The cases that compare.py measures are left out, so that each result appears only once.
 """
 
 import argparse
@@ -222,7 +222,7 @@ PARTS = {part[0].__name__: part for part in (
     (clients, "Number of clients", "Each client acquires and releases its own lock. The cluster has three nodes.",
      "Clients", "Locks per second"),
     (values, "Size of values", "16 clients write keys. The cluster has three nodes.", "Bytes per value", "Writes per second"),
-    (nodes, "Number of nodes", "64 clients acquire and release their own locks. The comparison above covers one and three nodes.",
+    (nodes, "Number of nodes", "64 clients acquire and release their own locks. The main comparison covers one and three nodes.",
      "Nodes", "Locks per second"),
     (tasks, "Length of a queue", "16 clients enqueue, claim and complete tasks on one node. The latencies are those of claims.",
      "Backlog of tasks", "Tasks per second"),
@@ -240,7 +240,7 @@ def show(kept):
                     for what, values_ in kept[name].items()]
             text += f"\n### {title}\n\n{method}\n\n"
             text += figures.table([first, rate, "Median (ms)", "p99 (ms)", "Maximum (ms)"], rows)
-    figures.write("growth", text)
+    figures.write("growth", text, figures.SCALING)
     print(text)
 
 

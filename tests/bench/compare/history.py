@@ -1,6 +1,6 @@
-"""Measures a node with many keys and a long history, compares it with an older version, and writes the results into ../README.md.
+"""Measures a node with many keys and a long history, and writes the results into ../scaling.md.
 
-    /usr/bin/python3 tests/bench/compare/history.py [--build DIRECTORY] [--baseline BINARY] [--print-only]
+    /usr/bin/python3 tests/bench/compare/history.py [--build DIRECTORY] [--print-only]
 """
 
 import argparse
@@ -10,7 +10,6 @@ import json
 import os
 import random
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -25,7 +24,7 @@ from tests.bench.compare.servers import memory_mb  # noqa: E402
 from tests.support.cluster import free_ports  # noqa: E402
 from tests.support.node import Client, Node  # noqa: E402
 
-BASELINE, MIB, SHORT_MIB = "985bbc6c", 1 << 20, 64
+MIB, SHORT_MIB = 1 << 20, 64
 BATCH, LOADERS, PAGES = 125, 8, 200
 UPDATED_KEYS, VALUE_BYTES = 2_000, 5_000
 
@@ -34,20 +33,9 @@ def b64(data):
     return base64.b64encode(data).decode()
 
 
-def build_baseline(build):
-    """The upgrade tests also build this version, but without optimization."""
-    place = build / f"bench-{BASELINE}"
-    if not (place / "build/coordd").exists():
-        place.mkdir(exist_ok=True)
-        subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", BASELINE], cwd=TOP), cwd=place, check=True)
-        subprocess.run(["cmake", "-G", "Ninja", "-B", "build", "-DCOORDD_TESTS=OFF"], cwd=place, check=True)
-        subprocess.run(["cmake", "--build", "build", "--target", "coordd"], cwd=place, check=True)
-    return place / "build/coordd"
-
-
 @contextlib.contextmanager
-def running(options, binary, *flags):
-    os.environ["TEST_COORDD"] = str(binary)
+def running(options, *flags):
+    os.environ["TEST_COORDD"] = str(options.build / "coordd")
     with tempfile.TemporaryDirectory(dir=options.build.resolve()) as directory:
         node = Node(directory, *flags)
         try:
@@ -101,10 +89,10 @@ def fill_history(node, mib):
     load(node, range((mib + SHORT_MIB) * MIB // (BATCH * VALUE_BYTES)), lambda number: bodies[number % len(bodies)])
 
 
-def first_page_ms(options, binary):
+def first_page_ms(options):
     port, medians, few = free_ports(1)[0], [], options.page_keys // 10
     body = json.dumps({"key": b64(b"a/"), "range_end": b64(b"a0"), "limit": 1})
-    with running(options, binary, "--etcd-listen", f"127.0.0.1:{port}") as node, node.client() as writer, Client(port) as reader:
+    with running(options, "--etcd-listen", f"127.0.0.1:{port}") as node, node.client() as writer, Client(port) as reader:
         fill_history(node, SHORT_MIB)
         for first, end in (0, few), (few, options.page_keys):
             create_keys(node, first, end)
@@ -114,32 +102,27 @@ def first_page_ms(options, binary):
                 timed_ms(writer, "PUT", f"/v1/kv/a/{random.randrange(end):09}", "changed")
                 times.append(timed_ms(reader, "POST", "/v3/kv/range", body))
             medians.append(statistics.median(times))
-    return [*medians, medians[1] / medians[0]]
+    return medians
 
 
-def heap_mb(options, binaries):
-    """Nothing is timed here, so the nodes are loaded concurrently. Returns the final and the highest heap of each."""
-    with ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(running(options, binary)) for binary in binaries]
-        loads = [pool.submit(create_keys, node, 0, options.heap_keys) for node in nodes]
-        samples, unfinished = [], loads
+def heap_mb(options):
+    """Returns the final and the highest heap."""
+    with ThreadPoolExecutor() as pool, running(options) as node:
+        loading = pool.submit(create_keys, node, 0, options.heap_keys)
+        samples, unfinished = [], True
         while unfinished:
-            unfinished = wait(loads, timeout=0.05).not_done
-            samples.append([memory_mb([node.pid], "RssAnon") for node in nodes])
-        for each in loads:
-            each.result()
-    return [[heaps[-1], max(heaps)] for heaps in zip(*samples)]
+            unfinished = wait([loading], timeout=0.05).not_done
+            samples.append(memory_mb([node.pid], "RssAnon"))
+        loading.result()
+    return samples[-1], max(samples)
 
 
-def write_p99_ms(options, binary, mib=None):
-    """Without a size, the node is an old one whose history cannot be configured."""
-    with running(options, binary) as node, node.client() as client:
-        if mib:
-            timed_ms(client, "PUT", f"/v1/cluster/history?keep=1d&max_bytes={mib * MIB}", None)
-        fill_history(node, mib or SHORT_MIB)
-        if mib:
-            history = client.request("GET", "/v1/cluster/history")[2]
-            assert history["oldest_revision"] and history["bytes"] > 0.95 * mib * MIB, f"the history is not full: {history}"
+def write_p99_ms(options, mib):
+    with running(options) as node, node.client() as client:
+        timed_ms(client, "PUT", f"/v1/cluster/history?keep=1d&max_bytes={mib * MIB}", None)
+        fill_history(node, mib)
+        history = client.request("GET", "/v1/cluster/history")[2]
+        assert history["oldest_revision"] and history["bytes"] > 0.95 * mib * MIB, f"the history is not full: {history}"
         os.sync()
         times, end = [], time.monotonic() + options.seconds
         while time.monotonic() < end:
@@ -147,23 +130,18 @@ def write_p99_ms(options, binary, mib=None):
     return sorted(times)[len(times) * 99 // 100]
 
 
-def measure(options, old, new):
-    """Yields rows of a title, the old result, the new result and the goal."""
+def measure(options):
+    """Yields the title and the result of each row."""
     titles = [f"First page at {keys:,} keys (ms)" for keys in (options.page_keys // 10, options.page_keys)]
-    yield from zip([*titles, "Ratio of the two pages"], first_page_ms(options, old), first_page_ms(options, new), [None, None, 2])
-    old_short = write_p99_ms(options, old)
-    short, long = (write_p99_ms(options, new, mib) for mib in (SHORT_MIB, options.history_mib))
-    yield f"p99 of a write with {SHORT_MIB} MiB of history (ms)", old_short, short, None
-    yield f"p99 of a write with {options.history_mib:,} MiB of history (ms)", None, long, None
-    yield "Ratio of the two writes", None, long / short, 1.5
-    yield from zip([f"Heap with {options.heap_keys:,} keys (MB)", "Highest heap while they are written (MB)"],
-                   *heap_mb(options, [old, new]), [200, None])
+    yield from zip(titles, first_page_ms(options))
+    for mib in SHORT_MIB, options.history_mib:
+        yield f"p99 of a write with {mib:,} MiB of history (ms)", write_p99_ms(options, mib)
+    yield from zip([f"Heap with {options.heap_keys:,} keys (MB)", "Highest heap while they are written (MB)"], heap_mb(options))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--build", type=Path, default=TOP / "build")
-    parser.add_argument("--baseline", type=Path, help=f"an optimized binary of {BASELINE} (default: build one, once)")
     parser.add_argument("--page-keys", type=int, default=150_000, help="the larger range; the smaller one has a tenth")
     parser.add_argument("--heap-keys", type=int, default=10_000_000, help="the number of keys at which the heap is measured")
     parser.add_argument("--history-mib", type=int, default=4096, help="the size of the long history")
@@ -171,13 +149,13 @@ def main():
     parser.add_argument("--print-only", action="store_true", help="leave the benchmark page unchanged")
     options = parser.parse_args()
     rows = []
-    for title, *values in measure(options, options.baseline or build_baseline(options.build), options.build / "coordd"):
-        rows.append([title, *("-" if value is None else figures.number(value) for value in values)])
+    for title, value in measure(options):
+        rows.append([title, figures.number(value)])
         print(*rows[-1], sep="  ", file=sys.stderr)
-    text = f"{figures.where(figures.commit())}\n\n{figures.table(['Measurement', BASELINE, 'This version', 'Goal'], rows)}"
+    text = f"{figures.where(figures.commit())}\n\n{figures.table(['Measurement', 'Result'], rows)}"
     print(text)
     if not options.print_only:
-        figures.write("history", text)
+        figures.write("history", text, figures.SCALING)
 
 
 if __name__ == "__main__":

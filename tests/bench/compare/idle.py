@@ -1,4 +1,4 @@
-"""Measures the memory of an idle node, and writes it into ../README.md.
+"""Measures the memory of an idle node, and writes it into ../scaling.md.
 
     /usr/bin/python3 tests/bench/compare/idle.py [--build DIRECTORY]
 """
@@ -40,7 +40,7 @@ def main():
             for title, field in (("Resident, including shared libraries and mapped files (`VmRSS`)", "VmRSS"),
                                  ("The anonymous part of that, such as the heap and the stacks (`RssAnon`)", "RssAnon"))]
     text = f"{figures.where(version)}\n\n{figures.table(['Memory', 'MB'], rows)}"
-    figures.write("idle", text)
+    figures.write("idle", text, figures.SCALING)
     print(text)
 
 

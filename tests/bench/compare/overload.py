@@ -1,5 +1,5 @@
 """Measures renewals and throughput while clients offer ten times the load that three nodes can serve, and writes
-the results into ../README.md.
+the results into ../scaling.md.
 
     /usr/bin/python3 tests/bench/compare/overload.py [--build DIRECTORY] [--seconds SECONDS] [--print-only]
 """
@@ -150,7 +150,7 @@ def main():
     text = f"{figures.where(figures.commit())}\n\n{figures.table(head, rows)}"
     print(text)
     if not options.print_only:
-        figures.write("overload", text)
+        figures.write("overload", text, figures.SCALING)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,6 @@ import socket
 import subprocess
 import time
 from pathlib import Path
-from unittest import mock
 
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
@@ -68,14 +67,6 @@ class Coordd:
 class CoorddAlone(Coordd):
     def __init__(self, directory):
         super().__init__(directory, 1)
-
-
-class CoorddBaseline(Coordd):
-    """The last release, whose binary is in BENCH_BASELINE."""
-
-    def __init__(self, directory):
-        with mock.patch.dict(os.environ, TEST_COORDD=os.environ["BENCH_BASELINE"]):
-            super().__init__(directory)
 
 
 class Processes:

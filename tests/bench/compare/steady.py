@@ -30,7 +30,7 @@ def latencies_ms(output):
 def fill_history(server, load):
     """Repeats load(port) until the history has dropped everything that came before."""
     port = server.ports[server.leader()]
-    servers.ask(port, "PUT", "/v1/cluster/history?keep=0s", None, 10)  # The baseline has no such setting, and needs none.
+    servers.ask(port, "PUT", "/v1/cluster/history?keep=0s", None, 10)
     first, _ = (servers.ask(port, "PUT", "/v1/kv/marker", value, 10)["revision"] for value in "12")
 
     def dropped():
@@ -72,5 +72,5 @@ def compare_key_counts(build, rounds, seconds, directory):
     rows = [[title, *(figures.number(statistics.median(column)) for column in zip(*runs))] for title, runs in found.items()]
     head = ["Workload", "Requests per second", *(f"{name} (ms)" for name in PERCENTILES)]
     text = f"{figures.where(figures.commit())}\n\n{figures.table(head, rows)}"
-    figures.write("keys", text)
+    figures.write("keys", text, figures.SCALING)
     print(text)

@@ -1,0 +1,19 @@
+"""The main comparison writes each of its results into the benchmark page."""
+
+import re
+import shutil
+
+from tests.bench.compare import compare, figures
+
+
+def test_every_workload_reaches_one_table(tmp_path, monkeypatch):
+    page, write = tmp_path / "benchmarks.md", figures.write
+    shutil.copy(figures.README, page)
+    shutil.copy(compare.TOP / "README.md", tmp_path)
+    monkeypatch.setattr(compare, "TOP", tmp_path)
+    monkeypatch.setattr(figures, "README", page)
+    monkeypatch.setattr(figures, "write", lambda part, text, target=page: write(part, text, target))
+    result = {"rate": 777_000, "p50_ms": 1, "p99_ms": 2, "cpu_us": 3}
+    compare.show({"where": "Measured here."} | {work: dict.fromkeys(compare.SYSTEMS, result) for work in compare.WORK})
+    assert re.findall(r"(?m)^\| (.*?) \| 777,000 ", page.read_text()) == list(compare.WORK)
+    assert "777,000" in (tmp_path / "README.md").read_text() and "777,000" in (tmp_path / "compare.svg").read_text()
