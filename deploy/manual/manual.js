@@ -27,13 +27,14 @@ function loadSections() {
  * @param {string} text @returns {string} */
 const normalize = (text) => text.toLowerCase().replace(/[-_]/g, " ");
 
-/** Returns 0 unless the section has every word. Headings count most, and the guide comes before the other parts.
+/** Returns 0 unless the section has every word. Titles and headings count most, and the guide comes before the other parts.
  * @param {Section} section @param {string[]} words @returns {number} */
 function score(section, words) {
   const [heading, page, text] = [section.heading, section.page, section.text].map(normalize);
+  const titlePoints = page === heading ? 12 : 2;
   const points = (/** @type {string} */ term) =>
     (` ${heading}`.includes(` ${term}`) ? 5 + (10 * term.length) / heading.length : Number(heading.includes(term))) +
-    (page.includes(term) ? 2 : 0) + Math.log2(text.split(term, 8).length);
+    (page.includes(term) ? titlePoints : 0) + Math.log2(text.split(term, 8).length);
   const each = words.map(points);
   if (each.includes(0)) return 0;
   return each.reduce((sum, one) => sum + one, 2 * points(words.join(" "))) * (section.part === "Guide" ? 1.3 : 1);
