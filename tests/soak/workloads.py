@@ -11,8 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
-from tests.etcd.programs.test_kubernetes import MAPS, config_map
-from tests.support.kubernetes import scale
+from tests.support.kubernetes import MAPS, config_map, scale
 from tests.support.node import until
 
 QUOTA_BYTES = 100_000

@@ -1,8 +1,26 @@
-"""Creates and scales a Deployment in a Kubernetes control plane."""
+"""Creates and watches objects in a Kubernetes control plane."""
+
+import json
 
 from tests.etcd.programs.control_plane import NODES
 
 DEPLOYMENT, PODS = "/apis/apps/v1/namespaces/test/deployments/web", "/api/v1/namespaces/test/pods"
+MAPS, EVENTS = "/api/v1/namespaces/test/configmaps", "/api/v1/namespaces/test/events"
+
+
+def config_map(name, value="first", **metadata):
+    return {"metadata": {"name": name, **metadata}, "data": {"value": value}}
+
+
+def next_events(watch, count):
+    events = [json.loads(watch.readline()) for _ in range(count)]
+    return ", ".join(f"{event['type']} {event['object']['metadata'].get('name', event)}" for event in events)
+
+
+def check_compaction(api):
+    old = api("GET", "/api/v1/namespaces")["metadata"]["resourceVersion"]
+    path = f"/api/v1/namespaces?resourceVersion={old}&resourceVersionMatch=Exact"
+    api.until(lambda: api.request("GET", path)[0] == 410, "the API server has compacted the old revision")
 
 
 def deploy(api):

@@ -6,8 +6,7 @@ from tests.etcd.programs.control_plane import control_plane
 from tests.etcd.programs.kubernetes import PACKAGES
 from tests.etcd.programs.program import from_conda
 from tests.etcd.programs.stores import Etcd, contents, move
-from tests.etcd.programs.test_kubernetes import EVENTS, MAPS, check_compaction, config_map, next_events
-from tests.support.kubernetes import deploy, scale
+from tests.support.kubernetes import EVENTS, MAPS, check_compaction, config_map, deploy, next_events, scale
 
 
 def delete_namespace(api, store):

@@ -1,6 +1,5 @@
 """A Kubernetes API server keeps its objects in the store. There are no controllers and no kubelets."""
 
-import json
 import os
 
 import pytest
@@ -9,8 +8,7 @@ from tests.etcd.programs.kubernetes import PACKAGES, ApiServer
 from tests.etcd.programs.program import Mirror, from_conda
 from tests.etcd.programs.stores import Coordd, contents
 from tests.support.authority import Authority
-
-MAPS, EVENTS = "/api/v1/namespaces/test/configmaps", "/api/v1/namespaces/test/events"
+from tests.support.kubernetes import EVENTS, MAPS, check_compaction, config_map, next_events
 
 
 @pytest.fixture(scope="module")
@@ -18,17 +16,8 @@ def programs():
     return from_conda(*PACKAGES)
 
 
-def config_map(name, value="first", **metadata):
-    return {"metadata": {"name": name, **metadata}, "data": {"value": value}}
-
-
 def names(listing):
     return " ".join(item["metadata"]["name"] for item in listing["items"])
-
-
-def next_events(watch, count):
-    events = [json.loads(watch.readline()) for _ in range(count)]
-    return ", ".join(f"{event['type']} {event['object']['metadata'].get('name', event)}" for event in events)
 
 
 def create_objects(api):
@@ -100,12 +89,6 @@ def test_objects_lists_and_watches_through_failovers_and_a_restart(programs, sto
             assert next_events(watch, 3) == CHANGES
         api.kubectl("delete", "configmaps", "--all")
         assert names(api("GET", MAPS)) == ""
-
-
-def check_compaction(api):
-    old = api("GET", "/api/v1/namespaces")["metadata"]["resourceVersion"]
-    path = f"/api/v1/namespaces?resourceVersion={old}&resourceVersionMatch=Exact"
-    api.until(lambda: api.request("GET", path)[0] == 410, "the API server has compacted the old revision")
 
 
 def test_objects_move_from_etcd_and_the_history_is_compacted(programs, real_etcd, store, tmp_path):
