@@ -404,12 +404,19 @@ void *setting_record(struct setting *setting, const struct field *field)
     return nested;
 }
 
+static void put_default(struct setting *setting, const struct field *field)
+{
+    memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
+    if (field->flags & FIELD_NEW_DEFAULT)
+        *(bool *)place_of(setting, record_default_marker(setting->record)) = true;
+}
+
 bool setting_null(struct setting *setting, const struct field *field)
 {
     if (!record_changes(setting->record)) return true;
     if (field->flags & FIELD_REQUIRED)
         return complain(setting, field, "cannot be null, because it has no default");
-    if (field->initial) memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
+    if (field->initial) put_default(setting, field);
     return once(setting, field);
 }
 
@@ -489,8 +496,7 @@ bool setting_done(struct setting *setting)
     if (missing) return complain(setting, missing, "is missing");
     for (size_t i = 0; i < setting->record->field_count; i++) {
         const struct field *field = &setting->record->fields[i];
-        if (field->initial && !changes && !(setting->given >> i & 1))
-            memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
+        if (field->initial && !changes && !(setting->given >> i & 1)) put_default(setting, field);
     }
     if (changes) note_given(setting, changes);
     return is_one(setting) && agrees(setting);
