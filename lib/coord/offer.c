@@ -158,12 +158,6 @@ static bool is_grant(const struct operation_result *answer)
     return answer->operation->undo || created_with_ttl;
 }
 
-static bool is_lost(struct apply *apply, const struct operation_result *granted)
-{
-    const struct primitive *primitive = primitive_of(granted->operation);
-    return primitive->grant_is_lost && primitive->grant_is_lost(apply, granted);
-}
-
 bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool for_retry)
 {
     const struct record *shape = granted->shape;
@@ -177,7 +171,8 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
     if (!is_grant(granted)) return false;
     uint64_t lease = record_number(shape, granted->data, "lease");
     if (lease && !lease_get(apply, lease, &row)) return true;
-    if (for_retry && is_lost(apply, granted)) return true;
+    const struct primitive *primitive = primitive_of(granted->operation);
+    if (primitive->grant_is_lost) return for_retry && primitive->grant_is_lost(apply, granted);
     const struct operation *check = sibling_operation(apply, granted->operation, "check");
     if (!check && granted->operation->undo && granted->operation->level >= TOKEN_IN_GET_LEVEL)
         return !still_has_token(apply, sibling_operation(apply, granted->operation, "get"), shape,

@@ -57,9 +57,9 @@ void *undo_args(struct arena *arena, const struct operation *undo, const struct 
  *   lease.
  *
  * For a transaction, it is enough that one of its grants has ended. A result that is not a grant never
- * ends. If `for_retry` is set, the primitive's grant_is_lost hook is consulted too, for example about a claim
- * whose tasks were taken away. Only the response to a retry may depend on that hook, because no entry of a
- * released level does. */
+ * ends. A primitive's grant_is_lost hook replaces both queries, and reports for example a claim whose tasks
+ * were taken away. It is consulted only if `for_retry` is set, because no entry of a released level depends
+ * on it. */
 bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool for_retry);
 
 /* Accepts the offer and responds to the request of entry `index` with the grant. If the grant has ended or

@@ -111,7 +111,8 @@ ADVICE(CLAIM_LOST,
        "worker may have the task.",
        "Stop working on the task, and claim the next one.")
 ADVICE(TASK_NOT_FOUND, "The task does not exist in this queue, or it has finished and has been deleted.",
-       "Check the queue and the task ID, including the IDs in `after`.")
+       "Check the queue and the task ID, including the IDs in `after`. To keep results longer, raise "
+       "the queue's `retain_done` and `retain_max`.")
 ADVICE(QUEUE_NOT_FOUND, "The queue does not exist.",
        "Check the name. Enqueuing a task or setting the configuration creates a queue.")
 ADVICE(QUEUE_FULL, "The queue has reached its `max_len`.",

@@ -105,7 +105,7 @@ def test_every_operation_succeeds_with_what_the_document_says_it_needs(client, a
             wanted.add("every")  # or cron: one of them
         if operation == "guard.put":
             wanted.add("lock")  # or election: one of them
-        known = of_operation(known, operation)
+        known = of_operation(known, operation) | {"queues": [known["queue"], known["queue"] + "-other"]}
         arguments = {key: known[key] for key in wanted}
         if operation in ("queue.delete", "group.delete"):
             arguments["force"] = True  # it has a claimed task, a member
@@ -209,7 +209,7 @@ def test_every_operation_refuses_what_the_document_forbids(client, api, name):
 def test_every_operation_says_what_is_missing(client, api, name):
     for operation, (method, path, described) in sorted(api.paths.items()):
         for missing in described["x-required"]:
-            known = {"token": 1, "ids": "L1", "names": "a", "lease": "L1", "candidate": "x", "value": "x", "to": "x", "node": "n1", "name": "n9",
+            known = {"token": 1, "ids": "L1", "names": "a", "queues": "a", "lease": "L1", "candidate": "x", "value": "x", "to": "x", "node": "n1", "name": "n9",
                      "id": "00000000000000aa", "peer": "127.0.0.1:1", "lock": "a", "until": "revision:1", "progress": 1, "queue": "a",
                      "key": "a", "member": "m1", "reporter": "me", "participants": "a", "participant": "a", "vote": "yes", "parties": 1,
                      "count": 1, "rate": 1, "issuer": "a", "audience": "a", "keys": "[]", "paths": "/kv/none", "max_bytes": 1}

@@ -338,3 +338,13 @@ def test_a_page_is_not_empty_where_more_is_to_come(client, q):
         assert ([task["group"] for task in page["tasks"]], page["cursor"]) == (["g"], None), query
     page = client.request("GET", f"{q}/tasks?group=none")[2]
     assert (page["tasks"], page["cursor"]) == ([], None)
+
+
+def test_a_claim_on_several_queues(client, q):
+    name, made = q.split("/")[-1], enqueue(client, q, payload="hello")
+    for queues, status in (([], 400), ([""], 400), (["x" * 256], 400), (["a\0b"], 400), ([name, name], 422),
+                           ([f"{name}-{i}" for i in range(101)], 400)):
+        assert client.request("POST", "/v1/claims", {"queues": queues})[0] == status, queues
+    claimed = client.request("POST", f"/v1/claims?queues={name}-empty,{name}&order=strict&max=2")[2]
+    assert claimed["queue"] == name and [(task["queue"], task["id"]) for task in claimed["tasks"]] == [(name, made)]
+    assert client.request("POST", "/v1/claims", {"queues": [name, f"{name}-empty"], "wait": 1})[2]["tasks"] == []

@@ -92,7 +92,7 @@ def test_sizes(client, q):
     refused(client, "POST", f"{q}/tasks", 413, "body_too_large", {"payload": "x" * (1536 * 1024)})
     (task,) = claim(client, q)
     path = f"{q}/tasks/{made}"
-    for call, field, most in (("progress", "progress", 4096 - 2), ("fail", "error", 1024), ("complete", "result", 65536 - 2)):
+    for call, field, most in (("progress", "progress", 4096 - 2), ("fail", "error", 16384), ("complete", "result", 65536 - 2)):
         body = {"token": task["token"], field: "x" * (most + 1)}
         assert refused(client, "POST", f"{path}/{call}", 400, "bad_field", body)["field"] == field
         body = {"token": task["token"], field: "x" * most}

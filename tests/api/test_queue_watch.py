@@ -78,3 +78,17 @@ def test_a_long_poll_of_a_queue_ends_when_a_task_of_it_changes(client, node, q):
     post(client, f"{q}/tasks", {"payload": 2})
     waits.join(60)
     assert [(status, answer["ready"]) for status, _, answer in answers] == [(200, 2)]
+
+
+def test_every_view_has_the_whole_traceback(client, q, watch):
+    error = ("Traceback:\r\n" + "\tin caf\u00e9\n" * 1636) + "KeyError: 42"
+    assert len(error.encode()) == 16384
+    stream = watch(f"/v1/watch?prefix={q.removeprefix('/v1')}/tasks/")
+    stream.head()
+    made = post(client, f"{q}/tasks")["id"]
+    post(client, f"{q}/next", {"failed": [{"id": made, "token": post(client, f"{q}/claim")["token"], "error": error, "retry_after": 1}]})
+    task = client.request("GET", f"{q}/tasks/{made}")[2]
+    page = client.request("GET", f"{q}/tasks?search=keyerror&by_error=true")[2]
+    views = [task, *task["history"], *page["tasks"], *page["errors"], stream.events(3)[2]["data"],
+             *post(client, f"{q}/claim?wait=1m")["tasks"]]
+    assert [view["error"] for view in views] == [error] * 6

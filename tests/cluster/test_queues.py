@@ -82,11 +82,12 @@ def test_a_worker_whose_node_dies_keeps_its_task(cluster):
     assert cluster[other].request("GET", path)[2]["state"] == "done"
 
 
-def test_a_waiting_claim_outlives_the_leader(cluster):
+@pytest.mark.parametrize("target", ["/v1/queues/q/claim?worker=w", "/v1/claims?queues=other,q"])
+def test_a_waiting_claim_outlives_the_leader(cluster, target):
     leader = cluster.wait_leader()
     asked = cluster.followers()[0]
     client = cluster[asked].client()
-    client.send("POST", "/v1/queues/q/claim?worker=w&wait=5m")
+    client.send("POST", f"{target}&wait=5m")
     until(lambda: cluster[leader].request("GET", "/v1/queues/q")[2].get("waiting_claims") == 1, "it waits")
     cluster.kill9(leader)
     new = cluster.wait_leader(but=leader)

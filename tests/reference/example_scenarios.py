@@ -98,6 +98,8 @@ def queues(api):
     claim = claimed(api, "mail")
     api.call("queue.enqueue", queue="mail", payload={"to": "eve@example.com"})
     api.show("queue.next", queue="mail", done=[{"id": claim["id"], "token": claim["token"]}], claim={"worker": "worker-1"})
+    api.call("queue.enqueue", queue="mail", payload={"to": "joe@example.com"})
+    api.show("queue.claim_any", queues=["alerts", "mail"], worker="worker-1")
     api.show("queue.fail", **claimed(api, "mail"), error="no such mailbox", permanent=True)
     claim = claimed(api, "mail")
     api.show("queue.release", **claim)

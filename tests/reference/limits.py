@@ -68,12 +68,11 @@ def parameter_sections(document):
         for row in operation_bounds(operation, document):
             prefixes[name.partition(".")[0]][row].add(name)
     for prefix, rows in sorted(prefixes.items()):
-        yield f"### `{prefix}`"
-        yield f"See the [parameter tables]({prefix}.md)."
-        # Those tables show how many items a list can have, but not how large each can be.
+        # The parameter tables show how many items a list can have, but not how large each can be.
         items = [(f"`{parameter}`", maximum, ", ".join(f"`{name}`" for name in sorted(names)))
                  for (parameter, maximum), names in sorted(rows.items()) if parameter.endswith("[]")]
         if items:
+            yield f"### `{prefix}`"
             yield table(("Parameter", "Maximum", "Operations"), items)
 
 
@@ -98,5 +97,5 @@ def limits_page(document):
             [settings](settings.md), and [the guide](../sizing.md#overload) explains what happens under overload."""),
         *sections, "## JSON values", table(("Primitive", "Parameter", "Maximum"), sorted(set(json_rows()))),
         "## Other parameters",
-        "A request with a parameter above its maximum is rejected. These tables add the maximum of each item (`[]`) of a list.",
+        "Each operation's parameter table gives its maximums. These tables add the maximum of each item (`[]`) of a list.",
         *parameter_sections(document))

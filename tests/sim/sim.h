@@ -187,6 +187,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(MEMBER_LEADS_AFTER_ANOTHER)                                                                            \
     X(BROADCAST_SATISFIED)                                                                                   \
     X(LEADER_ASKED_FOR_FOLLOWER)                                                                             \
+    X(TASK_CLAIMED_FROM_ANY)                                                                                 \
     X(CLAIM_REPLAYED)                                                                                        \
     X(SCHEDULE_FIRED)                                                                                        \
     X(HOLD_GRANTED)                                                                                          \

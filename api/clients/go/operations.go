@@ -123,6 +123,7 @@ var operationTable = []operation{
 	{"policy.put", "PUT", "/v1/auth/policies/{name}", true, "", false, 0},
 	{"queue.cancel", "DELETE", "/v1/queues/{queue}/tasks/{id}", true, "", false, 0},
 	{"queue.claim", "POST", "/v1/queues/{queue}/claim", true, "", false, 0},
+	{"queue.claim_any", "POST", "/v1/claims", true, "", false, 0},
 	{"queue.complete", "POST", "/v1/queues/{queue}/tasks/{id}/complete", true, "", false, 0},
 	{"queue.delete", "DELETE", "/v1/queues/{queue}", true, "", false, 0},
 	{"queue.drain", "POST", "/v1/queues/{queue}/drain", true, "", false, 0},

@@ -56,6 +56,7 @@ enum key_kind {
     KEY_TASK = 'T',            /* task -> task: the mutable part */
     KEY_TASK_BODY = 'B',       /* task -> task_body: the immutable part */
     KEY_TASK_RESULT = 'R',     /* task -> its result */
+    KEY_TASK_ERROR = '\'',     /* task, slot -> a long error (queue_error.h) */
     KEY_TASK_STATE = 't',      /* queue 0, state, index, task -> see queue_index.h */
     KEY_TASK_KEY = 'U',        /* queue 0, key -> the live task that owns this key */
     KEY_TASK_AFTER = 'A',      /* task, dependent task -> empty, or 1 byte once it stops counting */
@@ -63,6 +64,7 @@ enum key_kind {
     KEY_LANE = 'N',            /* queue 0, kind, name -> lane: the slots of a task group or key */
     KEY_LANE_TASK = 'O',       /* queue 0, kind, name 0, task -> empty: the task waits in the lane */
     KEY_QUEUE_WAITER = 'c',    /* queue 0, index -> queue_waiter: a waiting claim */
+    KEY_CLAIM_ANY = '\\',      /* claims that wait in several queues (queue_claim_any.h) */
     KEY_WORKER = 'Z',          /* queue 0, worker -> worker_row: statistics */
     KEY_WORKER_KEPT = 'z',     /* eviction index of workers; the name is "queue 0, worker" */
     KEY_SCHEDULE = 'S',        /* name -> schedule_row */

@@ -18,7 +18,7 @@ AS_GIVEN = frozenset({
     "cluster.promote name",
     # These would exclude another parameter, or the objects that the scenario has created.
     "guard.put election", "kv from", "kv to", "kv.compare prefix", "kv.range key", "queue.purge group", "queue.redrive group",
-    "group.broadcast zone", "group.broadcast tag", "schedule.patch queue",
+    "group.broadcast zone", "group.broadcast tag", "schedule.patch queue", "queue.next queues",
     # These need other objects, which the cases with a large state create.
     "after", "queue.next failed", "on_expire",
 })

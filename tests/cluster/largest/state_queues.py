@@ -130,7 +130,7 @@ def dependencies(trial):
     trial.burst([trial.request("queue.claim", queue=DEAD, max=most, ttl=HOUR)] * BURST, "with the largest inputs, burst")
 
     enqueue_small(trial, 3 * most)
-    claims, error = claim(trial, 2 * most), "x" * trial.bound("queue.fail", "error")
+    claims, error = claim(trial, 2 * most), "x" * (BODY_MAX // most // 2)
     result = text(BODY_MAX // most - len(error) - 100)
     finished = trial.write("queue.next", queue=QUEUE, done=[each | {"result": result} for each in claims[:most]],
                            failed=[each | {"error": error, "permanent": True} for each in claims[most:]], claim={"max": most})
@@ -170,6 +170,37 @@ def many_workers(trial):
         await_tasks(trial, DEAD, "ready", count)
     trial.repeated(trial.request("queue.redrive", queue=DEAD, limit=BATCH))
     trial.repeated(trial.request("queue.purge", queue=QUEUE, limit=BATCH))
+
+
+@case("queue.claim_any queue.enqueue_many queue.delete queue.next")
+def workers_of_many_queues(trial):
+    queues = [name(i + 1) for i in range(limit("QUEUE_ANY_MAX"))]
+    with_dead_letters(trial)
+    with trial.step("queue.claim_any", "many claims wait in the most queues"):
+        workers = trial.park_in_batches([trial.request("queue.claim_any", queues=queues, wait="10m")] * BATCH,
+                                        lambda: trial.call("queue.get", queue=QUEUE)["waiting_claims"])
+    trial.write("queue.delete", "with claims on the most queues", queue=queues[-1])
+    with trial.step("queue.enqueue_many", "to claims on the most queues"):
+        enqueue_small(trial, len(workers))
+        trial.collect(workers)
+    trial.repeated(trial.request("queue.next", queue=QUEUE, claim={"queues": queues}), "from the most queues")
+
+
+@case("queue.list_tasks queue.get_task lease.expiry queue.delete")
+def long_errors(trial):
+    attempts, error = limit("QUEUE_ATTEMPTS_KEPT"), "x" * trial.bound("queue.fail", "error")
+    with_dead_letters(trial)
+    trial.call("queue.patch", queue=QUEUE, max_attempts=attempts + 1, max_losses=1, backoff=0)
+    ids = enqueue_small(trial, BATCH)
+    for _ in range(attempts):
+        trial.fill("queue.fail", [{"queue": QUEUE, "error": error} | each for each in claim(trial, BATCH)])
+    trial.read("queue.get_task", "with long errors", queue=QUEUE, id=ids[0])
+    trial.read("queue.list_tasks", "with long errors", queue=QUEUE, by_error=True, limit=BATCH)
+    with trial.living_leases(1) as (lease,):
+        claim(trial, BATCH, lease=lease)
+    with trial.step("lease.expiry", "tasks with long errors become dead letters"):
+        await_tasks(trial, DEAD, "ready", BATCH)
+    trial.write("queue.delete", "with long errors", queue=DEAD, force=True)
 
 
 @case("schedule.list schedule.firing")

@@ -9,6 +9,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/level.h"
+#include "coord/primitive/queue/queue.h"
 #include "tests/sim/clients/largest.h"
 
 #include <stdarg.h>
@@ -141,13 +143,24 @@ static void claim_line(char *line, unsigned number, uint64_t lease, uint64_t *wa
     }
 }
 
+/* Sometimes names two or three queues, if the cluster's level allows that. */
+static bool add_queues(char *line)
+{
+    if (level_of(judge_rows()) < operation_queue_claim_any->level || draw(3)) return false;
+    option(line, 1, " queues=%s", draw(2) ? "o,p" : "p,o");
+    option(line, 2, ",%c", queues[draw(3)]);
+    option(line, 3, " order=strict");
+    return true;
+}
+
 static struct call *claim(unsigned number, uint64_t lease, uint64_t *ttl_ms)
 {
-    char line[LINE];
+    char line[LINE] = "";
     uint64_t wait_ms;
-    snprintf(line, sizeof line, "queue=%c", some_queue());
+    bool any = add_queues(line);
+    if (!any) snprintf(line, sizeof line, " queue=%c", some_queue());
     claim_line(line, number, lease, &wait_ms, ttl_ms);
-    struct call *call = make_call("queue.claim", line);
+    struct call *call = make_call(any ? "queue.claim_any" : "queue.claim", line + 1);
     call->request.wait_ms = wait_ms;
     return call;
 }
@@ -201,6 +214,7 @@ static struct call *next(unsigned number, uint64_t lease, uint64_t *ttl_ms)
     uint64_t wait_ms;
     char queue = workers[number].held[0].task.queue;
     claim_line(line, number, lease, &wait_ms, ttl_ms);
+    if (!wait_ms) add_queues(line);
     struct call *call = next_of(number, queue, line + 1);
     call->request.wait_ms = wait_ms;
     return call;
@@ -375,7 +389,8 @@ static void take_claimed(struct worker *worker, const struct call *call, uint64_
 {
     struct list tasks = view_list(call->response.shape, call->response.result, "tasks");
     const struct record *shape = view_item(call->response.shape, "tasks");
-    struct slice queue = view_text(call->request.operation->args, call->request.args, "queue");
+    struct slice queue = view_text(call->response.shape, call->response.result, "queue");
+    if (tasks.count && call->request.operation == operation_queue_claim_any) mark(MARK_TASK_CLAIMED_FROM_ANY);
     drop_swept(worker, queue);
     for (size_t i = 0; i < tasks.count; i++) {
         const void *task = (const char *)tasks.items + i * shape->size;
@@ -410,7 +425,7 @@ void workers_told(unsigned number, const struct call *call, uint64_t from_ms, ui
     if (strncmp(name, "queue.", 6) != 0 || !call->response.shape ||
         call->request.operation->kind != OPERATION_COMMAND)
         return;
-    if (strcmp(name, "queue.claim") == 0 || strcmp(name, "queue.next") == 0) {
+    if (call->request.operation->flags & OPERATION_STARTS_WORK) {
         take_claimed(&workers[number], call, from_ms, ttl_ms);
     } else if (strcmp(name, "queue.enqueue") == 0) {
         take_made(call->response.shape, call->response.result,

@@ -30,12 +30,13 @@ static const struct {
      "{'then':[{'op':'lock.break','name':'x%1$d'},{'op':'lock.break','name':'y%1$d'}]}"},
     {"election.campaign", "'name':'%d','candidate':'c'", "election.break", "{'name':'%d'}"},
     {"queue.claim", "'queue':'%d'", "queue.enqueue", "{'queue':'%d'}"},
+    {"queue.claim_any", "'queues':['x%1$d','y%1$d']", "queue.enqueue", "{'queue':'y%d'}"},
     {"once.begin", "'name':'%d'", "once.fail", "{'name':'%d','token':%llu}"},
     {"limit.take", "'name':'%d','rate':1,'per':'1s'", NULL, NULL},
     {"barrier.enter", "'name':'%d','id':'first','parties':2", "barrier.enter",
      "{'name':'%d','id':'second','parties':2}"},
 };
-enum { KINDS_WITH_OFFERS = 5 }; /* The first kinds make provisional grants. */
+enum { KINDS_WITH_OFFERS = 6 }; /* The first kinds make provisional grants. */
 static ull waiting;
 static enum outcome waiter_got;
 
@@ -223,6 +224,25 @@ static void a_revoked_provisional_grant_still_reports_finished_tasks(void **stat
     assert_int_equal(take_offer(world), 200);
     SEND(ADMIN, "queue.claim", "{'queue':'q'}");
     SAYS("\"id\"");
+}
+
+static void a_claim_needs_the_right_on_each_of_its_queues(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, USE_ALL);
+    EXPECT(WAITS, TOKEN(1), "queue.claim_any", "{'queues':['a','b'],'wait':'1m'}");
+    waiting = world->index;
+    world->on_other = note_waiter;
+    set_policy(world, "w", "{'path':'/queues/a','may':['use']}");
+    SEND(ADMIN, "queue.enqueue", "{'queue':'b'}");
+    assert_int_equal(waiter_got, OUTCOME_FORBIDDEN);
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.claim_any", "{'queues':['a','b']}");
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.next", "{'queue':'a','claim':{'queues':['a','b']}}");
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.next", "{'queue':'b','claim':{'queues':['a']}}");
+    SEND(TOKEN(1), "txn", "{'then':[{'op':'queue.next','queue':'a','claim':{'queues':['b']}}]}");
+    EXPECT(OUTCOME_OK, TOKEN(1), "queue.next", "{'queue':'a','claim':{'queues':['a']}}");
+    SEND(ADMIN, "queue.claim", "{'queue':'b'}");
+    SAYS("\"attempt\":1");
 }
 
 static void a_provisional_grant_ends_with_its_token(void **state)
@@ -529,6 +549,7 @@ int main(void)
         COORD_TEST(a_provisional_grant_is_checked_when_it_is_taken),
         COORD_TEST(a_revoked_provisional_grant_still_reports_finished_tasks),
         COORD_TEST(a_provisional_grant_ends_with_its_token),
+        COORD_TEST(a_claim_needs_the_right_on_each_of_its_queues),
         COORD_TEST(level_4_does_not_check_a_provisional_grant),
         COORD_TEST(a_new_token_of_the_same_name_is_another_identity),
         COORD_TEST(an_old_secret_is_valid_for_its_grace_period),

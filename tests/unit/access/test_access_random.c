@@ -228,6 +228,7 @@ static const struct {
     {"/elections/", "election.campaign", "{'name':'%s','candidate':'c','wait':'1m'}", "election.break",
      "{'name':'%s'}"},
     {"/queues/", "queue.claim", "{'queue':'%s','wait':'1m'}", "queue.enqueue", "{'queue':'%s'}"},
+    {"/queues/", "queue.claim_any", "{'queues':['%s'],'wait':'1m'}", "queue.enqueue", "{'queue':'%s'}"},
     {"/once/", "once.begin", "{'name':'%s','wait':'1m'}", "once.fail", "{'name':'%s','token':%llu}"},
     {"/limits/", "limit.take", "{'name':'%s','rate':1,'per':'5s','wait':'1m'}", "limit.get", "{'name':'%s'}"},
 };

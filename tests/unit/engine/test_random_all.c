@@ -123,6 +123,12 @@ static bool some_text(const struct field *field, struct known_value *value)
     return field->min <= 1 && (lengthy || !draw(6));
 }
 
+static bool some_error(struct known_value *value)
+{
+    value->text = arena_printf(&world->arena, "%0*d", 1000 + (int)draw(100), 1);
+    return true;
+}
+
 static bool knows(struct drawing *drawing, const struct record *record, const struct field *field,
                   struct known_value *value)
 {
@@ -132,6 +138,7 @@ static bool knows(struct drawing *drawing, const struct record *record, const st
     bool task = strcmp(field->name, "id") == 0 && !member && (queue || field->type != FIELD_NAME);
     if (field->type == FIELD_LEASE || field->type == FIELD_LEASES) return some_lease(value);
     if (task || strcmp(field->name, "after") == 0) return some_task(value);
+    if (strcmp(field->name, "error") == 0 && draw(2)) return some_error(value);
     if (field->type == FIELD_UINT) return some_number(field, value);
     return field->type != FIELD_DURATION && some_text(field, value);
 }

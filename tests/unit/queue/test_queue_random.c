@@ -348,6 +348,13 @@ static const char *command(struct text *json, bool waits)
         add(json, "}");
         return "queue.enqueue";
     }
+    if (dice < 37 && level_of(life.world->rows) >= operation_queue_claim_any->level) {
+        const char *first = some_queue(), *second = some_queue();
+        add(json, "{'queues':['%s','%s'],", first, strcmp(first, second) ? second : "unused");
+        add_ask(json, waits);
+        add(json, "}");
+        return "queue.claim_any";
+    }
     if (dice < 50) {
         add(json, "{'queue':'%s',", some_queue());
         add_ask(json, waits);

@@ -2190,6 +2190,7 @@ type ClaimedTask struct {
 	Error       string            `json:"error"`
 	DeadReason  string            `json:"dead_reason"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Queue       string            `json:"queue"`
 }
 
 type QueueClaimed struct {
@@ -2199,6 +2200,16 @@ type QueueClaimed struct {
 	ExpiresInMs *int64        `json:"expires_in_ms"`
 	Tasks       []ClaimedTask `json:"tasks"`
 	Warning     string        `json:"warning,omitempty"`
+}
+
+type QueueClaimAnyArgs struct {
+	Queues []string       `json:"queues"`
+	Order  string         `json:"order,omitempty"`
+	Worker string         `json:"worker,omitempty"`
+	Max    *int64         `json:"max,omitempty"`
+	Wait   *time.Duration `json:"wait,omitempty"`
+	TTL    *time.Duration `json:"ttl,omitempty"`
+	Lease  string         `json:"lease,omitempty"`
 }
 
 type QueueCompleteArgs struct {
@@ -2598,6 +2609,8 @@ type QueueNextArgsClaim struct {
 	Wait   *time.Duration `json:"wait,omitempty"`
 	TTL    *time.Duration `json:"ttl,omitempty"`
 	Lease  string         `json:"lease,omitempty"`
+	Queues []string       `json:"queues,omitempty"`
+	Order  string         `json:"order,omitempty"`
 }
 
 type QueueNextArgs struct {
@@ -4157,6 +4170,14 @@ func (QueueClaimArgs) OperationName() string {
 }
 
 func (QueueClaimArgs) NewResult() *QueueClaimed {
+	return new(QueueClaimed)
+}
+
+func (QueueClaimAnyArgs) OperationName() string {
+	return "queue.claim_any"
+}
+
+func (QueueClaimAnyArgs) NewResult() *QueueClaimed {
 	return new(QueueClaimed)
 }
 

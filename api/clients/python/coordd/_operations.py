@@ -126,6 +126,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'policy.put': ('PUT', '/v1/auth/policies/{name}', True, '', False, 0, {'rules': {'path': 'bytes'}}),
     'queue.cancel': ('DELETE', '/v1/queues/{queue}/tasks/{id}', True, '', False, 0, {'grace': 'duration'}),
     'queue.claim': ('POST', '/v1/queues/{queue}/claim', True, '', False, 0, {'wait': 'duration', 'ttl': 'duration'}),
+    'queue.claim_any': ('POST', '/v1/claims', True, '', False, 0, {'wait': 'duration', 'ttl': 'duration'}),
     'queue.complete': ('POST', '/v1/queues/{queue}/tasks/{id}/complete', True, '', False, 0, {}),
     'queue.delete': ('DELETE', '/v1/queues/{queue}', True, '', False, 0, {}),
     'queue.drain': ('POST', '/v1/queues/{queue}/drain', True, '', False, 0, {}),

@@ -124,6 +124,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["policy.put", { method: "PUT", path: "/v1/auth/policies/{name}", keyed: true, conversions: {"rules": {"path": "bytes"}} }],
   ["queue.cancel", { method: "DELETE", path: "/v1/queues/{queue}/tasks/{id}", keyed: true, conversions: {"grace": "duration"} }],
   ["queue.claim", { method: "POST", path: "/v1/queues/{queue}/claim", keyed: true, conversions: {"wait": "duration", "ttl": "duration"} }],
+  ["queue.claim_any", { method: "POST", path: "/v1/claims", keyed: true, conversions: {"wait": "duration", "ttl": "duration"} }],
   ["queue.complete", { method: "POST", path: "/v1/queues/{queue}/tasks/{id}/complete", keyed: true }],
   ["queue.delete", { method: "DELETE", path: "/v1/queues/{queue}", keyed: true }],
   ["queue.drain", { method: "POST", path: "/v1/queues/{queue}/drain", keyed: true }],

@@ -246,8 +246,9 @@ export interface QueueCancelArgs { queue: string; id: string; reason?: string | 
 export interface TaskTold { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; attempts: number; failures: number; losses: number; releases: number; not_before: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; warning?: string }
 export interface QueueClaimArgs { queue: string; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
 export interface TaskInput { id: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; result: unknown }
-export interface ClaimedTask { id: string; token: number; payload: unknown; attempt: number; attempts: number; failures: number; losses: number; priority: number; key: string | null; group: string | null; lease: string | null; expires_in_ms: number | null; enqueued_at: string | null; timeout_ms: number; deadline: string | null; progress: unknown; origin: string | null; inputs: Array<TaskInput>; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; headers?: { [name: string]: string } }
+export interface ClaimedTask { id: string; token: number; payload: unknown; attempt: number; attempts: number; failures: number; losses: number; priority: number; key: string | null; group: string | null; lease: string | null; expires_in_ms: number | null; enqueued_at: string | null; timeout_ms: number; deadline: string | null; progress: unknown; origin: string | null; inputs: Array<TaskInput>; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; headers?: { [name: string]: string }; queue: string | null }
 export interface QueueClaimed { queue: string; token: number | null; lease: string | null; expires_in_ms: number | null; tasks: Array<ClaimedTask>; warning?: string }
+export interface QueueClaimAnyArgs { queues: ReadonlyArray<string>; order?: "fair" | "strict" | undefined; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
 export interface QueueCompleteArgs { queue: string; id: string; token: number; result?: unknown | undefined }
 export interface QueueDeleteArgs { queue: string; force?: boolean | undefined }
 export interface QueueDeleted { queue: string; tasks: number; warning?: string }
@@ -280,7 +281,7 @@ export interface QueueWorker { worker: string; claimed: number; attempts: number
 export interface QueueWorkers { workers: Array<QueueWorker>; cursor: string | null; revision: number; warning?: string }
 export interface QueueNextArgsDoneItem { id: string; token: number; result?: unknown | undefined }
 export interface QueueNextArgsFailedItem { id: string; token: number; error?: string | undefined; permanent?: boolean | undefined; retry_after?: Duration | undefined }
-export interface QueueNextArgsClaim { worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
+export interface QueueNextArgsClaim { worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined; queues?: ReadonlyArray<string> | undefined; order?: "fair" | "strict" | undefined }
 export interface QueueNextArgs { queue: string; done?: ReadonlyArray<QueueNextArgsDoneItem> | undefined; failed?: ReadonlyArray<QueueNextArgsFailedItem> | undefined; claim?: QueueNextArgsClaim | undefined }
 export interface TaskFinished { id: string; code: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null }
 export interface QueueNextResult { finished: Array<TaskFinished>; queue: string; token: number | null; lease: string | null; expires_in_ms: number | null; tasks: Array<ClaimedTask>; warning?: string }
@@ -466,6 +467,7 @@ export interface Arguments {
   "policy.put": PolicyPutArgs;
   "queue.cancel": QueueCancelArgs;
   "queue.claim": QueueClaimArgs;
+  "queue.claim_any": QueueClaimAnyArgs;
   "queue.complete": QueueCompleteArgs;
   "queue.delete": QueueDeleteArgs;
   "queue.drain": QueueDrainArgs;
@@ -632,6 +634,7 @@ export interface Results {
   "policy.put": Policy;
   "queue.cancel": TaskTold;
   "queue.claim": QueueClaimed;
+  "queue.claim_any": QueueClaimed;
   "queue.complete": TaskTold;
   "queue.delete": QueueDeleted;
   "queue.drain": Queue;

@@ -4,7 +4,7 @@
 #include "coord/primitive/queue/queue_operations.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
-enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_NEXT };
+enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_CLAIM_ANY, OP_NEXT };
 
 static const struct tool enqueue_tool = {
     .arguments = "queue payload priority delay key",
@@ -190,6 +190,27 @@ static const struct operation operations[] = {
                       "key, so that a retry after a lost response returns the same tasks.",
                   .outcomes = "ok senseless lease_not_found lease_full lease_over too_many_waiters "
                               "session_over queue_not_found"},
+    [OP_CLAIM_ANY] =
+        {.code = 163,
+         .name = "queue.claim_any",
+         .may = MAY_USE,
+         .on = "/queues/{queues}",
+         .method = "POST",
+         .path = "/v1/claims",
+         .kind = OPERATION_COMMAND,
+         .flags = OPERATION_WAITS | OPERATION_STARTS_WORK,
+         .level = 7,
+         .args = &queue_claim_any_record,
+         .result = &queue_claimed_record,
+         .apply = queue_claim_any,
+         .undo = "queue.unclaim",
+         .plain = "tasks: queue id token payload",
+         .about = "Claims tasks from one of several queues, optionally waiting until one is available.",
+         .description = "It works like `queue.claim`. All tasks of a response come from the same queue, so "
+                        "other queues may have tasks even if it returns fewer than `max`. A queue that is "
+                        "paused, at a limit or deleted is skipped until it can dispatch again.",
+         .outcomes = "ok senseless lease_not_found lease_full lease_over too_many_waiters "
+                     "session_over"},
     [OP_NEXT] = {.code = 147,
                  .name = "queue.next",
                  .may = MAY_USE,
@@ -450,6 +471,7 @@ static const struct operation operations[] = {
 };
 
 const struct operation *const operation_queue_claim = &operations[OP_CLAIM];
+const struct operation *const operation_queue_claim_any = &operations[OP_CLAIM_ANY];
 const struct operation *const operation_queue_next = &operations[OP_NEXT];
 
 /* Nothing waits in it, and nobody works on anything of it. */

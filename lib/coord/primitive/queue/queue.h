@@ -9,6 +9,7 @@
  *     KEY_TASK          id                      -> task: the fields that change
  *     KEY_TASK_BODY     id                      -> task_body: the fields that normally do not; see `is_plain`
  *     KEY_TASK_RESULT   id                      -> the JSON result as given, if there is one
+ *     KEY_TASK_ERROR    (queue_error.h)
  *     KEY_TASK_STATE    queue 0 state order id  -> see queue_index.h; order is the index of a log entry
  *     KEY_READY         queue 0 rank id         -> the same; the tasks to dispatch, in dispatch order
  *     KEY_LANE          queue 0 kind name       -> lane
@@ -16,6 +17,7 @@
  *     KEY_TASK_KEY      queue 0 key             -> the ID of the live task that owns the key
  *     KEY_TASK_AFTER    parent child            -> empty while it counts in the child's `needs`, then 1 byte
  *     KEY_QUEUE_WAITER  queue 0 place           -> queue_waiter; place is the index of its entry
+ *     KEY_CLAIM_ANY     (queue_claim_any.h)
  *     KEY_WORKER        queue 0 worker          -> worker_row
  *     KEY_WORKER_KEPT   (object.h)
  *
@@ -52,6 +54,7 @@ enum {
     QUEUE_WORKERS_MAX = 10000, /* The most idle workers whose statistics are kept, in all queues. */
     QUEUE_MANY_MAX = 1000,     /* The most tasks in one enqueue, purge or redrive. */
     QUEUE_CLAIM_MAX = 256,     /* The most tasks in one queue.claim or queue.next. */
+    QUEUE_ANY_MAX = 100,       /* The most queues in one claim. */
     QUEUE_WAITERS_MAX = 10000,
     QUEUE_PRIORITY_MAX = 15,
     QUEUE_PRIORITY_DEFAULT = 8,
@@ -63,7 +66,9 @@ enum {
     QUEUE_RESULT_MAX = 64 * 1024,
     QUEUE_GRACE_MS = 30 * 1000, /* The default time a worker gets to stop a cancelled task. */
     QUEUE_PROGRESS_MAX = 4096,
-    QUEUE_ERROR_MAX = 1024,
+    QUEUE_ERROR_MAX = 16 * 1024,
+    QUEUE_SHORT_ERROR_MAX = 1024,   /* The longest error in a task's row, and the limit below level 7. */
+    QUEUE_FIRST_RETAIN_MAX = 10000, /* The default retain_max of a queue that was created below level 7. */
     QUEUE_ATTEMPTS_KEPT = 8,
     QUEUE_DOUBTS_MAX = 50, /* A task dies after this many unexplained losses. */
     QUEUE_FEW = 3,         /* If at most this many tasks remain, all of them may be poison tasks. */
@@ -72,6 +77,7 @@ enum {
     QUEUE_WORK_MAX = 256 /* The most tasks that a timer or deferred work processes in one entry. */
 };
 #define QUEUE_DURATION_MAX_MS (366ull * 24 * 3600 * 1000)
+#define QUEUE_ERROR_SIZE .max = QUEUE_ERROR_MAX, .max_first = QUEUE_SHORT_ERROR_MAX, .max_level = 7
 
 enum task_state {
     TASK_SCHEDULED = 1,
@@ -165,7 +171,10 @@ struct queue_row {
     bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
     uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
     uint64_t bytes;                    /* The size of its tasks (task_usage.h). */
-    uint64_t waiters;                  /* The number of waiting claims. */
+    uint64_t waiters;                  /* The claims that wait in this queue alone; see queue_waiting. */
+    bool had_claim_any;                /* A claim on several queues has waited here. */
+    bool keeps_more;                   /* It was created under RULE_MORE_RESULTS_KEPT. */
+    uint64_t served_any;               /* The last entry that gave tasks to a claim on several queues. */
     uint64_t created_ms, revision;     /* The revision is the index of the last change. */
     uint64_t set_revision;             /* The index of the last settings change, or 0 below level 3. */
     /* The theoretical arrival time (GCRA) of the next task, in microseconds since 1970. */
@@ -237,7 +246,8 @@ static inline bool queue_require(struct queue *queue, struct apply *apply, struc
 void queue_save(struct queue *queue);
 uint64_t queue_live(const struct queue_row *row);  /* Counts the tasks that are not in a terminal state. */
 uint64_t queue_count(const struct queue_row *row); /* Counts all tasks. */
-void queue_remove(struct queue *queue);            /* The queue must have no tasks and no waiting claims. */
+void queue_remove(struct queue *queue);            /* The queue must have no tasks and no `waiters`. */
+uint64_t queue_waiting(const struct queue *queue); /* Counts all claims that wait for its tasks. */
 /* Returns the current minute's statistics for the caller to update. queue_save stores them. */
 struct queue_minute *queue_now(struct queue *queue);
 /* Deletes the statistics of old minutes. Returns when the next minute will be too old, or 0 if none is
@@ -260,6 +270,7 @@ void queue_worker_flush(struct queue *queue);
 struct attempt {
     uint64_t attempt, token, since_ms, ended_ms, end;
     struct slice worker, error;
+    uint64_t long_error; /* The number of the error that `error` begins (queue_error.h), or 0. */
 };
 
 struct task {
@@ -290,6 +301,9 @@ struct task {
     uint64_t parents; /* The number of KEY_TASK_AFTER rows in which this task is the child. */
     uint64_t dead_reason;
     struct slice worker, progress, error; /* These describe the current or last attempt. */
+    /* See queue_error.h: the number of the error that `error` begins or 0, the highest number so far, and the
+     * size of the stored long errors. */
+    uint64_t long_error, long_errors, error_bytes;
     struct slice cancel_reason;
     uint64_t cancel_asked_ms;
     uint64_t dedup;             /* enum dedup */
@@ -347,7 +361,7 @@ bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t 
 /* --- queue_body.c --- */
 /* Like task_body, but does not copy the payload and headers. They are valid only until the next put or delete. */
 void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body);
-/* Deletes the body and the result of a task that is being deleted, or defers that. */
+/* Deletes the body, the result and the long errors of a task that is being deleted, or defers that. */
 void task_delete_contents(struct apply *apply, const struct task *task);
 void task_contents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_CONTENTS. */
 /* Counts the rows of this kind that WORK_CONTENTS will delete. */
@@ -521,12 +535,15 @@ void parents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_P
 struct claim_ask {
     struct slice queue, worker; /* Only queue.claim sets `queue`. */
     uint64_t max, wait_ms, ttl_ms, lease;
+    struct list queues; /* struct slice: the queues of a claim on several. */
+    uint64_t order;     /* enum claim_order */
 };
+enum claim_order { CLAIM_FAIR = 1, CLAIM_STRICT };
 
 /* Dispatches the available tasks to the waiting claims. Call it just before queue_save whenever a task may
  * have become ready. */
 void queue_hand_out(struct queue *queue);
-/* Ends all waiting claims with this outcome. */
+/* Ends the claims that wait in this queue alone with this outcome. */
 void queue_waiters_end(struct queue *queue, enum outcome outcome);
 /* Ends a claim that waited on this lease or session. queue_lease_ended calls it for QUEUE_TAG_WAITER. */
 void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice tag);
@@ -627,6 +644,7 @@ bool task_scan_next(struct task_scan *scan, struct task *task);
 struct slice task_cursor(struct apply *apply, const struct task *task);
 
 extern const struct operation *const operation_queue_claim, *const operation_queue_next;
+extern const struct operation *const operation_queue_claim_any;
 extern const struct primitive queue_primitive;
 
 #endif

@@ -2,7 +2,7 @@
  * them within the entry's budget (coord/budget.h). */
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_error.h"
 
 enum { CHECKSUM_SPEEDUP = 4 /* Verifying a row costs about a quarter as much as copying it. */ };
 
@@ -35,12 +35,13 @@ static void delete_row(struct apply *apply, enum key_kind kind, uint64_t id)
 void task_delete_contents(struct apply *apply, const struct task *task)
 {
     bool has_body = !task->is_plain, may_have_result = task->state == TASK_DONE;
-    if ((has_body || may_have_result) && budget_moved_over(apply, MOVED_DEFER)) {
+    if ((has_body || may_have_result || task->long_errors) && budget_moved_over(apply, MOVED_DEFER)) {
         work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_CONTENTS, task_tag(apply, task->id)));
         return;
     }
     if (has_body) delete_row(apply, KEY_TASK_BODY, task->id);
     if (may_have_result) delete_row(apply, KEY_TASK_RESULT, task->id);
+    if (task->long_errors) task_delete_errors(apply, task->id);
 }
 
 void task_contents_deferred(struct apply *apply, struct slice rest)
@@ -49,6 +50,7 @@ void task_contents_deferred(struct apply *apply, struct slice rest)
     CHECK(take_u64be(&rest, &id));
     delete_row(apply, KEY_TASK_BODY, id);
     delete_row(apply, KEY_TASK_RESULT, id);
+    task_delete_errors(apply, id);
 }
 
 uint64_t task_contents_left(struct rows *rows, enum key_kind kind)
@@ -60,7 +62,7 @@ uint64_t task_contents_left(struct rows *rows, enum key_kind kind)
     while (rows_next(rows, &from, 1, &key, &value)) {
         if (!slice_starts_with(value, slice_of(head, sizeof head))) continue;
         struct key row = key_with(kind, slice_skip(value, sizeof head));
-        count += rows_get(rows, key_slice(&row), &value);
+        count += rows_count(rows, row);
     }
     return count;
 }

@@ -62,7 +62,7 @@ static struct queue_cause lane_cause(struct queue *queue, struct slice claim)
 static bool has_workers(const struct queue *queue)
 {
     const struct queue_row *row = &queue->row;
-    return row->counts[TASK_CLAIMED] || row->waiters ||
+    return row->counts[TASK_CLAIMED] || queue_waiting(queue) ||
            (row->lately.finished_ms && row->lately.finished_ms + ACTIVE_MS > queue->apply->time_ms);
 }
 
@@ -77,7 +77,7 @@ static struct queue_cause ready_cause(struct queue *queue)
                      config->concurrency, SLICE_ARGS(claim));
     if (!can_dispatch_any(queue)) return lane_cause(queue, claim);
     if (!rate_allows(config->rate, config, queue->row.rate_us, queue->apply->time_ms, &at_ms) ||
-        (queue->row.rate_timer_ms && queue->row.waiters))
+        (queue->row.rate_timer_ms && queue_waiting(queue)))
         return CAUSE(queue, CAUSE_RATE, "The queue's rate of %" PRIu64 " per %" PRIu64 "ms is used up.",
                      config->rate, config->rate_per_ms);
     if (!has_workers(queue))

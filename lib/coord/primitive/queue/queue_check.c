@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "coord/level.h"
-#include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_claim_any.h"
+#include "coord/primitive/queue/queue_error.h"
 
 struct edges {
     uint64_t needs, parents, dependants;
@@ -19,7 +20,7 @@ struct queue_tally {
 struct checking {
     struct apply apply;
     struct map edges, lanes, queues, workers; /* by id; by hash */
-    uint64_t tasks, highest, ready, waiting, owners, claimed, timers, bodies, results;
+    uint64_t tasks, highest, ready, waiting, owners, claimed, timers, bodies, results, errors;
     uint64_t lanes_used;
 };
 
@@ -145,6 +146,7 @@ static void check_rows(struct checking *checking, const struct task *task)
     bool has_result = is_there(checking, &result);
     CHECK(!has_result || task->state == TASK_DONE);
     checking->results += has_result;
+    checking->errors += task_check_errors(&checking->apply, task);
     if (!task->owns_key) return;
     struct key key = key_named(KEY_TASK_KEY, task->queue);
     key_bytes(&key, task->key);
@@ -268,6 +270,8 @@ static void check_strays(struct checking *checking)
     CHECK(task_index_count(checking->apply.rows, KEY_TASK_STATE) == checking->tasks);
     CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_RESULT)) ==
           checking->results + task_contents_left(checking->apply.rows, KEY_TASK_RESULT));
+    CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_ERROR)) ==
+          checking->errors + task_contents_left(checking->apply.rows, KEY_TASK_ERROR));
     CHECK(task_index_count(checking->apply.rows, KEY_READY) == checking->ready);
     CHECK(rows_count(checking->apply.rows, key_of(KEY_LANE_TASK)) == checking->waiting);
     CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_KEY)) == checking->owners);
@@ -305,7 +309,7 @@ static void check_queue(struct checking *checking, struct slice name)
         CHECK(row->counts[state] == of->counts[state]);
         if (task_is_terminal(state)) over += of->counts[state];
     }
-    CHECK(row->waiters == of->waiters);
+    CHECK(queue_waiting(&queue) == of->waiters);
     CHECK(!row->deferred || of->hand_outs);
     CHECK(queue.exists ||
           (!queue_live(row) && !over && !row->waiters && !row->sweep_timer_ms && !row->rate_timer_ms));
@@ -401,6 +405,7 @@ void queue_check(struct rows *rows, struct arena *arena)
     check_lanes(&checking);
     check_workers(&checking);
     check_queues(&checking);
+    claim_any_check(&checking.apply);
     map_free(&checking.edges);
     map_free(&checking.lanes);
     map_free(&checking.queues);

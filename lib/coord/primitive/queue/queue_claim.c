@@ -1,9 +1,10 @@
-/* Claims: queue.claim, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
+/* Claims: queue.claim, queue.claim_any, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
 #include "coord/primitive/queue/queue_claim.h"
 
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/offer.h"
+#include "coord/primitive/queue/queue_claim_any.h"
 #include "coord/primitive/queue/queue_operations.h"
 
 /* --- what is asked --- */
@@ -24,10 +25,31 @@
         FIELD((first) + 4, LEASE, claim_ask, lease, "lease",                                                 \
               .about = "Existing lease to attach the claimed tasks to.")
 
-static const struct field ask_fields[] = {ASK_FIELDS(1)};
+static const char *const order_choices[] = {"fair", "strict", NULL};
+#define ORDER_FIELD(number)                                                                                  \
+    FIELD(number, CHOICE, claim_ask, order, "order", .choices = order_choices, .initial = CLAIM_FAIR,        \
+          .level = 7,                                                                                        \
+          .about =                                                                                           \
+              "Which of `queues` supplies the tasks if several can. With `fair`, they take turns. With "     \
+              "`strict`, it is the first one in the list.")
+
+static const struct field ask_fields[] = {
+    ASK_FIELDS(1),
+    FIELD(6, TEXTS, claim_ask, queues, "queues", .min = 1, .max = QUEUE_ANY_MAX, .level = 7,
+          .about = "Queues to claim from instead of this one, as in `queue.claim_any`. It requires the `use` "
+                   "permission on each, and cannot be combined with `wait`."),
+    ORDER_FIELD(7),
+};
 static const struct record claim_ask_record = RECORD("claim_ask", claim_ask, ask_fields);
 static const struct field claim_fields[] = {QUEUE_FIELD(claim_ask), ASK_FIELDS(2)};
 const struct record queue_claim_record = RECORD("queue_claim", claim_ask, claim_fields);
+static const struct field any_fields[] = {
+    FIELD(1, TEXTS, claim_ask, queues, "queues", .flags = FIELD_REQUIRED, .min = 1, .max = QUEUE_ANY_MAX,
+          .about = "Names of the queues to claim from."),
+    ORDER_FIELD(2),
+    ASK_FIELDS(3),
+};
+const struct record queue_claim_any_record = RECORD("queue_claim_any", claim_ask, any_fields);
 
 struct item {
     struct slice id, result, error;
@@ -47,8 +69,8 @@ static const struct field done_fields[] = {
 static const struct record done_record = RECORD("queue_next_done", item, done_fields);
 static const struct field failed_fields[] = {
     ITEM_FIELDS,
-    FIELD(3, TEXT, item, error, "error", .flags = FIELD_LINES, .max = QUEUE_ERROR_MAX,
-          .about = "Human-readable description of the failure."),
+    FIELD(3, TEXT, item, error, "error", .flags = FIELD_LINES, QUEUE_ERROR_SIZE,
+          .about = "Human-readable description of the failure, such as a traceback."),
     FIELD(4, BOOL, item, permanent, "permanent",
           .about = "Make the task dead immediately instead of retrying it."),
     FIELD(5, DURATION, item, retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,
@@ -142,11 +164,13 @@ static const struct field task_fields[] = {
           .about = "For a dead-letter copy, why the original task died. It is null for other tasks."),
     FIELD(21, JSON, claimed_task, headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task. The field is omitted if there are none."),
+    FIELD(22, TEXT, claimed_task, queue, "queue", .flags = FIELD_NULL, .level = 7,
+          .about = "Queue of the task. It is null below cluster feature level 7."),
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 
 #define CLAIM_FIELDS(first)                                                                                  \
-    FIELD((first), NAME, claimed, queue, "queue", .about = "Name of the queue."),                            \
+    FIELD((first), NAME, claimed, queue, "queue", .about = "Queue of the claimed tasks."),                   \
         FIELD((first) + 1, UINT, claimed, token, "token", .flags = FIELD_NULL,                               \
               .about = "Fencing token of all the claimed tasks, or null if no task was claimed."),           \
         FIELD((first) + 2, LEASE, claimed, lease, "lease", .about = "Lease that the claim is attached to."), \
@@ -175,7 +199,9 @@ void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter,
                                 .lease = lease,
                                 .expires = lease,
                                 .tasks = {tasks, count}};
-    const struct operation *operation = waiter->next ? operation_queue_next : operation_queue_claim;
+    const struct operation *operation = waiter->next  ? operation_queue_next
+                                        : waiter->any ? operation_queue_claim_any
+                                                      : operation_queue_claim;
     if (count)
         offer_grant(apply, waiter->answer_index, waiter->origin, 0, operation, OUTCOME_OK, claimed);
     else
@@ -223,14 +249,15 @@ static struct queue_waiter new_waiter(const struct apply *apply, const struct cl
                                  .answer_index = apply->index,
                                  .origin = apply->origin,
                                  .finished = finished ? *finished : (struct list){0},
-                                 .next = finished != NULL};
+                                 .next = finished != NULL,
+                                 .any = request->queues.count > 0};
 }
 
 /* OUTCOME_OK: it can. A wait needs somebody who listens. */
 static enum outcome can_wait(struct queue *queue, const struct queue_waiter *waiter)
 {
     if (!waiter_has_session(queue->apply, waiter_of(waiter))) return OUTCOME_SESSION_OVER;
-    if (queue->row.waiters >= QUEUE_WAITERS_MAX) return OUTCOME_TOO_MANY_WAITERS;
+    if (queue_waiting(queue) >= QUEUE_WAITERS_MAX) return OUTCOME_TOO_MANY_WAITERS;
     return OUTCOME_OK;
 }
 
@@ -261,13 +288,12 @@ static void count_task(struct apply *apply, uint8_t primitive, struct slice what
 
 /* How many more tasks may be attached to the lease: its end is one entry. They are counted only where there
  * may be so many. */
-static uint64_t room_on(struct queue *queue, uint64_t lease)
+uint64_t queue_lease_room(struct apply *apply, uint64_t lease, uint64_t claimed)
 {
     uint64_t count = 0;
-    if (lease && !lease_has_capacity(queue->apply, lease)) return 0;
-    if (!lease || queue->row.counts[TASK_CLAIMED] < QUEUE_LEASE_TASKS_MAX - QUEUE_CLAIM_MAX)
-        return QUEUE_CLAIM_MAX;
-    lease_each_attachment(queue->apply, lease, QUEUE_LEASE_TASKS_MAX, count_task, &count);
+    if (lease && !lease_has_capacity(apply, lease)) return 0;
+    if (!lease || claimed < QUEUE_LEASE_TASKS_MAX - QUEUE_CLAIM_MAX) return QUEUE_CLAIM_MAX;
+    lease_each_attachment(apply, lease, QUEUE_LEASE_TASKS_MAX, count_task, &count);
     return QUEUE_LEASE_TASKS_MAX - count;
 }
 
@@ -277,7 +303,7 @@ static void queue_take(struct queue *queue, const struct claim_ask *request, con
 {
     struct apply *apply = queue->apply;
     struct queue_waiter waiter = new_waiter(apply, request, finished);
-    uint64_t room = room_on(queue, request->lease);
+    uint64_t room = queue_lease_room(apply, request->lease, queue->row.counts[TASK_CLAIMED]);
     bool served;
     if (!room && !finished) {
         apply_answer(apply, OUTCOME_LEASE_FULL, NULL, NULL);
@@ -299,6 +325,13 @@ void queue_claim(struct apply *apply, const void *arguments)
     queue_load(&queue, apply, args->queue);
     queue_take(&queue, args, NULL);
     queue_save(&queue);
+}
+
+void queue_claim_any(struct apply *apply, const void *arguments)
+{
+    const struct claim_ask *args = arguments;
+    if (claim_any_admits(apply, args, false) && usable(apply, args))
+        claim_any_take(apply, args, new_waiter(apply, args, NULL));
 }
 
 bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer)
@@ -360,10 +393,19 @@ void queue_next(struct apply *apply, const void *arguments)
     const struct next_args *args = arguments;
     struct queue queue;
     uint64_t lease = args->claim ? args->claim->lease : 0;
+    bool any = args->claim && args->claim->queues.count;
+    if (any && !claim_any_admits(apply, args->claim, true)) return;
     if (args->claim && !usable(apply, args->claim)) return;
     queue_load(&queue, apply, args->queue);
     if (lease) lease_attach(apply, lease, QUEUE_CODE, queue_waiter_tag(apply, args->queue, apply->index));
     struct list finished = finish_all(&queue, args);
+    if (any) {
+        queue_hand_out(&queue);
+        queue_save(&queue);
+        claim_any_take(apply, args->claim, new_waiter(apply, args->claim, &finished));
+        if (lease) lease_detach(apply, lease, QUEUE_CODE, queue_waiter_tag(apply, args->queue, apply->index));
+        return;
+    }
     if (args->claim) {
         queue_take(&queue, args->claim, &finished);
     } else {

@@ -32,7 +32,7 @@ struct task_input {
 };
 
 struct claimed_task {
-    struct slice id, payload, headers, key, group, progress, origin, error;
+    struct slice id, queue, payload, headers, key, group, progress, origin, error;
     uint64_t token, attempts, failures, losses, priority, lease, expires;
     uint64_t enqueued_ms, timeout_ms, deadline_ms, dead_reason;
     struct list inputs; /* struct task_input */
@@ -46,6 +46,7 @@ struct queue_waiter {
     uint64_t answer_index, origin;
     struct list finished; /* struct finished: what queue.next finished before it waited. */
     bool next;            /* The response has the form of queue.next. */
+    bool any;             /* The claim names several queues (queue_claim_any.h). */
     /* A suspect task found on its lease, or 0. This saves searching a lease that may have thousands. */
     uint64_t suspect;
 };
@@ -55,7 +56,11 @@ struct queue_waiter {
 void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter, uint64_t lease,
                          struct claimed_task *tasks, size_t count);
 
+/* Returns how many tasks a claim may add to the lease, in a queue that has `claimed` claimed tasks. */
+uint64_t queue_lease_room(struct apply *apply, uint64_t lease, uint64_t claimed);
+
 /* queue_waiters.c */
+struct key queue_waiter_key(struct slice queue, uint64_t arrived);
 static inline struct waiter waiter_of(const struct queue_waiter *waiter)
 {
     return (struct waiter){waiter->lease, waiter->origin, waiter->answer_index};
@@ -66,7 +71,7 @@ bool queue_waiter_parse_tag(struct slice tag, struct slice *queue, uint64_t *arr
 /* Iterates over the waiting claims in order of arrival. `place` is the cursor and starts empty. */
 bool queue_waiter_next(struct queue *queue, struct slice *place, struct queue_waiter *waiter);
 void queue_waiter_enqueue(struct queue *queue, const struct queue_waiter *waiter);
-/* Updates the waiter's existing row. */
+/* Writes the waiter's row in this queue. */
 void queue_waiter_store(struct queue *queue, const struct queue_waiter *waiter);
 void queue_waiter_dequeue(struct queue *queue, const struct queue_waiter *waiter);
 /* Removes the waiter and responds with this outcome. A queue.next request also learns what it had

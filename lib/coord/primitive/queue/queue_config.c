@@ -41,10 +41,11 @@ enum {
       "How long cancelled and expired tasks are kept.")                                                      \
     X(11, DURATION, retain_dead_ms, "retain_dead", 0, QUEUE_DURATION_MAX_MS, 14 * DAY,                       \
       "How long dead tasks are kept.")                                                                       \
-    X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000,                                                \
+    X(12, UINT, retain_max, "retain_max", 1, 10000000, 200000,                                               \
       "Maximum number of tasks kept in each of the states done, cancelled and expired. Dead tasks are "      \
       "kept up to `max_len` if that is higher. Lowering this setting deletes the excess gradually, as more " \
-      "tasks finish.")                                                                                       \
+      "tasks finish.",                                                                                       \
+      .flags = FIELD_NEW_DEFAULT, .initial_first = QUEUE_FIRST_RETAIN_MAX)                                   \
     X(13, UINT, concurrency, "concurrency", 0, 10000000, 0,                                                  \
       "Maximum number of claimed tasks in the queue. 0 means no limit.")                                     \
     X(14, UINT, group_concurrency, "group_concurrency", 0, 1000000, 1,                                       \
@@ -80,6 +81,7 @@ struct put_args {
     struct queue_config config;
     uint64_t paused, draining; /* 1: false, 2: true; 0: as they are */
     uint64_t if_match, given;
+    bool default_retain_max;
 };
 
 #define OF_ROW(position, kind, member, argument, least, most, first, ...)                                    \
@@ -117,6 +119,8 @@ static const struct field put_fields[] = {
     FIELD(26, CHOICE, put_args, config.dedup, "dedup", .initial = DEDUP_LIVE, .choices = dedup_choices,
           .about = DEDUP),
     FIELD(27, TEXT, put_args, config.dead_letter, "dead_letter", .max = 255, .about = DEAD_LETTER),
+    FIELD(28, BOOL, put_args, default_retain_max, "default_retain_max", .level = 7,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_NEW_DEFAULT),
     FIELD(60, CHOICE, put_args, paused, "paused", .shown = "paused", .level = 3, .choices = false_or_true,
           .about = "Pause or resume the dispatch of tasks. If omitted, the current value is kept."),
     FIELD(61, CHOICE, put_args, draining, "draining", .shown = "draining", .level = 3,

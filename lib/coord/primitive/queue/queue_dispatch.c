@@ -7,6 +7,7 @@
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_error.h"
 
 enum {
     SHARED_AMONG = 64,
@@ -234,9 +235,13 @@ static void show(struct apply *apply, struct offer *offer)
                                          .timeout_ms = task->timeout_ms,
                                          .deadline_ms = task->deadline_ms};
     if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) {
-        offer->shown.error = task->error;
+        offer->shown.error = task_error(apply, task);
         offer->shown.dead_reason = task->dead_reason;
-        offer->bytes += task->error.size;
+        offer->bytes += offer->shown.error.size;
+    }
+    if (rule_holds(apply, RULE_TASKS_NAME_QUEUE)) {
+        offer->shown.queue = task->queue;
+        offer->bytes += task->queue.size;
     }
     if (body.after.count) offer->shown.inputs = inputs_of(apply, body.after, &offer->bytes);
 }
@@ -443,6 +448,7 @@ static void answer(struct sharing *sharing)
     for (size_t i = 0; i < sharing->share_count; i++) {
         const struct share *share = &sharing->shares[i];
         if (!share->count) continue;
+        if (share->waiter.any) queue->row.served_any = queue->apply->index;
         queue_waiter_answer(queue, &share->waiter, share->lease, share->tasks, share->count);
         if (share->is_new)
             sharing->served = true;
@@ -477,7 +483,7 @@ void queue_share_later(struct queue *queue, enum share_end end)
 {
     struct apply *apply = queue->apply;
     uint64_t at_ms;
-    if (!queue->row.waiters) return;
+    if (end == SHARE_DONE || !queue_waiting(queue)) return;
     if (end == SHARE_RATE && !queue->row.rate_timer_ms && !may_hand_out(queue, &at_ms))
         queue_set_timer(queue, WORK_RATE, at_ms);
     if (end == SHARE_LATER && !queue->row.deferred) {
@@ -496,7 +502,7 @@ static void let_look(struct apply *apply, uint8_t primitive, struct slice what, 
     if (primitive != QUEUE_CODE || !queue_waiter_parse_tag(what, &name, &arrived)) return;
     if (slice_equal(name, queue->name)) return;
     queue_load(&other, apply, name);
-    queue_share_later(&other, SHARE_LATER);
+    if (other.exists) queue_share_later(&other, SHARE_LATER);
     queue_save(&other);
 }
 
@@ -517,5 +523,5 @@ void queue_suspect_ends(struct queue *queue, const struct task *task)
 void queue_hand_out(struct queue *queue)
 {
     bool served;
-    if (queue->row.waiters) queue_share_later(queue, queue_share(queue, NULL, &served));
+    if (queue_waiting(queue)) queue_share_later(queue, queue_share(queue, NULL, &served));
 }

@@ -4,6 +4,7 @@
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/task_usage.h"
 
@@ -268,7 +269,7 @@ static bool is_there(struct queue *queue, const struct task_spec *spec, struct l
 static void inherit_failure(struct queue *queue, struct task *copy, const struct task *original)
 {
     copy->original = original->id;
-    copy->error = original->error;
+    task_copy_errors(queue->apply, copy, original);
     copy->dead_reason = original->dead_reason;
     copy->history = original->history;
     queue->row.has_copies = true;

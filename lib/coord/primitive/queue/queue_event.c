@@ -3,7 +3,7 @@
 #include "coord/primitive/queue/queue_event.h"
 
 #include "base/check.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_error.h"
 
 enum { IN_PATH = 2 /* fields that the rows do not hold */ };
 static const struct field task_fields[] = {
@@ -96,7 +96,7 @@ static void add_claim(const struct queue *queue, const struct task *task, struct
     if (!ended) return;
     told->outcome = ended->end;
     told->run_ms = ended->ended_ms - ended->since_ms;
-    told->error = ended->error;
+    told->error = task_attempt_error(queue->apply, task, ended);
 }
 
 void task_emit(struct queue *queue, const struct task *task, enum queue_event event)

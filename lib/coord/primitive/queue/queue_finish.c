@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_redrive.h"
 #include "coord/primitive/queue/task_usage.h"
 
@@ -21,7 +22,7 @@ bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task 
 
 /* --- an attempt is over --- */
 
-static void remember(struct queue *queue, struct task *task, enum attempt_end end)
+static void remember(struct queue *queue, struct task *task, enum attempt_end end, bool has_error)
 {
     size_t kept = task->history.count < QUEUE_ATTEMPTS_KEPT ? task->history.count : QUEUE_ATTEMPTS_KEPT - 1;
     struct attempt *history = arena_alloc(queue->apply->arena, (kept + 1) * sizeof *history);
@@ -32,7 +33,8 @@ static void remember(struct queue *queue, struct task *task, enum attempt_end en
                                   .ended_ms = queue->apply->time_ms,
                                   .end = end,
                                   .worker = task->worker,
-                                  .error = task->error};
+                                  .error = has_error ? task->error : (struct slice){0},
+                                  .long_error = has_error ? task->long_error : 0};
     task->history = (struct list){history, kept + 1};
 }
 
@@ -63,10 +65,9 @@ static void count_for_worker(struct queue *queue, const struct task *task, enum 
 static void end_attempt(struct queue *queue, struct task *task, enum attempt_end end, struct slice error)
 {
     queue_suspect_ends(queue, task);
-    struct slice previous = task->error;
-    task->error = error;
-    remember(queue, task, end);
-    if (task->original && !error.size) task->error = previous; /* A copy keeps the error that it inherited. */
+    /* A copy keeps the error that it inherited. */
+    if (error.size || !task->original) task_set_error(queue, task, error);
+    remember(queue, task, end, error.size > 0);
     count_for_worker(queue, task, end);
     if (is_finish(queue, end))
         queue->row.lately = (struct recent_outcomes){.finished_ms = queue->apply->time_ms};

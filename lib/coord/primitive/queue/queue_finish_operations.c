@@ -173,8 +173,8 @@ struct fail_args {
 };
 static const struct field fail_fields[] = {
     CLAIM_FIELDS(fail_args),
-    FIELD(4, TEXT, fail_args, failing.error, "error", .flags = FIELD_LINES, .max = QUEUE_ERROR_MAX,
-          .about = "Human-readable description of the failure."),
+    FIELD(4, TEXT, fail_args, failing.error, "error", .flags = FIELD_LINES, QUEUE_ERROR_SIZE,
+          .about = "Human-readable description of the failure, such as a traceback."),
     FIELD(5, BOOL, fail_args, failing.permanent, "permanent",
           .about = "Make the task dead immediately instead of retrying it."),
     FIELD(6, DURATION, fail_args, failing.retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,

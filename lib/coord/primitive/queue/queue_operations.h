@@ -24,9 +24,10 @@ extern const struct record queue_enqueue_record, queue_enqueued_record, queue_en
 void queue_enqueue_one(struct apply *apply, const void *args);
 void queue_enqueue_many(struct apply *apply, const void *args); /* Enqueues all of the tasks or none. */
 /* queue_claim.c */
-extern const struct record queue_claim_record, queue_claimed_record, queue_next_record,
-    queue_next_result_record, queue_unclaim_record;
+extern const struct record queue_claim_record, queue_claim_any_record, queue_claimed_record,
+    queue_next_record, queue_next_result_record, queue_unclaim_record;
 void queue_claim(struct apply *apply, const void *args);
+void queue_claim_any(struct apply *apply, const void *args);
 /* Returns whether a successful response contained tasks and all of those claims have since ended. */
 bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer);
 /* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */

@@ -3,7 +3,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/codec/record_unrolled.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_claim_any.h"
 #include "coord/primitive/queue/task_usage.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };
@@ -60,6 +60,9 @@ static const struct field queue_fields[] = {
     FIELD(51, BOOL, queue_row, has_copies, "has_copies", .level = 5),
     FIELD(60, UINT, queue_row, set_revision, "set_revision", .level = 3),
     FIELD(70, UINT, queue_row, bytes, "bytes", .level = 6),
+    FIELD(71, BOOL, queue_row, had_claim_any, "had_claim_any", .level = 7),
+    FIELD(72, UINT, queue_row, served_any, "served_any", .level = 7),
+    FIELD(73, BOOL, queue_row, keeps_more, "keeps_more", .level = 7),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 
@@ -85,6 +88,7 @@ static const struct field attempt_fields[] = {
     FIELD(5, CHOICE, attempt, end, "end", .choices = attempt_end_choices),
     FIELD(6, TEXT, attempt, worker, "worker"),
     FIELD(7, TEXT, attempt, error, "error"),
+    FIELD(8, UINT, attempt, long_error, "long_error", .level = 7),
 };
 static const struct record attempt_record = RECORD("attempt_row", attempt, attempt_fields);
 
@@ -143,6 +147,9 @@ static const struct field task_fields[] = {
     FIELD(52, BOOL, task, is_plain, "is_plain", .level = 5),
     FIELD(53, JSON, task, plain_payload, "plain_payload", .level = 5),
     FIELD(54, BOOL, task, letter_due, "letter_due", .level = 6),
+    FIELD(55, UINT, task, long_error, "long_error", .level = 7),
+    FIELD(56, UINT, task, long_errors, "long_errors", .level = 7),
+    FIELD(57, UINT, task, error_bytes, "error_bytes", .level = 7),
     FIELD(70, UINT, task, bytes, "bytes", .level = 6),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
@@ -214,10 +221,16 @@ uint64_t queue_count(const struct queue_row *row)
     return count;
 }
 
-static bool idle(const struct queue_row *row)
+uint64_t queue_waiting(const struct queue *queue)
 {
-    return !row->config && !row->paused && !row->draining && !row->deferred && !row->waiters &&
-           !row->sweep_timer_ms && !row->rate_timer_ms && !queue_count(row);
+    return queue->row.waiters + (queue->row.had_claim_any ? claim_any_count(queue->apply, queue->name) : 0);
+}
+
+static bool idle(const struct queue *queue)
+{
+    const struct queue_row *row = &queue->row;
+    return !row->config && !row->paused && !row->draining && !row->deferred && !row->sweep_timer_ms &&
+           !row->rate_timer_ms && !queue_count(row) && !queue_waiting(queue);
 }
 
 static bool is_idle(struct apply *apply, struct slice name)
@@ -225,7 +238,7 @@ static bool is_idle(struct apply *apply, struct slice name)
     struct queue queue;
     queue_load(&queue, apply, name);
     CHECK(queue.kept);
-    return idle(&queue.row);
+    return idle(&queue);
 }
 
 static const struct object_kind kept = {KEY_QUEUE, KEY_QUEUE_KEPT, QUEUE_KEPT_MAX, is_idle};
@@ -238,6 +251,8 @@ void queue_load(struct queue *queue, struct apply *apply, struct slice name)
     queue->exists = queue->row.created_ms > 0;
     queue->saved_bytes = queue->row.bytes;
     queue->config = queue->row.config ? *queue->row.config : queue_config_default;
+    if (!queue->exists) queue->row.keeps_more = rule_holds(apply, RULE_MORE_RESULTS_KEPT);
+    if (!queue->row.config && !queue->row.keeps_more) queue->config.retain_max = QUEUE_FIRST_RETAIN_MAX;
 }
 
 void queue_save(struct queue *queue)
@@ -260,7 +275,7 @@ void queue_save(struct queue *queue)
     row_put(apply, key_slice(&key), &queue_record, &queue->row);
     if (!queue->kept)
         object_keep(apply, &kept, queue->name);
-    else if (idle(&queue->row))
+    else if (idle(queue))
         object_forget_surplus(apply, &kept);
     queue->kept = queue->exists = true;
     queue->changed = false;
@@ -273,7 +288,7 @@ void queue_remove(struct queue *queue)
     CHECK(queue->exists && !queue_live(&queue->row) && !queue->row.waiters);
     queue_set_timer(queue, WORK_SWEEP, 0);
     queue_set_timer(queue, WORK_RATE, 0);
-    queue->row = (struct queue_row){0};
+    queue->row = (struct queue_row){.had_claim_any = queue_waiting(queue) > 0};
     task_usage_save(queue);
     row_put(queue->apply, key_slice(&key), &queue_record, &queue->row);
     queue->exists = queue->changed = false;

@@ -136,7 +136,7 @@ struct queue_view {
     struct slice name;
     struct queue_row row;
     struct queue_config config;
-    uint64_t length, oldest_ready_ms, oldest_claimed_ms;
+    uint64_t waiting, length, oldest_ready_ms, oldest_claimed_ms;
     const struct queue_row *totals;
     const struct rates *rates;
     const struct queue_config *shown_config;
@@ -165,7 +165,7 @@ struct queue_view {
               .about = "Whether the queue is paused, so that it dispatches no tasks."),                      \
         FIELD(13, BOOL, queue_view, row.draining, "draining",                                                \
               .about = "Whether the queue is draining, so that it rejects new tasks."),                      \
-        FIELD(14, UINT, queue_view, row.waiters, "waiting_claims",                                           \
+        FIELD(14, UINT, queue_view, waiting, "waiting_claims",                                               \
               .about = "Number of claim requests that are waiting for a task."),                             \
         FIELD(15, UINT, queue_view, length, "length",                                                        \
               .about = "Number of scheduled, blocked and ready tasks, which `max_len` limits.")
@@ -212,6 +212,7 @@ static struct queue_view figures_of(struct queue *queue)
     return (struct queue_view){.name = queue->name,
                                .row = queue->row,
                                .config = queue->config,
+                               .waiting = queue_waiting(queue),
                                .length = counts[TASK_SCHEDULED] + counts[TASK_BLOCKED] + counts[TASK_READY],
                                .oldest_ready_ms = queue_oldest_ms(queue, TASK_READY),
                                .oldest_claimed_ms = queue_oldest_ms(queue, TASK_CLAIMED)};

@@ -4,6 +4,7 @@
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/object/page.h"
+#include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/queue_search.h"
 #include "coord/watch/watch.h"
@@ -203,6 +204,8 @@ static void add_rest(struct apply *apply, struct task_view *view)
     view->headers = body.headers;
     view->origin = body.origin;
     view->after = texts_of(apply, body.after);
+    view->task.error = task_error(apply, task);
+    view->task.history = task_history(apply, task);
     view->result = task_result(apply, task->id);
     view->max_attempts = task->max_attempts ? task->max_attempts : queue.config.max_attempts;
     view->max_losses = task->max_losses ? task->max_losses : queue.config.max_losses;
@@ -278,7 +281,7 @@ static const struct field list_args_fields[] = {
     FIELD(9, TEXT, list_args, search, "search", .level = 6, .max = QUEUE_SEARCH_MAX,
           .about = "List only the tasks whose error, worker, key, group or JSON payload contains this "
                    "string, ignoring ASCII case."),
-    FIELD(10, TEXT, list_args, error, "error", .level = 6, .flags = FIELD_LINES, .max = QUEUE_ERROR_MAX,
+    FIELD(10, TEXT, list_args, error, "error", .level = 6, .flags = FIELD_LINES, QUEUE_ERROR_SIZE,
           .about = "List only the tasks with exactly this error."),
     FIELD(11, BOOL, list_args, by_error, "by_error", .level = 6,
           .about = "Count the selected tasks by error in `errors`, and list only one example of each error "
@@ -371,11 +374,12 @@ static bool add_by_id(struct page *page, struct apply *apply, const struct list_
     struct task_view *item = (struct task_view *)page->items.items + page->items.count;
     if (page->items.count == args->page.limit || *bytes >= BYTES_MAX) return false;
     if (page->inspected++ && budget_moved_over(apply, MOVED_STOP)) return false;
-    if (!wanted(apply, args, task)) return true;
-    if (args->by_error &&
-        !error_groups_add(apply, &((struct task_page *)page)->errors, args->page.limit, task))
-        return true;
     *item = (struct task_view){.task = *task};
+    item->task.error = task_error(apply, task);
+    if (!wanted(apply, args, &item->task)) return true;
+    if (args->by_error &&
+        !error_groups_add(apply, &((struct task_page *)page)->errors, args->page.limit, &item->task))
+        return true;
     *bytes += add_item(apply, args, item);
     page->items.count++;
     return true;

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/access/access_later.h"
 #include "coord/level.h"
-#include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_claim_any.h"
 
 static const struct field row_fields[] = {
     FIELD(1, TEXT, queue_waiter, worker, "worker"),
@@ -16,6 +16,7 @@ static const struct field row_fields[] = {
     FIELD(9, BOOL, queue_waiter, next, "next"),
     FIELD(10, LIST, queue_waiter, finished, "finished", .record = &finished_record),
     FIELD(11, UINT, queue_waiter, suspect, "suspect", .level = 4),
+    FIELD(12, BOOL, queue_waiter, any, "any", .level = 7),
 };
 static const struct record row_record = RECORD("queue_waiter", queue_waiter, row_fields);
 
@@ -37,7 +38,7 @@ bool queue_waiter_parse_tag(struct slice tag, struct slice *queue, uint64_t *arr
     return take_u64be(&tag, arrived);
 }
 
-static struct key waiter_key(struct slice queue, uint64_t arrived)
+struct key queue_waiter_key(struct slice queue, uint64_t arrived)
 {
     struct key key = key_named(KEY_QUEUE_WAITER, queue);
     key_number(&key, arrived);
@@ -47,12 +48,13 @@ static struct key waiter_key(struct slice queue, uint64_t arrived)
 bool queue_waiter_next(struct queue *queue, struct slice *place, struct queue_waiter *waiter)
 {
     struct key rows = key_named(KEY_QUEUE_WAITER, queue->name);
-    return queue->row.waiters && waiters_next(queue->apply, key_slice(&rows), place, &row_record, waiter);
+    return (queue->row.waiters || queue->row.had_claim_any) &&
+           waiters_next(queue->apply, key_slice(&rows), place, &row_record, waiter);
 }
 
 void queue_waiter_store(struct queue *queue, const struct queue_waiter *waiter)
 {
-    struct key key = waiter_key(queue->name, waiter->arrived);
+    struct key key = queue_waiter_key(queue->name, waiter->arrived);
     row_put(queue->apply, key_slice(&key), &row_record, waiter);
 }
 
@@ -69,7 +71,11 @@ void queue_waiter_enqueue(struct queue *queue, const struct queue_waiter *waiter
 void queue_waiter_dequeue(struct queue *queue, const struct queue_waiter *waiter)
 {
     struct apply *apply = queue->apply;
-    struct key key = waiter_key(queue->name, waiter->arrived);
+    if (waiter->any) {
+        claim_any_dequeue(apply, waiter);
+        return;
+    }
+    struct key key = queue_waiter_key(queue->name, waiter->arrived);
     CHECK(queue->row.waiters > 0 && rows_delete(apply->rows, key_slice(&key)));
     queue->row.waiters--;
     queue->changed = true;
@@ -85,7 +91,7 @@ static void load_waiter(struct apply *apply, struct slice what, struct queue *qu
     uint64_t arrived;
     CHECK(queue_waiter_parse_tag(what, &name, &arrived));
     queue_load(queue, apply, name);
-    struct key key = waiter_key(name, arrived);
+    struct key key = queue_waiter_key(name, arrived);
     CHECK(row_get(apply, key_slice(&key), &row_record, waiter));
 }
 
@@ -139,5 +145,6 @@ void queue_waiters_end(struct queue *queue, enum outcome outcome)
 {
     struct slice place = {0};
     struct queue_waiter waiter;
-    while (queue_waiter_next(queue, &place, &waiter)) queue_waiter_end(queue, &waiter, outcome);
+    while (queue_waiter_next(queue, &place, &waiter))
+        if (!waiter.any) queue_waiter_end(queue, &waiter, outcome);
 }

@@ -21,7 +21,7 @@ static uint64_t stored_bytes(struct apply *apply, const struct task *task)
     size_t result_size =
         task->state == TASK_DONE && rows_get(apply->rows, key_slice(&key), &result) ? result.size : 0;
     budget_move(apply, result_size);
-    return TASK_BASE_BYTES + task_body_size(&body) + result_size;
+    return TASK_BASE_BYTES + task_body_size(&body) + result_size + task->error_bytes;
 }
 
 static void resize(struct queue *queue, struct task *task, uint64_t bytes)
@@ -73,12 +73,18 @@ bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const 
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body)
 {
     if (rule_holds(queue->apply, RULE_TASK_BYTES))
-        resize(queue, task, TASK_BASE_BYTES + task_body_size(body));
+        resize(queue, task, TASK_BASE_BYTES + task_body_size(body) + task->error_bytes);
 }
 
 void task_usage_add_result(struct queue *queue, struct task *task, struct slice result)
 {
     if (task->bytes && result.size) resize(queue, task, task->bytes + result.size);
+}
+
+void task_usage_set_errors(struct queue *queue, struct task *task, uint64_t bytes)
+{
+    if (task->bytes) resize(queue, task, task->bytes - task->error_bytes + bytes);
+    task->error_bytes = bytes;
 }
 
 void task_usage_remove(struct queue *queue, struct task *task)

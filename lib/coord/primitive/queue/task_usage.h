@@ -11,6 +11,7 @@ bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const 
 bool task_usage_exceeds_quota(struct queue *queue);
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body);
 void task_usage_add_result(struct queue *queue, struct task *task, struct slice result);
+void task_usage_set_errors(struct queue *queue, struct task *task, uint64_t bytes);
 void task_usage_remove(struct queue *queue, struct task *task);
 /* Counts the changes since the queue was loaded or saved against its quota. */
 void task_usage_save(struct queue *queue);

@@ -1,6 +1,7 @@
 /* Storage usage and quotas: the table of operations, and the hooks. */
 #include "coord/primitive/usage/usage.h"
 
+#include "coord/level.h"
 #include "coord/primitive/queue/task_usage.h"
 
 static const struct operation operations[] = {
@@ -17,7 +18,8 @@ static const struct operation operations[] = {
      .apply = usage_get,
      .about = "Returns the size and number of the keys and tasks below a path and each of its children.",
      .description = "A key counts with its name and value. A task counts with its payload, headers and "
-                    "result, plus 128 bytes. The totals cover only what the caller may read.",
+                    "result, plus 128 bytes and any errors above 1 KiB. "
+                    "The totals cover only what the caller may read.",
      .outcomes = "ok senseless"},
     {.code = 481,
      .name = "quota.put",
@@ -85,7 +87,7 @@ static void deferred(struct apply *apply, struct slice tag)
 
 static void check(struct rows *rows, struct arena *arena)
 {
-    struct apply apply = {.rows = rows, .arena = arena};
+    struct apply apply = {.rows = rows, .arena = arena, .level = level_of(rows)};
     task_usage_check(&apply);
     quota_check(&apply);
 }

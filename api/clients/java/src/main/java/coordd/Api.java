@@ -2682,7 +2682,8 @@ public final class Api {
             List<TaskInput> inputs,
             String error,
             @JsonName("dead_reason") String deadReason,
-            Map<String, String> headers) {}
+            Map<String, String> headers,
+            String queue) {}
 
     public record QueueClaimed(
             String queue,
@@ -2691,6 +2692,21 @@ public final class Api {
             @JsonName("expires_in_ms") Duration expiresIn,
             List<ClaimedTask> tasks,
             String warning) {}
+
+    /** The operation {@code queue.claim_any}. */
+    public static QueueClaimAnyArgs queueClaimAny(List<String> queues) { return new QueueClaimAnyArgs().with("queues", queues); }
+
+    public static final class QueueClaimAnyArgs extends Arguments<QueueClaimAnyArgs> implements Operation<QueueClaimed> {
+        private QueueClaimAnyArgs() {}
+        @Override public String operationName() { return "queue.claim_any"; }
+        @Override public Class<QueueClaimed> resultType() { return QueueClaimed.class; }
+        public QueueClaimAnyArgs order(String order) { return with("order", order); }
+        public QueueClaimAnyArgs worker(String worker) { return with("worker", worker); }
+        public QueueClaimAnyArgs max(long max) { return with("max", max); }
+        public QueueClaimAnyArgs maxWait(Duration maxWait) { return with("wait", maxWait); }
+        public QueueClaimAnyArgs ttl(Duration ttl) { return with("ttl", ttl); }
+        public QueueClaimAnyArgs lease(String lease) { return with("lease", lease); }
+    }
 
     /** The operation {@code queue.complete}. */
     public static QueueCompleteArgs queueComplete(String queue, String id, long token) { return new QueueCompleteArgs().with("queue", queue).with("id", id).with("token", token); }
@@ -3124,6 +3140,8 @@ public final class Api {
         public QueueNextArgsClaim maxWait(Duration maxWait) { return with("wait", maxWait); }
         public QueueNextArgsClaim ttl(Duration ttl) { return with("ttl", ttl); }
         public QueueNextArgsClaim lease(String lease) { return with("lease", lease); }
+        public QueueNextArgsClaim queues(List<String> queues) { return with("queues", queues); }
+        public QueueNextArgsClaim order(String order) { return with("order", order); }
     }
 
     /** The operation {@code queue.next}. */

@@ -124,6 +124,7 @@ final class Routes {
         new Route("policy.put", "PUT", "/v1/auth/policies/{name}", true, "", false, 0),
         new Route("queue.cancel", "DELETE", "/v1/queues/{queue}/tasks/{id}", true, "", false, 0),
         new Route("queue.claim", "POST", "/v1/queues/{queue}/claim", true, "", false, 0),
+        new Route("queue.claim_any", "POST", "/v1/claims", true, "", false, 0),
         new Route("queue.complete", "POST", "/v1/queues/{queue}/tasks/{id}/complete", true, "", false, 0),
         new Route("queue.delete", "DELETE", "/v1/queues/{queue}", true, "", false, 0),
         new Route("queue.drain", "POST", "/v1/queues/{queue}/drain", true, "", false, 0),
