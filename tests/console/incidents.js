@@ -109,6 +109,18 @@ export async function tasksAreGroupedSearchedAndRunNow(t) {
   await t.api("DELETE", "queues/charges?force=true");
 }
 
+export async function aLongTracebackIsShownWhole(t) {
+  const id = await addDeadTask(t, "tracebacks", 1, `Traceback\n${"  in handler\n".repeat(1200)}KeyError: 42`);
+  const page = await t.open("queues/tracebacks?state=dead&order=error");
+  await page.getByRole("link", { name: /^Traceback in/ }).click();
+  await see(page, `${panel("Last error")} pre`, "KeyError: 42");
+  await t.api("POST", `queues/tracebacks/redrive?id=${id}`);
+  const { token } = await t.api("POST", "queues/tracebacks/claim");
+  await t.api("POST", `queues/tracebacks/tasks/${id}/complete`, { token });
+  await see(page, `${panel("Earlier errors")} pre`, "KeyError: 42");
+  await t.api("DELETE", "queues/tracebacks");
+}
+
 export async function eventsAreFoundByTimeAndObject(t) {
   const [{ time, revision }] = (await t.api("GET", "events?path=/locks/nightly-export")).events;
   const page = await t.open("events?path=/locks/nightly-export&until=2001-01-01");

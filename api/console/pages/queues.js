@@ -138,11 +138,15 @@ const taskColumns = (queue, state) => [
   state === "scheduled" ? ["Actions", 110, (item) => runNow(queue, item), "actions"] : ["Worker", 140, (item) => name(item.worker)],
 ];
 
+const ERROR_IN_URL_MAX = 1024; // The link of a longer error leads to an example instead of a filtered list.
+
 /** @type {(data: Json) => Content} */
-const errorGroups = ({ errors = [], cursor }) => [
+const errorGroups = ({ errors = [], tasks, cursor }) => [
   cursor && note("These counts cover only some of the tasks. The next page counts further ones."),
   table(errors, (row) => row.error, [
-    ["Error", 0, ({ error }) => h("a", { href: changed({ order: null, error }) }, brief(error)), "wrap"],
+    ["Error", 0, ({ error, id }) => h("a", {
+      href: error.length > ERROR_IN_URL_MAX ? href(at`queues/${tasks[0].queue}/tasks/${id}`) : changed({ order: null, error }),
+    }, brief(error)), "wrap"],
     ["Tasks", 100, (row) => count(row.count), "number"],
   ], "None of these tasks has an error."),
 ];

@@ -89,6 +89,13 @@ function actions(task) {
   ];
 }
 
+/** Shows the tracebacks that do not fit into the table of attempts, each of them once. */
+function earlierErrors(/** @type {Json} */ task) {
+  const errors = [...new Set(task.history.map((/** @type {Json} */ attempt) => attempt.error))];
+  const long = errors.filter((error) => error !== task.error && /\n|^.{200}/.test(error ?? ""));
+  return long.length > 0 && panel("Earlier errors", each(long, code));
+}
+
 /** @type {(task: Json) => Content} */
 const details = (task) => [
   facts({
@@ -117,6 +124,7 @@ const details = (task) => [
     ["Outcome", 110, (attempt) => badge(attempt.end ?? "running")],
     ["Error", 0, (attempt) => brief(attempt.error)],
   ], "No attempt has ended yet.")),
+  earlierErrors(task),
   columns(panel("Payload", json(task.payload)), panel("Result", json(task.result)), task.progress !== null && panel("Progress", json(task.progress))),
   "headers" in task && panel("Headers", json(task.headers)),
   task.after.length > 0 &&
