@@ -11,7 +11,7 @@ const struct subcommand commands[] = {
     {"lock", "NAME -- COMMAND", "Run a command while holding a lock", lock_command},
     {"elect", "NAME -- COMMAND", "Run a command while this client is the elected leader", elect_command},
     {"once", "NAME -- COMMAND", "Run a command on only one of several hosts", once_command},
-    {"work", "QUEUE -- COMMAND", "Run a command for each task in a queue", work_command},
+    {"work", "QUEUE... -- COMMAND", "Run a command for each task in a queue", work_command},
     {"member", "GROUP ID -- COMMAND", "Run a command as a member of a group", member_command},
     {"get", "KEY", "Print the value of a key", get_command},
     {"put", "KEY [VALUE]", "Set a key to VALUE or to standard input", put_command},

@@ -79,3 +79,16 @@ def test_a_new_cluster_rises_to_the_limit_and_never_goes_back(tmp_path):
     node = Node(tmp_path, "--max-level", "4")
     node.launch()
     assert node.wait_exit() == 2 and f"already at level {SHIPPED_LEVEL}" in node.log_text()
+
+
+def test_queues_at_level_6(tmp_path):
+    with Node(tmp_path, "--max-level", "6") as node:
+        until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == 6, "the level has risen to the limit")
+        for path in ("claims?queues=a,b", "queues/a/next?claim.queues=a,b", "queues/a/tasks/1/fail?token=1&error=" + "x" * 1025):
+            assert node.request("POST", f"/v1/{path}")[2]["code"] == "cluster_level"
+        for settings, kept in (({}, 10000), ({"retain_max": 200000}, 200000)):
+            assert node.request("PUT", "/v1/queues/a", settings)[2]["config"]["retain_max"] == kept
+        task = node.request("POST", "/v1/queues/a/tasks")[2]["id"]
+        subprocess.run([SHIPPED, "work", "a", "--endpoints", f"127.0.0.1:{node.port}", "--tasks", "1", "--", "sh", "-c", "seq 9999; exit 1"],
+                       check=True, timeout=60)
+        assert node.request("GET", f"/v1/queues/a/tasks/{task}")[2]["error"].endswith("9998\n9999")

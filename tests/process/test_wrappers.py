@@ -135,6 +135,20 @@ def test_a_failed_task_keeps_the_end_of_its_output(node, client):
     assert "row 17 is damaged" in ended(client("work", "jobs", "--tasks", 1, "--", "sh", "-c", script))[2]
     error = get(node, task)["error"]
     assert error.startswith("exit status 3; output: ...") and error.endswith("50000\ncaf\u00e9 ???\nrow 17 is damaged")
+    assert "\n47500\n" in error
+
+
+@pytest.mark.parametrize("order, expected", [("fair", "a,1 b a,1 b"), ("strict", "a,1 a,1 b b")])
+def test_a_worker_serves_several_queues(node, client, tmp_path, order, expected):
+    for queue in ("b", "a,1"):
+        node.request("POST", f"/v1/queues/{queue}/tasks", [{}, {}])
+    worker = client("work", "late", "a,1", "b", "--order", order, "--tasks", 5, "--",
+                    "sh", "-c", f"echo $COORD_QUEUE >>{tmp_path}/served")
+    until(lambda: get(node, "/v1/queues/b")["waiting_claims"] == 1, "the worker is idle")
+    node.request("POST", "/v1/queues/late/tasks")
+    assert ended(worker)[0] == 0
+    assert (tmp_path / "served").read_text().split() == [*expected.split(), "late"]
+    assert [get(node, f"/v1/queues/{queue}")["done"] for queue in ("late", "a,1", "b")] == [1, 2, 2]
 
 
 @pytest.mark.parametrize("grace, status, state", [("1h", 0, "done"), ("1h", 3, "dead"), ("10ms", None, "ready")])

@@ -1,5 +1,6 @@
-/* coordd work: runs a command for each task of a queue. The command gets the payload on standard input,
+/* coordd work: runs a command for each task of some queues. The command gets the payload on standard input,
  * its standard output becomes the result, and its exit status decides whether the task is done or failed. */
+#include "base/json_field.h"
 #include "base/json_read.h"
 #include "coordd/client/supervision/run.h"
 #include "coordd/client/signals.h"
@@ -15,26 +16,30 @@
 
 enum {
     RESULT_MAX = 65536,
+    SHORT_TAIL_MAX = 900,   /* the output that fits into an error below cluster level 7 */
     CLAIM_AGE_MAX_MS = 5000 /* the most that a task loses of its timeout if a node does not report the rest */
 };
 
 static const struct usage usage = {
     .name = "work",
-    .operands = "QUEUE",
+    .operands = "QUEUE...",
     .min_operands = 1,
-    .max_operands = 1,
+    .max_operands = OPERANDS_MAX - 1,
     .runs_command = true,
     .json = true,
-    .text = "Claims tasks from QUEUE one at a time, and runs COMMAND for each with the payload on standard "
-            "input.\n"
+    .text = "Claims tasks from the queues one at a time, and runs COMMAND for each with the payload on\n"
+            "standard input. Several queues require cluster feature level 7.\n"
             "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
             "Otherwise the task fails, and the queue's retry settings apply.\n\n"
-            "COMMAND receives COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE. COORD_TASK_FILE names a file\n"
-            "with the claimed task as JSON, including its headers and the results of its dependencies.\n\n"
+            "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
+            "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
+            "results of its dependencies.\n\n"
             "COMMAND is stopped if the task is cancelled or the claim is about to expire. SIGTERM stops the\n"
             "worker, and an unfinished task returns to the queue.",
     .options = {
         {"worker", "NAME", "Name that identifies this worker to other clients (default: HOST:PID)", false},
+        {"order", "ORDER",
+         "With fair, the queues take turns; with strict, earlier ones go first (default: fair)", true},
         {"ttl", "DURATION", "Lease TTL: how long a task stays claimed if this worker dies (default: 15s)",
          true},
         {"wait", "DURATION", "Exit if no task arrives for this long (default: wait indefinitely)", true},
@@ -45,6 +50,7 @@ static const struct usage usage = {
 struct work {
     struct cli_args *args;
     struct waiting waiting;
+    const char *queue; /* the queue of the task, which points into the response */
     json_t *task;
     struct slice task_text; /* the task's raw JSON, which points into the response */
     char token[24];
@@ -71,7 +77,7 @@ static uint64_t task_timeout_ms(const struct work *work)
 
 static void add_action_path(struct buffer *target, const struct work *work, const char *action)
 {
-    target_add(target, "/v1/queues/%s/tasks/%s/", work->args->operands[0], task_id(work));
+    target_add(target, "/v1/queues/%s/tasks/%s/", work->queue, task_id(work));
     target_add(target, "%s?token=%s", action, work->token);
 }
 
@@ -137,32 +143,51 @@ static enum report_status report_task(struct run *run, struct client *client, co
     return report;
 }
 
-static bool fail(struct run *run, struct client *client, const char *error)
+static enum report_status report_error(struct run *run, struct client *client, const char *error)
 {
     char reason[1024];
-    cli_message(run->args, "task %s failed: %s", task_id(run->context), error);
     json_t *fields = json_pack("{s:s}", "error", error);
     char *body = json_dumps(fields, JSON_COMPACT);
     enum report_status report = report_task(run, client, "fail", slice_text(body), reason);
     free(body);
     json_decref(fields);
+    return report;
+}
+
+/* Fails the task with `error`. The log gets `brief`, and so does a cluster that rejects the longer form. */
+static bool fail(struct run *run, struct client *client, const char *error, const char *brief)
+{
+    cli_message(run->args, "task %s failed: %s", task_id(run->context), brief);
+    enum report_status report = report_error(run, client, error);
+    if (report == REPORT_REJECTED && strcmp(error, brief) != 0) {
+        cli_message(run->args, "task %s: retrying with a shorter error", task_id(run->context));
+        report = report_error(run, client, brief);
+    }
     return report == REPORT_OK;
 }
 
-/* Fails the task with an error that consists of `cause` and the end of the command's output. */
-static bool fail_with_output(struct run *run, struct client *client, const char *cause)
+/* Builds a string of `cause` and the last `max` bytes of the command's output. */
+static const char *describe_failure(struct buffer *error, const struct run *run, const char *cause,
+                                    size_t max)
 {
-    struct buffer error = {0};
     struct slice tail = buffer_slice(run->output_tail);
+    if (tail.size > max) tail = slice_skip(tail, tail.size - max);
     bool truncated = run->output->size > tail.size;
     while (truncated && tail.size && (*tail.data & 0xc0) == 0x80) tail = slice_skip(tail, 1);
     while (tail.size && isspace(tail.data[tail.size - 1])) tail.size--;
-    buffer_printf(&error, "%s%s%s", cause, tail.size ? "; output: " : "",
-                  tail.size && truncated ? "..." : "");
-    text_add_printable(&error, tail);
-    buffer_add_byte(&error, 0);
-    bool reported = fail(run, client, (const char *)error.data);
+    buffer_printf(error, "%s%s%s", cause, tail.size ? "; output: " : "", tail.size && truncated ? "..." : "");
+    text_add_printable(error, tail);
+    buffer_add_byte(error, 0);
+    return (const char *)error->data;
+}
+
+static bool fail_with_output(struct run *run, struct client *client, const char *cause)
+{
+    struct buffer error = {0}, brief = {0};
+    bool reported = fail(run, client, describe_failure(&error, run, cause, RUN_TAIL_MAX),
+                         describe_failure(&brief, run, cause, SHORT_TAIL_MAX));
     buffer_free(&error);
+    buffer_free(&brief);
     return reported;
 }
 
@@ -207,7 +232,7 @@ static bool complete(struct run *run, struct client *client)
     enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
     buffer_free(&body);
     free(result);
-    return report == REPORT_REJECTED ? fail(run, client, reason) : report == REPORT_OK;
+    return report == REPORT_REJECTED ? fail(run, client, reason, reason) : report == REPORT_OK;
 }
 
 static bool finish(struct run *run, struct client *client, const struct run_result *result)
@@ -292,6 +317,7 @@ static struct run_result run_task(struct work *work)
                       .renew = extend,
                       .finish = finish};
     set_timeout(&run, work);
+    setenv("COORD_QUEUE", work->queue, 1);
     setenv("COORD_TASK", task_id(work), 1);
     run_export_token(work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
@@ -332,6 +358,7 @@ static bool count_from_request(struct work *work)
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
     struct work *work = waiting->context;
+    work->queue = response_string(grant, "queue");
     work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
     snprintf(work->token, sizeof work->token, "%llu",
              (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
@@ -373,15 +400,41 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
     return !result.error && !result.signal;
 }
 
+static bool check_order(const struct cli_args *args)
+{
+    const char *order = cli_option(args, "order");
+    bool valid = !order || strcmp(order, "fair") == 0 || strcmp(order, "strict") == 0;
+    if (!valid) cli_message(args, "--order must be fair or strict");
+    return valid;
+}
+
+/* A single queue uses its own route, which every version has. Several names may not fit into a URL. */
+static void build_claim(const struct work *work, struct buffer *target, struct buffer *body)
+{
+    const char *const *queues = work->args->operands, *order = cli_option(work->args, "order");
+    if (!queues[1]) {
+        target_add(target, "/v1/queues/%s/claim?worker=%s", queues[0], work->waiting.owner);
+        return;
+    }
+    target_add(target, "/v1/claims?worker=%s&order=%s", work->waiting.owner, order ? order : "fair");
+    struct json json = {.out = body};
+    json_open(&json, '{');
+    json_open_field(&json, "queues", '[');
+    for (; *queues; queues++) json_text(&json, slice_text(*queues));
+    json_close(&json, ']');
+    json_close(&json, '}');
+}
+
 int work_command(int argc, char **argv)
 {
     struct cli_args args;
-    struct buffer target = {0};
+    struct buffer target = {0}, body = {0};
     int code = EXIT_FAILED;
     uint64_t wait_ms, grace_ms;
     unsigned long left;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
-        !cli_duration(&args, "grace", 0, &grace_ms) || !cli_count(&args, "tasks", &left))
+        !cli_duration(&args, "grace", 0, &grace_ms) || !cli_count(&args, "tasks", &left) ||
+        !check_order(&args))
         return code;
     const char *worker = cli_option(&args, "worker");
     struct work work = {.args = &args,
@@ -395,11 +448,13 @@ int work_command(int argc, char **argv)
                                     .context = &work}};
     struct client *client = cli_client(&args);
     if (!client) return EXIT_FAILED;
-    target_add(&target, "/v1/queues/%s/claim?worker=%s", args.operands[0], work.waiting.owner);
+    build_claim(&work, &target, &body);
+    work.waiting.body = buffer_slice(&body);
     client_close(client);
     while (next_task(&work, target_text(&target), wait_ms, &code) && (!left || --left)) continue;
     if (*work.waiting.lease.id && waiting_open(&work.waiting)) waiting_end(&work.waiting);
     buffer_free(&target);
+    buffer_free(&body);
     if (work.signal) signals_exit(work.signal);
     return code;
 }

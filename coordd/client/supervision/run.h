@@ -22,7 +22,7 @@
 
 #include "coordd/client/supervision/lease.h"
 
-enum { RUN_TAIL_MAX = 900 };
+enum { RUN_TAIL_MAX = 16000 };
 
 struct run_result {
     int status;          /* wait status, as from waitpid */

@@ -147,6 +147,7 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
     buffer_printf(&full_target, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
     struct request request = {.method = "POST",
                               .target = target_text(&full_target),
+                              .body = waiting->body,
                               .idempotent = waiting->idempotent,
                               .wait_ms = wait_ms,
                               .until_ms = boot_ms() + CLIENT_RETRY_MS};

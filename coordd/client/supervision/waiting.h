@@ -13,6 +13,7 @@ struct waiting {
     const char *holder[2];    /* where a rejection names the holder, such as {"holder", "owner"} */
     const char *settled_code; /* error code that ends the wait successfully, or NULL */
     const char *retry_code;   /* an error code after which the wait starts again, or NULL */
+    struct slice body;        /* JSON arguments in addition to those of the target, if any */
     bool idempotent;          /* as in struct request */
     bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
     struct client_lease lease;                           /* the lease to which the grant is attached */
