@@ -9,7 +9,7 @@ import { POOL_SIZE, type Reply, type SendOptions } from "./nodes.js";
 import { Request, type Fields } from "./request.js";
 import { either } from "./signals.js";
 import { Tenure, type Granted } from "./tenure.js";
-import { now } from "./time.js";
+import { now, waitOf } from "./time.js";
 
 export const WAIT_MAX = 600_000; // The longest wait that a node accepts in one request.
 const CLEANUP_LIMIT = 15_000; // A node that has died keeps its waiting requests for 10 s.
@@ -114,13 +114,14 @@ export class LockRequests {
 /** Returns a grant that the keeper is not renewing yet. */
 export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions, wait = goal.wait): Promise<Tenure> {
   const { patience, background } = options;
+  waitOf(goal.args.max_stall, "maxStall"); // An invalid value must fail before anything is granted.
   const [signal, detach] = either(keeper.closing, options.signal);
   try {
     let start = now();
     for (const end = start + wait; ; start = now()) {
       const left = Math.max(Math.round(end - start), 0);
       // In Node 20, a spread that is followed by more properties is much slower than Object.assign.
-      const args = Object.assign({}, goal.args, { wait: Math.min(left, WAIT_MAX) || undefined });
+      const args = Object.assign({}, goal.args, { wait: Math.min(left, WAIT_MAX) || undefined, max_stall: undefined });
       const request = new Request(OPERATIONS[goal.kind], args);
       try {
         const tenure = await attempt(keeper, goal, request, { patience, background, signal });

@@ -50,7 +50,12 @@ export type WriteOptions = ReadOptions & Options<{
   idempotencyKey: string;
 }>;
 
-type HoldOptions = Options<{
+type StallOptions = Options<{
+  /** How long the grant is renewed while the event loop is blocked (default: 3 TTLs for terms and members, else Infinity). */
+  maxStall: t.Duration;
+}>;
+
+type HoldOptions = StallOptions & Options<{
   /** How long the grant outlives a process that dies (default: 15 s). */
   ttl: t.Duration;
   /** How long to wait before failing with `Held` (default: forever). */
@@ -108,14 +113,14 @@ export type ResultOptions = Options<{
   wait: t.Duration;
   signal: AbortSignal;
 }>;
-export type SessionOptions = Pick<LockOptions, "ttl" | "owner" | "meta" | "signal">;
-export type SessionLockOptions = Omit<LockOptions, "ttl" | "any" | "onConflict">;
+export type SessionOptions = Pick<LockOptions, "ttl" | "owner" | "meta" | "signal" | "maxStall">;
+export type SessionLockOptions = Omit<LockOptions, "ttl" | "any" | "onConflict" | "maxStall">;
 export type SessionPutOptions = Omit<PutOptions, "ttl" | "lease">;
 export type PutOptions = WriteOptions & OptionsOf<t.KvPutArgs, "key" | "value" | "prev">;
 export type DeleteOptions = WriteOptions & Options<{ ifMatch: number }>;
 export type EntriesOptions = ReadOptions & Options<{ reverse: boolean }>;
 
-export type ServeOptions = Options<{
+export type ServeOptions = StallOptions & Options<{
   /** The maximum number of handlers that run concurrently (default: 1). */
   concurrency: number;
   /** Stops the worker. */
@@ -135,7 +140,7 @@ export type WorkOptions = ServeOptions & Options<{
   bigints: boolean;
 }>;
 
-export type MemberOptions = OptionsOf<t.GroupJoinArgs, "group" | "id" | "token"> & Options<{
+export type MemberOptions = StallOptions & OptionsOf<t.GroupJoinArgs, "group" | "id" | "token"> & Options<{
   /** Called for each heartbeat. The result is rounded to an integer. */
   load: () => number;
   /** Called for each heartbeat. */

@@ -29,6 +29,8 @@ export interface Route {
   tokenFile: string | undefined;
   tlsFiles: TlsFiles;
   tlsContents: TlsContents | undefined;
+  /** The application has set `onWarning`. */
+  hasLogger: boolean;
 }
 
 export const PRINTABLE = /^[\x20-\x7e]*$/;
@@ -86,7 +88,7 @@ export class Config {
   readonly timeout: number;
   readonly standby: boolean;
   readonly middleware: readonly Middleware[];
-  readonly #onWarning: NonNullable<ClientOptions["onWarning"]>;
+  readonly #onWarning: ClientOptions["onWarning"];
   #tokenFile: string | undefined;
   #tlsFiles: TlsFiles;
   #token: string;
@@ -106,7 +108,7 @@ export class Config {
     if (!this.middleware.every((each) => each?.enqueue || each?.handle)) {
       throw new TypeError("each middleware must be an object with an enqueue method, a handle method or both");
     }
-    this.#onWarning = options.onWarning ?? ((message, cause) => console.warn("coordd: %s", message, ...(cause ? [cause] : [])));
+    this.#onWarning = options.onWarning;
     this.#tokenFile = options.tokenFile ?? (options.token === undefined ? variable("COORDD_TOKEN_FILE") : undefined);
     const token = options.token ?? variable("COORDD_ACCESS_TOKEN") ?? variable("COORDD_TOKEN") ?? "";
     this.#token = this.#tokenFile ? readToken(this.#tokenFile) : cleanToken(token, "the access token");
@@ -130,12 +132,14 @@ export class Config {
 
   route(endpoints: Route["endpoints"]): Route {
     const tlsContents = this.#tls?.contents;
-    return { endpoints, token: this.#token, tokenFile: this.#tokenFile, tlsFiles: this.#tlsFiles, tlsContents };
+    const hasLogger = Boolean(this.#onWarning);
+    return { endpoints, token: this.#token, tokenFile: this.#tokenFile, tlsFiles: this.#tlsFiles, tlsContents, hasLogger };
   }
 
   warn(message: string, cause?: unknown): void {
     try {
-      this.#onWarning(message, cause);
+      if (this.#onWarning) this.#onWarning(message, cause);
+      else console.warn("coordd: %s", message, ...(cause ? [cause] : []));
     } catch {
       // A broken logger must not interrupt a renewal or a release.
     }

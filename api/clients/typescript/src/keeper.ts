@@ -165,6 +165,8 @@ export class Keeper {
     const options = { patience: 0, limit, signal: this.closing };
     const single = group.length === 1 ? group[0] : undefined;
     const token = single?.data.token;
+    const nextAttempt = now() + 1.5 * limit;
+    for (const tenure of group) tenure.cover?.expect(nextAttempt);
     try {
       await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
     } catch (error) {

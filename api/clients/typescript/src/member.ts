@@ -1,5 +1,6 @@
 // A place in a group: it reports load and health, and joins again after its membership has expired.
 
+import { AsyncResource } from "node:async_hooks";
 import { acquire, type Goal } from "./acquire.js";
 import type { Member, MemberOptions, Membership } from "./api.js";
 import { messageOf } from "./config.js";
@@ -10,7 +11,7 @@ import { KEY_RETENTION } from "./nodes.js";
 import { snakeCase, type Fields } from "./request.js";
 import { either, LazyAbort, onAbort } from "./signals.js";
 import { Tenure, type Renewal } from "./tenure.js";
-import { sleep } from "./time.js";
+import { now, sleep } from "./time.js";
 
 const LOAD_MAX = 1_000_000_000;
 const HEALTH = ["pass", "warn", "fail"];
@@ -20,7 +21,8 @@ const REPLACED_CODES = ["member_fenced", "member_alive"];
 export async function join(keeper: Keeper, group: string, id: string, options: MemberOptions): Promise<MemberHandle> {
   const { load, health, rejoin = true, signal, ...others } = options;
   const goal: Goal = { kind: "member", name: `${group}/${id}`, args: { ...snakeCase(others), group, id }, wait: 0 };
-  const heartbeat = (): Fields => {
+  // All grants share one timer, whose AsyncLocalStorage context may be that of another caller.
+  const heartbeat = AsyncResource.bind((): Fields => {
     try {
       const fields = { load: load?.(), health: health?.() };
       const amount = fields.load ?? 0;
@@ -33,7 +35,7 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
       keeper.warn(`the load or health function of member ${goal.name} failed`, error);
       return {};
     }
-  };
+  });
   return new MemberHandle(keeper, await begin(keeper, goal, health ? heartbeat() : {}, { signal }), goal, heartbeat, rejoin);
 }
 
@@ -61,6 +63,8 @@ export class MemberHandle implements Member, Scoped {
   #current: GrantHandle<Membership["data"]>;
   /** Set when the place is lost permanently. */
   #lost: Lost | undefined;
+  #health: unknown;
+  #mayHaveStalled = false;
 
   constructor(keeper: Keeper, tenure: Tenure, goal: Goal, heartbeat: () => Fields, rejoin: boolean) {
     this.#keeper = keeper;
@@ -110,7 +114,8 @@ export class MemberHandle implements Member, Scoped {
   }
 
   #adopt(tenure: Tenure): GrantHandle<Membership["data"]> {
-    tenure.heartbeat = this.#heartbeat;
+    this.#health ??= tenure.args.initial_health;
+    tenure.heartbeat = () => this.#report(tenure);
     tenure.onLost = () => {
       if (this.#leaving.signal.aborted) return;
       if (this.#rejoin && tenure.code !== "member_fenced" && !this.#keeper.closing.aborted) void this.#joinAgain(tenure);
@@ -118,6 +123,14 @@ export class MemberHandle implements Member, Scoped {
     };
     onAbort(tenure.yield.signal, () => this.#drained.abort(tenure.yield.signal.reason));
     return new GrantHandle(this.#keeper, tenure);
+  }
+
+  /** The standby reports the health `fail`, which stays in effect until heartbeats report a different one. */
+  #report(tenure: Tenure): Fields {
+    const fields = this.#heartbeat();
+    this.#health = fields.health ?? this.#health;
+    this.#mayHaveStalled ||= this.#keeper.nodes.config.standby && now() >= (tenure.cover?.overdueAt ?? 0);
+    return this.#mayHaveStalled ? { ...fields, health: this.#health ?? "pass" } : fields;
   }
 
   #lose(error: Lost): void {

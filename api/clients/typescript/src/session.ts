@@ -37,8 +37,8 @@ export class SessionHandle extends ReleasableHandle<unknown> implements api.Sess
   }
 
   async lock(name: string, { signal: caller, wait, ...options }: api.SessionLockOptions = {}): Promise<LockHandle> {
-    if (typeof name !== "string" || ["ttl", "lease", "reentrant", "onConflict"].some((option) => option in options)) {
-      throw new TypeError("a lock of a session has one name, and does not accept ttl, lease, reentrant or onConflict");
+    if (typeof name !== "string" || ["ttl", "lease", "reentrant", "onConflict", "maxStall"].some((option) => option in options)) {
+      throw new TypeError("a lock of a session has one name, and does not accept ttl, lease, reentrant, onConflict or maxStall");
     }
     this.check();
     const end = now() + waitOf(wait);
@@ -46,7 +46,7 @@ export class SessionHandle extends ReleasableHandle<unknown> implements api.Sess
     try {
       const leave = await this.#names.enter(name, end, signal);
       if (!leave) throw new Held({ status: 423, code: "lock_held", detail: "this session already holds or awaits the lock" });
-      const args = { ...snakeCase(options), name, lease: this.lease };
+      const args = { ...snakeCase(options), name, lease: this.lease, max_stall: this.tenure.args.max_stall };
       return await this.#acquire({ kind: "lock", name, args, wait: end - now() }, signal, leave);
     } finally {
       detach();

@@ -1,6 +1,7 @@
 // Lists the grants of one client for the standby thread, and applies what that thread reports.
 // That thread renews the grants whose renewals are overdue because the event loop is blocked; see standby_main.ts.
 
+import type { Config } from "./config.js";
 import type { Connections } from "./connection.js";
 import type { Nodes } from "./nodes.js";
 import type { Cover, Tenure } from "./tenure.js";
@@ -19,7 +20,9 @@ class ListedGrant implements Cover {
   #slot: Slot | undefined;
   #renewed: Renewed | undefined;
 
-  constructor(private readonly thread: StandbyThread, private readonly tenure: Tenure, client: number) {
+  constructor(
+    private readonly thread: StandbyThread, private readonly tenure: Tenure, client: number, private readonly config: Config,
+  ) {
     if (thread.failure) return;
     do lastId = (lastId % ID_MAX) + 1;
     while (thread.recipients.has(lastId));
@@ -36,9 +39,14 @@ class ListedGrant implements Cover {
   update(newId?: number): void {
     if (!this.#slot) return;
     this.overdueAt = this.tenure.renewAt + this.tenure.ttl * OVERDUE_AFTER;
+    this.expect(this.tenure.renewAt);
     this.#slot.setState(this.overdueAt, this.tenure);
     if (newId) this.#slot.id = newId;
     this.thread.scanBy(this.overdueAt);
+  }
+
+  expect(time: number): void {
+    if (this.#slot) this.#slot.expectedAt = time;
   }
 
   collect(): void {
@@ -56,6 +64,8 @@ class ListedGrant implements Cover {
       tenure.renewedByStandby(report.sent, report.response);
     } else if ("failed" in report) {
       tenure.lastError = report.failed;
+    } else if ("warning" in report) {
+      this.config.warn(report.warning);
     } else if (!tenure.changes) {
       tenure.lose(report.lost, report.code);
     }
@@ -83,7 +93,7 @@ export class Standby {
     if (tenure.reason !== undefined) return;
     const thread = (this.#thread ??= standbyThread());
     if (this.nodes.all !== this.#all || this.nodes.current !== this.#current) this.#sendRoute(thread);
-    tenure.cover ??= new ListedGrant(thread, tenure, this.#client);
+    tenure.cover ??= new ListedGrant(thread, tenure, this.#client, this.nodes.config);
   }
 
   /** Lets the thread close the client's connections, until the client has a grant again. */

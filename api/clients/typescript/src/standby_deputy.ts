@@ -3,8 +3,9 @@
 import { Tenure, type Renewal } from "./tenure.js";
 import type { Report } from "./standby_protocol.js";
 import type { Slot } from "./standby_slot.js";
+import { now } from "./time.js";
 
-/** Reports the outcome of each renewal. It ends when the application's thread has renewed or withdrawn the grant. */
+/** Reports the outcome of each renewal. It ends after `maxStall`, or when the application has renewed or withdrawn the grant. */
 export class Deputy extends Tenure {
   readonly #overdueAt: number;
   #reported: { news: string; lifetime: number; repeated: BigInt64Array } | undefined;
@@ -14,7 +15,7 @@ export class Deputy extends Tenure {
     Object.assign(this, slot.state, { ownsLease: copy.ownsLease });
     this.#overdueAt = this.renewAt;
     // A heartbeat without a load resets it to 0, which would direct requests to the blocked member.
-    if (this.kind === "member") this.heartbeat = () => ({ load: this.load });
+    if (this.kind === "member") this.heartbeat = () => ({ load: this.load, health: this.stalledFor > 0 ? "fail" : undefined });
     this.onLost = () => {
       if (this.code) report({ id, lost: this.reason ?? "", code: this.code });
     };
@@ -24,8 +25,12 @@ export class Deputy extends Tenure {
     return this.slot.id !== this.id || this.slot.renewAt !== this.#overdueAt;
   }
 
+  get stalledFor(): number {
+    return now() - this.slot.expectedAt;
+  }
+
   override valid(): boolean {
-    return !this.superseded && super.valid();
+    return !this.superseded && this.stalledFor <= this.maxStall && super.valid();
   }
 
   /** A renewal without news sends no message, because unread messages would accumulate while the application hangs. */

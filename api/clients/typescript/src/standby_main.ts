@@ -1,5 +1,6 @@
 // The program of the standby thread. It finds the grants whose renewals are overdue, and gives them to its own keepers.
 
+import { writeSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { Config, type Route } from "./config.js";
 import { Keeper } from "./keeper.js";
@@ -10,16 +11,34 @@ import { parseGrant, type Command, type Report, type Startup } from "./standby_p
 import { slotsOf, type Slot } from "./standby_slot.js";
 
 const SCAN_DELAY = 5; // Timers can fire slightly early. The delay also lets grants share a scan.
+const WARN_AFTER = 1.5; // TTLs since the first missed renewal.
 
 const { port, clock } = workerData as Startup;
 const slots: Slot[] = [];
 const keepers = new Map<number, Keeper>();
+/** The grant for which each client gets its one warning about the current stall. */
+const witnesses = new Map<number, Deputy>();
+const withLogger = new Set<number>();
 const deputies = new Map<Slot, Deputy>();
 const reports: Report[] = [];
 let nextScan: NodeJS.Timeout | undefined;
 
 function report(outcome: Report): void {
   if (reports.push(outcome) === 1) queueMicrotask(() => port.postMessage(reports.splice(0)));
+}
+
+/** A blocked event loop cannot log. `onWarning` has to wait for it, but the standard error stream does not. */
+function warnOfStall(client: number, deputy: Deputy): void {
+  if (deputy.superseded || deputy.stalledFor < WARN_AFTER * deputy.ttl || witnesses.get(client)?.superseded === false) return;
+  witnesses.set(client, deputy);
+  const warning = `the event loop has stalled for ${Math.round(deputy.stalledFor)} ms while the program holds ${deputy.label}; `
+    + "the option maxStall limits how long a grant is renewed meanwhile";
+  if (withLogger.has(client)) return report({ id: deputy.id, warning });
+  try {
+    writeSync(2, `coordd: ${warning}\n`);
+  } catch {
+    // A closed or full stream must not end the renewals.
+  }
 }
 
 function takeOver(slot: Slot, id: number): void {
@@ -29,6 +48,7 @@ function takeOver(slot: Slot, id: number): void {
   if (!keeper || deputy.superseded) return;
   deputies.set(slot, deputy);
   keeper.keep(deputy);
+  setTimeout(warnOfStall, WARN_AFTER * deputy.ttl + Math.max(-deputy.stalledFor, 0) + SCAN_DELAY, client, deputy);
 }
 
 function scanAt(time: number): NodeJS.Timeout {
@@ -51,7 +71,10 @@ function scan(): void {
 
 function setRoute(client: number, route: Route | undefined): void {
   const keeper = keepers.get(client);
+  if (route?.hasLogger) withLogger.add(client);
   if (!route) {
+    withLogger.delete(client);
+    witnesses.delete(client);
     keepers.delete(client);
     void keeper?.close();
   } else if (keeper) {

@@ -4,8 +4,8 @@ import type { Tenure } from "./tenure.js";
 
 const PAGE_BYTES = 64 * 1024;
 const SMALLEST_SLOT = 256;
-// A slot has two 32-bit integers (its ID and the length of its text), the five numbers of `State`, and the text.
-const HEADER_BYTES = 48;
+// A slot has two 32-bit integers (its ID and the length of its text), the five numbers of `State`, `expectedAt`, and the text.
+const HEADER_BYTES = 56;
 
 /** The fields that can change with each renewal. */
 export type State = Pick<Tenure, "renewAt" | "stopAt" | "limit" | "ttl" | "load">;
@@ -46,6 +46,15 @@ export class Slot {
   /** When the standby takes over. It is written last, so a change shows that the other numbers have changed, too. */
   get renewAt(): number {
     return this.#read(1);
+  }
+
+  /** After this time, the application's thread is stalled, and not just waiting for a node. */
+  get expectedAt(): number {
+    return this.#read(6);
+  }
+
+  set expectedAt(time: number) {
+    this.views.numbers[this.offset / 8 + 6] = time;
   }
 
   get state(): State {

@@ -3,10 +3,11 @@
 import { Lost } from "./errors.js";
 import { Request, type Fields } from "./request.js";
 import { LazyAbort } from "./signals.js";
-import { now } from "./time.js";
+import { now, waitOf } from "./time.js";
 
 const RENEW_AT = 1 / 3; // These are fractions of the TTL.
 const STOP_AT = 3 / 4;
+const STALL_TTLS = 3; // A term or a membership then expires after one more TTL.
 const OPERATIONS = {
   lock: { renew: "lock.renew", release: "lock.release" },
   locks: { renew: "lock.renew", release: "lock.release_many" },
@@ -47,6 +48,8 @@ export interface Cover {
   readonly problem: string;
   /** Passes on the times of a new renewal. */
   update(): void;
+  /** The program counts as stalled if it has not attended to the grant again by this time. */
+  expect(time: number): void;
   /** Applies what the standby has reported. */
   collect(): void;
   end(): void;
@@ -103,6 +106,12 @@ export class Tenure {
 
   get inSession(): boolean {
     return this.args.lease !== undefined;
+  }
+
+  /** How long the standby renews the grant while the event loop is blocked. */
+  get maxStall(): number {
+    const bounded = this.kind === "election" || this.kind === "member";
+    return waitOf(this.args.max_stall ?? (bounded ? STALL_TTLS * this.ttl : Infinity));
   }
 
   get label(): string {
@@ -182,7 +191,8 @@ export class Tenure {
     } else if (time >= this.stopAt) {
       const stall = Math.max(this.stall, time - Math.min(this.tickAt, this.stopAt));
       const blocked = `the event loop was blocked or the process was paused for at least ${seconds(stall)}`;
-      const standby = this.cover?.problem ?? "the option standby is off";
+      const exceeded = stall > this.maxStall ? `maxStall is ${seconds(this.maxStall)}` : "";
+      const standby = this.cover ? this.cover.problem || exceeded : "the option standby is off";
       const causes = stall > this.ttl / 10 ? [blocked, standby, this.lastError] : [this.lastError];
       const cause = causes.filter(Boolean).join("; ") || "no node responded";
       this.lose(`not renewed for ${seconds(time - this.renewedAt)} of a ${seconds(this.ttl)} TTL: ${cause}`);

@@ -15,20 +15,24 @@ const boot = performance.now() - uptime() * 1000;
 let wallClockOffset = Date.now() - performance.now();
 /** The only element is the total time for which the machine was suspended. */
 let suspended: Float64Array = new Float64Array(1);
+/** What this thread adds to its own clock. */
+let threadOffset = 0;
 
 /** What another thread needs to read the same clock. */
 export interface SharedClock {
   origin: number;
+  sharedAt: number;
   suspended: Float64Array;
 }
 
 export function shareClock(): SharedClock {
   suspended = new Float64Array(new SharedArrayBuffer(suspended.byteLength)).fill(suspended[0] ?? 0);
-  return { origin: performance.timeOrigin, suspended };
+  return { origin: performance.timeOrigin, sharedAt: performance.now(), suspended };
 }
 
+/** In Bun and Deno, a thread's clock starts with the thread. It then lags slightly, which only makes its renewals look older. */
 export function adoptClock(clock: SharedClock): void {
-  if (clock.origin !== performance.timeOrigin) throw new Error("the threads of this runtime do not share a clock");
+  if (clock.origin !== performance.timeOrigin) threadOffset = clock.sharedAt;
   suspended = clock.suspended;
 }
 
@@ -43,7 +47,7 @@ export function now(): number {
     wallClockOffset = offset;
     suspended[0] = Math.max(suspended[0] ?? 0, boot + uptime() * 1000 - performance.now());
   }
-  return time + (suspended[0] ?? 0);
+  return time + threadOffset + (suspended[0] ?? 0);
 }
 
 export function milliseconds(duration: unknown, name: string): number {
@@ -59,8 +63,8 @@ export function milliseconds(duration: unknown, name: string): number {
 }
 
 /** A wait that is left out lasts forever. */
-export function waitOf(wait: unknown): number {
-  return wait === undefined || wait === Infinity ? Infinity : milliseconds(wait, "wait");
+export function waitOf(wait: unknown, name = "wait"): number {
+  return wait === undefined || wait === Infinity ? Infinity : milliseconds(wait, name);
 }
 
 /** Resolves after the delay, or early if the signal is aborted. A `background` pause does not keep the process alive. */
