@@ -1,4 +1,4 @@
-// Acquires a lock, a list of locks, a leadership term, a membership or a session, and undoes an attempt that was interrupted.
+// Acquires every kind of grant except a task, and undoes an attempt that was interrupted.
 
 import { DIRECT_CALLS } from "./batch.js";
 import { messageOf } from "./config.js";
@@ -17,6 +17,7 @@ const LOCK_WAITS = 512; // How many requests for locks may wait at a node.
 const POLL_SPACING = 5; // The other callers poll, and each caller adds this much to their interval.
 const OPERATIONS = {
   lock: "lock.acquire", locks: "lock.acquire_many", election: "election.campaign", member: "group.join", session: "lease.create",
+  once: "once.begin",
 };
 
 export interface Goal {

@@ -97,6 +97,15 @@ export type CampaignOptions = HoldOptions & Options<{
   preempt: boolean;
 }>;
 
+export type OnceOptions = Pick<LockOptions, "ttl" | "wait" | "owner" | "signal" | "maxStall"> & Options<{
+  /** Allows one run in each period. Periods are aligned to the Unix epoch, so "1d" starts at midnight UTC. */
+  period: t.Duration;
+  /** Allows another run this long after the last one. Without `period` or `window`, completed work never runs again. */
+  window: t.Duration;
+  /** A run that fails, or whose process dies, is not repeated. */
+  atMostOnce: boolean;
+}>;
+
 export type LeadOptions = Omit<CampaignOptions, "wait">;
 type HeaderOptions = Options<{ headers: Readonly<Record<string, string>> }>;
 /** Here, `timeout` is the argument of queue.enqueue that limits each attempt of the task. */
@@ -247,6 +256,9 @@ export interface Middleware {
   /** `next` runs the handler and returns its result. What this method returns or throws ends the attempt. */
   handle?(task: Task, next: () => Promise<unknown>): unknown;
 }
+
+/** The grant of a function that `once` runs. */
+export type Run = Grant<t.Once>;
 
 export type Membership = Grant<t.GroupMemberJoined & Partial<t.GroupHeartbeatResult>>;
 

@@ -10,6 +10,7 @@ import { Keeper } from "./keeper.js";
 import { join } from "./member.js";
 import { dispatcher, queuesOf, type NamedTask } from "./named.js";
 import { Nodes } from "./nodes.js";
+import { once } from "./once.js";
 import { Producer, type Target } from "./producer.js";
 import { fromBytesField, Request, snakeCase } from "./request.js";
 import { SessionHandle } from "./session.js";
@@ -136,6 +137,12 @@ export class Coordd implements AsyncDisposable {
     } finally {
       detach();
     }
+  }
+
+  /** Runs `work` unless a client has already completed it in this period. Returns whether it ran here. */
+  async once(name: string, options: api.OnceOptions, work: Work<api.Run, unknown>): Promise<boolean> {
+    requireCallback(options, work);
+    return once(this.#keeper, this.#goal("once", name, { name }, options, "owner"), options.signal, work);
   }
 
   /** Adds a task and returns its ID. */

@@ -15,6 +15,7 @@ const OPERATIONS = {
   task: { renew: "queue.extend", release: "queue.release" },
   member: { renew: "group.heartbeat", release: "group.leave" },
   session: { renew: "lease.renew", release: "lease.revoke" },
+  once: { renew: "lease.renew", release: "once.fail" },
 };
 
 export type Kind = keyof typeof OPERATIONS;
@@ -59,7 +60,7 @@ function seconds(duration: number): string {
   return `${Number((duration / 1000).toFixed(2))} s`;
 }
 
-/** One lock, list of locks, leadership term, task claim, membership or session. */
+/** One lock, list of locks, leadership term, task claim, membership, session or run of `once`. */
 export class Tenure {
   readonly names: string[];
   readonly stop = new LazyAbort();
@@ -94,6 +95,8 @@ export class Tenure {
   onRelease: ((released: boolean) => void) | undefined;
   /** A node may still execute an upgrade, which would acquire the lock again after its release. */
   mayReturn = false;
+  /** Work that must not be repeated has started, so a release must not reopen it. */
+  unrepeatable = false;
   cover: Cover | undefined;
   #error: Lost | undefined;
 
@@ -221,7 +224,7 @@ export class Tenure {
   /** The arguments that identify the grant in a request. */
   identity(name = this.name): Fields {
     const { token, id } = this.data;
-    if (this.kind === "session") return { id: this.data.lease };
+    if (this.kind === "session" || this.kind === "once") return { id: this.data.lease };
     if (this.kind === "task") return { queue: this.args.queue, id, token };
     return this.kind === "member" ? { group: this.args.group, id, token } : { name, token };
   }
@@ -234,7 +237,10 @@ export class Tenure {
   }
 
   release(): Request {
-    const args = this.kind === "locks" ? { lease: this.data.lease, token: this.data.token } : this.identity();
-    return new Request(OPERATIONS[this.kind].release, args, { repeatable: true, lane: "ending" });
+    const { kind, name, data: { lease, token } } = this;
+    const options = { repeatable: true, lane: "ending" } as const;
+    if (this.unrepeatable) return new Request("lease.revoke", { id: lease }, options);
+    const args = kind === "locks" ? { lease, token } : kind === "once" ? { name, token } : this.identity();
+    return new Request(OPERATIONS[kind].release, args, options);
   }
 }
