@@ -27,6 +27,12 @@ interface Call<Outcome> {
   forgetSignal: (() => void) | undefined;
 }
 
+/** Splits the items of a request that was too large. */
+export function halves<T>(items: T[]): [T[], T[]] {
+  const middle = Math.floor(items.length / 2);
+  return [items.slice(0, middle), items.slice(middle)];
+}
+
 /** The calls of a lane are of one kind and have similar time limits, so that none waits behind a much more patient one. */
 export class BatchLane<Outcome> {
   /** The number of calls that are being sent singly. */

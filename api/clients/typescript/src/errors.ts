@@ -104,6 +104,10 @@ export class Permanent extends Error {
   override readonly name = "Permanent";
 }
 
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof Refused && error.status === 413;
+}
+
 export function requireCallback(options: unknown, callback: unknown): void {
   if (typeof options !== "object" || typeof callback !== "function") {
     throw new TypeError("the last two arguments must be the options, which may be {}, and a function");

@@ -1,8 +1,9 @@
 // Keeps the grants of a client: one timer fires their stop signals and starts their renewals. It also releases them.
 
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
+import { halves } from "./batch.js";
 import { messageOf } from "./config.js";
-import { Lost, Refused, Unavailable } from "./errors.js";
+import { isTooLarge, Lost, Refused, Unavailable } from "./errors.js";
 import { RESPONSE_LIMIT, type Nodes, type SendOptions } from "./nodes.js";
 import { Request } from "./request.js";
 import type { Standby } from "./standby.js";
@@ -170,6 +171,7 @@ export class Keeper {
     try {
       await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
     } catch (error) {
+      if (!single && isTooLarge(error)) return void (await Promise.all(halves(group).map((half) => this.renew(half))));
       if (single && hasEnded(error) && !single.changes && single.data.token === token) single.lose(error.message, error.code);
       const retryAt = now() + (0.1 + Math.random() / 5) * limit;
       for (const tenure of group) tenure.failed(messageOf(error), retryAt);

@@ -79,6 +79,7 @@ export function interpret(
   const { status, retryAfter: pause } = outcome;
   const body = outcome.take().toString();
   if (!outcome.fromNode) {
+    if (status === 413) throw new Refused({ status, code: "body_too_large", detail: "the request exceeds a proxy's size limit" });
     const cause = `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`;
     return { cause, doubtful: true, pause };
   }
@@ -287,7 +288,7 @@ export class Nodes {
       } catch (error) {
         if (!(error instanceof Refused)) throw error;
         // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-        if ([401, 403, 507].includes(error.status) && request.mayHaveRun) {
+        if ([401, 403, 413, 507].includes(error.status) && request.mayHaveRun) {
           throw new Unknown(`${request.operation} may have been executed; its retry failed: ${error.message}`, request.key);
         }
         const next = earlier.pop();

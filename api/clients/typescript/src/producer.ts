@@ -2,7 +2,8 @@
 
 import { setImmediate } from "node:timers/promises";
 import type * as api from "./api.js";
-import { TaskFailed } from "./errors.js";
+import { halves } from "./batch.js";
+import { isTooLarge, TaskFailed } from "./errors.js";
 import { Gate } from "./gate.js";
 import { parseExactly, stringify } from "./json.js";
 import type { Keeper } from "./keeper.js";
@@ -64,8 +65,10 @@ class Batches {
   #size = 0;
   #dependencies = 0;
   #sending = false;
+  #sent = 0;
 
-  constructor(private readonly send: (tasks: Fields[]) => Promise<TaskEnqueued[]>) {}
+  /** `part` distinguishes the idempotency keys of the requests, and is the same when the caller repeats the call. */
+  constructor(private readonly send: (tasks: Fields[], part: string) => Promise<TaskEnqueued[]>) {}
 
   add(task: api.OutgoingTask): Promise<string> {
     const json = stringify(task.payload); // The copy protects the payload from changes while it waits.
@@ -100,14 +103,25 @@ class Batches {
     for (let batch: Pending[] | undefined; (batch = this.#batches.shift()); ) {
       try {
         if (this.failure) throw this.failure.error;
-        const created = await this.send(batch.map(({ fields }) => fields));
-        for (const [index, { id }] of created.entries()) batch[index]?.resolve(id);
+        await this.#deliver(batch, String(this.#sent++));
       } catch (error) {
         this.failure ??= { error };
         for (const task of batch) task.reject(error);
       }
     }
     this.#sending = false;
+  }
+
+  async #deliver(batch: Pending[], part: string): Promise<void> {
+    try {
+      const created = await this.send(batch.map(({ fields }) => fields), part);
+      for (const [index, { id }] of created.entries()) batch[index]?.resolve(id);
+    } catch (error) {
+      if (batch.length === 1 || !isTooLarge(error)) throw error;
+      const [first, second] = halves(batch);
+      await this.#deliver(first, `${part}-a`);
+      await this.#deliver(second, `${part}-b`);
+    }
   }
 }
 
@@ -127,9 +141,8 @@ export class Producer {
   async enqueueMany<T>(target: Target, values: Iterable<T>, options: api.EnqueueManyOptions<T>): Promise<string[]> {
     const { signal, fence, idempotencyKey: key, each, ...shared } = options;
     const queue = queueOf(target);
-    let sent = 0;
-    const batches = new Batches(async (tasks) => {
-      const write = { signal, fence, idempotencyKey: key && `${key}-${sent++}` };
+    const batches = new Batches(async (tasks, part) => {
+      const write = { signal, fence, idempotencyKey: key && `${key}-${part}` };
       return (await this.call<{ tasks: TaskEnqueued[] }>(ENQUEUE_BATCH, { queue, tasks }, write)).tasks;
     });
     const ids: Promise<string>[] = [];
