@@ -11,6 +11,7 @@ import { aroundEnqueue } from "./middleware.js";
 import type { NamedTask } from "./named.js";
 import { POOL_SIZE } from "./nodes.js";
 import { ENQUEUE_BATCH, Request, snakeCase, type Fields } from "./request.js";
+import { Sequences } from "./sequence.js";
 import { either } from "./signals.js";
 import { now, waitOf } from "./time.js";
 import type { Task, TaskEnqueued } from "./types.js";
@@ -127,6 +128,7 @@ class Batches {
 
 export class Producer {
   readonly #longPolls = new Gate(POOL_SIZE);
+  readonly #groups = new Sequences();
 
   constructor(private readonly keeper: Keeper, private readonly call: Call) {}
 
@@ -134,7 +136,10 @@ export class Producer {
     const task = outgoing(target, value, options);
     return aroundEnqueue(this.keeper.nodes.config.middleware, task, async () => {
       const args = Object.assign(fieldsOf(task), { queue: task.queue });
-      return (await this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey })).id;
+      const send = () => this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey });
+      if (!args.group) return (await send()).id;
+      args.payload &&= parseExactly(stringify(args.payload)); // The caller may change the payload while it waits.
+      return (await this.#groups.run(`${task.queue}\n${args.group}`, signal, send)).id;
     });
   }
 
