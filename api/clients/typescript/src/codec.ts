@@ -23,6 +23,7 @@ type Shape<Fields> = { [Name in keyof Fields as undefined extends Decoded<Fields
 
 const TIME = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d))?$/i;
 const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
+const ISO_DURATION = /^(-?)P(?!$)(?:(-?\d+)D)?(?:T(?!$)(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?\d+(?:\.\d+)?)S)?)?$/;
 const DEPTH_MAX = 100; // This is above the limit of the nodes.
 
 /** Returns a copy that consists of JSON values and bigints. Unless `convert` is set, it rejects what only a codec can restore. */
@@ -101,6 +102,13 @@ function numberOf(json: unknown): number | undefined {
   return String(Number(json)) === String(json) ? Number(json) : undefined;
 }
 
+function secondsOf(json: unknown): number | undefined {
+  const match = typeof json === "string" && ISO_DURATION.exec(json);
+  if (!match) return numberOf(json);
+  const total = [86_400, 3600, 60, 1].reduce((sum, unit, index) => sum + unit * Number(match[index + 2] ?? 0), 0);
+  return match[1] ? -total : total;
+}
+
 function bigintOf(json: unknown): bigint | undefined {
   const exact = typeof json === "bigint" || Number.isSafeInteger(json) || (typeof json === "string" && INTEGER.test(json));
   return exact ? BigInt(json as bigint | number | string) : undefined;
@@ -114,6 +122,8 @@ export const codec = {
   bigint: expecting("an integer", bigintOf),
   /** A Date keeps milliseconds. A day without a time becomes midnight in UTC. */
   date: fromString("an RFC 3339 time with a time zone, or a date", dateOf),
+  /** A duration as a number of seconds. It also reads the ISO 8601 form that Java writes. */
+  seconds: expecting("a number of seconds or an ISO 8601 duration", secondsOf),
   uuid: fromString("a UUID", (text) => (UUID.test(text) ? text.toLowerCase() : undefined)),
   bytes: nullAs("", fromString("bytes in base64", bytesOf)),
   /** Accepts null and a missing value, and returns undefined for both. */

@@ -74,7 +74,7 @@ export function defineTask(
     return { task: name, args: json };
   };
   const run: NamedTask["run"] = handler && (async (json, task, client) => {
-    const value = await handler(orPermanent(() => parseArgs(args ? json : json ?? {})), task, client);
+    const value = await handler(parseArgs(args ? json : json ?? {}), task, client);
     return orPermanent(() => encode(value, true, "result"));
   });
   return { name, queue, defaults, payload, parseResult: parser(result, "result"), run };
@@ -84,7 +84,7 @@ export function queuesOf(tasks: readonly NamedTask[]): string[] {
   return [...new Set(tasks.map(({ queue }) => queue))];
 }
 
-/** Returns the handler for a worker that serves these tasks. */
+/** Returns the handler for a worker that serves these tasks. What it cannot decode is retried, because a newer worker may. */
 export function dispatcher(tasks: readonly NamedTask[], client: Coordd): (task: Task) => unknown {
   if (!Array.isArray(tasks) || !tasks.length) throw new TypeError("serve needs an array with at least one task from defineTask");
   const handlers = new Map<string, TaskHandler<unknown, unknown>>();
@@ -95,10 +95,9 @@ export function dispatcher(tasks: readonly NamedTask[], client: Coordd): (task: 
   }
   return (task) => {
     const { task: name, args } = (task.payload ?? {}) as { task?: unknown; args?: unknown };
-    if (typeof name !== "string") throw new Permanent('the payload of a named task must be {"task": NAME, "args": ARGUMENTS}');
+    if (typeof name !== "string") throw new TypeError('the payload of a named task must be {"task": NAME, "args": ARGUMENTS}');
     const run = handlers.get(name);
     if (run) return run(args, task, client);
-    // The attempt fails normally, because a newer worker may know the task during a deployment.
     throw Object.assign(new Error(`unknown task ${JSON.stringify(name)}`), { name: "" });
   };
 }
