@@ -303,6 +303,11 @@ export interface WatchEvent {
   text: string | null;
 }
 
+export interface Watch extends AsyncGenerator<Batch, void, undefined> {
+  /** Starts the watch unless a loop has, and resolves when it is certain to deliver every later change. */
+  ready(): Promise<void>;
+}
+
 /** All events of one revision. */
 export interface Batch {
   revision: number;

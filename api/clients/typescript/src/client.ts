@@ -195,7 +195,7 @@ export class Coordd implements AsyncDisposable {
   }
 
   /** Yields one revision at a time, without gaps or repeats. */
-  watch(options: api.WatchOptions): AsyncGenerator<api.Batch, void, undefined> {
+  watch(options: api.WatchOptions): api.Watch {
     return watch(this.#keeper, options);
   }
 

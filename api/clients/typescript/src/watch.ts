@@ -1,7 +1,7 @@
 // Reads the stream of a watch, groups its events into revisions, and resumes at any node.
 
 import { StringDecoder } from "node:string_decoder";
-import type { Batch, WatchEvent, WatchOptions } from "./api.js";
+import type { Batch, Watch, WatchEvent, WatchOptions } from "./api.js";
 import { messageOf } from "./config.js";
 import type { Connections } from "./connection.js";
 import { Refused } from "./errors.js";
@@ -37,6 +37,8 @@ class Position {
   streamEnded = false;
   /** The number of streams that have ended since the last line arrived. */
   failures = 0;
+  /** Called when the position is known, so that no later change can be missed. */
+  onKnown = () => {};
   #revision: number | undefined;
   #time: string | number | undefined;
   #reset: boolean;
@@ -76,6 +78,7 @@ class Position {
     this.#time = undefined;
     this.#events = [];
     this.#reset = false;
+    this.onKnown();
     return batch.events.length || batch.reset ? batch : undefined;
   }
 }
@@ -120,9 +123,8 @@ async function* stream(node: Connections, position: Position, signal: AbortSigna
 }
 
 /** Reconnects until the caller stops reading, a signal is aborted, or a node rejects the request. */
-export async function* watch(keeper: Keeper, { signal: stop, ...options }: WatchOptions): AsyncGenerator<Batch, void, undefined> {
+async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | undefined): AsyncGenerator<Batch, void, undefined> {
   const { nodes } = keeper;
-  const position = new Position(options);
   keeper.closing.throwIfAborted();
   const [signal, detach] = either(keeper.closing, stop);
   try {
@@ -139,4 +141,22 @@ export async function* watch(keeper: Keeper, { signal: stop, ...options }: Watch
   } finally {
     detach();
   }
+}
+
+export function watch(keeper: Keeper, { signal, ...options }: WatchOptions): Watch {
+  const position = new Position(options);
+  const known = new Promise<void>((resolve) => (position.onKnown = resolve));
+  const batches = follow(keeper, position, signal);
+  let first: Promise<IteratorResult<Batch, void>> | undefined;
+  const start = () => (first ??= batches.next());
+  async function* all(): AsyncGenerator<Batch, void, undefined> {
+    try {
+      const { value } = await start();
+      if (value) yield value;
+      yield* batches;
+    } finally {
+      await batches.return();
+    }
+  }
+  return Object.assign(all(), { ready: async () => void (await Promise.race([known, start()])) });
 }
