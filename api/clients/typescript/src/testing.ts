@@ -6,9 +6,9 @@ import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import type { ClientOptions, Task } from "./api.js";
+import type { ClientOptions, Middleware, Task } from "./api.js";
 import { Coordd } from "./client.js";
-import { Refused } from "./errors.js";
+import { Permanent, Refused, Release, Retry } from "./errors.js";
 import { renewLocksNamed } from "./keeper.js";
 import { queuesOf, type NamedTask } from "./named.js";
 import { deadline, sleep } from "./time.js";
@@ -16,9 +16,17 @@ import { deadline, sleep } from "./time.js";
 const START_LIMIT = 60_000;
 const DRAIN_INTERVAL = 10;
 
+type Worker = (signal: AbortSignal) => Promise<void>;
+type Handler = (task: Task<never>) => unknown;
+
 export interface TestNodeOptions extends Pick<ClientOptions, "middleware" | "onWarning" | "timeout"> {
   /** The coordd program (default: the variable COORD_BINARY, or else `coordd` on the PATH). */
   binary?: string | undefined;
+}
+
+export interface DrainOptions {
+  /** Throws the first error of a task that has not succeeded since, except Retry, Release and Permanent (default: true). */
+  raiseErrors?: boolean | undefined;
 }
 
 export interface TestNode extends AsyncDisposable {
@@ -27,8 +35,8 @@ export interface TestNode extends AsyncDisposable {
   /** Breaks a lock. When this returns, its holders in this process have received their stop signal. */
   loseLock(name: string): Promise<void>;
   /** Runs tasks one at a time until none is ready or claimed. It does not wait for a delay or a backoff. */
-  drain(tasks: readonly NamedTask[]): Promise<void>;
-  drain<Payload>(queue: string, handler: (task: Task<Payload>) => unknown): Promise<void>;
+  drain(tasks: readonly NamedTask[], options?: DrainOptions): Promise<void>;
+  drain<Payload>(queue: string, handler: (task: Task<Payload>) => unknown, options?: DrainOptions): Promise<void>;
   /** Closes the client, ends the node and deletes its data. */
   stop(): Promise<void>;
 }
@@ -78,7 +86,29 @@ async function restingState(client: Coordd, queue: string): Promise<string | und
   }
 }
 
-async function drain(client: Coordd, queues: string[], work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+/** The first error of each task of the queues that one call of `drain` runs. */
+interface Failures {
+  queues: string[];
+  errors: Map<string, unknown>;
+}
+
+function recordFailures(drains: Set<Failures>): Middleware {
+  return {
+    async handle({ queue, name }, next) {
+      const errors = [...drains].find(({ queues }) => queues.includes(queue))?.errors;
+      try {
+        const result = await next();
+        errors?.delete(name);
+        return result;
+      } catch (error) {
+        if (![Retry, Release, Permanent].some((kind) => error instanceof kind) && !errors?.has(name)) errors?.set(name, error);
+        throw error;
+      }
+    },
+  };
+}
+
+async function runUntilEmpty(client: Coordd, queues: string[], work: Worker): Promise<void> {
   const stop = new AbortController();
   const watch = async () => {
     // Two equal rounds prove that no handler has enqueued a task into a queue that had already been read.
@@ -94,8 +124,16 @@ async function drain(client: Coordd, queues: string[], work: (signal: AbortSigna
 /** Starts an empty node on a free port. The node and its client ignore the COORDD_* variables. */
 export async function startNode({ binary, ...options }: TestNodeOptions = {}): Promise<TestNode> {
   const [url, end] = await launch(binary || process.env.COORD_BINARY || "coordd");
-  const client = new Coordd(url, { ...options, token: "", ca: "", cert: "", key: "" });
+  const drains = new Set<Failures>();
+  const middleware = [recordFailures(drains), ...(options.middleware ?? [])];
+  const client = new Coordd(url, { ...options, middleware, token: "", ca: "", cert: "", key: "" });
   const stop = () => client.close().finally(end);
+  const drain = async (queues: string[], work: Worker, { raiseErrors = true }: DrainOptions = {}) => {
+    const failures: Failures = { queues, errors: new Map() };
+    drains.add(failures);
+    await runUntilEmpty(client, queues, work).finally(() => drains.delete(failures));
+    if (raiseErrors && failures.errors.size) throw failures.errors.values().next().value;
+  };
   return {
     url, client, stop,
     [Symbol.asyncDispose]: stop,
@@ -103,10 +141,10 @@ export async function startNode({ binary, ...options }: TestNodeOptions = {}): P
       await client.call("lock.break", { name });
       await renewLocksNamed(name);
     },
-    drain(target: string | readonly NamedTask[], handler?: (task: Task<never>) => unknown) {
+    drain(target: string | readonly NamedTask[], second?: Handler | DrainOptions, third?: DrainOptions) {
       return typeof target === "string"
-        ? drain(client, [target], (signal) => client.work(target, { signal }, handler!))
-        : drain(client, queuesOf(target), (signal) => client.serve(target, { signal }));
+        ? drain([target], (signal) => client.work(target, { signal }, second as Handler), third)
+        : drain(queuesOf(target), (signal) => client.serve(target, { signal }), second as DrainOptions);
     },
   };
 }
