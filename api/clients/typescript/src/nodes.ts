@@ -17,7 +17,7 @@ const ADDRESS_AGE = 30_000; // How long the addresses of a name are used before 
 const ADDRESS_AGE_AFTER_FAILURE = 1000;
 const LOOKUP_WAIT = 250; // How long an ordinary request waits for new addresses before it uses the old ones.
 const REPLAY_LIMIT = 250; // How long the first repetition of an earlier wait may take when no wait is left.
-const NOT_FOR_BATCHES = [403, 404, 405, 413]; // The responses of a proxy that does not forward batches.
+const NOT_FORWARDED = [403, 404, 405]; // The responses of a proxy that does not forward a path.
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
 
@@ -71,7 +71,7 @@ function problemOf(status: number, body: string): Problem {
 
 /** Returns the result or a setback, or throws Held or Refused. */
 export function interpret(
-  request: Pick<Request, "returnsText" | "parse">, outcome: Response | Failure,
+  request: Pick<Request, "operation" | "returnsText" | "parse">, outcome: Response | Failure,
 ): { value: unknown } | Setback {
   if ("cause" in outcome) {
     return { cause: outcome.cause, doubtful: outcome.sent && !outcome.tlsRejected, tlsRejected: outcome.tlsRejected };
@@ -80,6 +80,7 @@ export function interpret(
   const body = outcome.take().toString();
   if (!outcome.fromNode) {
     if (status === 413) throw new Refused({ status, code: "body_too_large", detail: "the request exceeds a proxy's size limit" });
+    if (request.operation === "queue.claim_any" && NOT_FORWARDED.includes(status)) throw new Refused({ status: 404 });
     const cause = `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`;
     return { cause, doubtful: true, pause };
   }
@@ -201,8 +202,8 @@ export class Nodes {
     let result;
     try {
       const outcome = await node.exchange(batchMessage(items), 0, limit);
-      if ("status" in outcome && NOT_FOR_BATCHES.includes(outcome.status)) return { served: false, outcomes: [] };
-      result = interpret({ returnsText: false, parse: JSON.parse }, outcome);
+      if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
+      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse }, outcome);
     } catch {
       return { served: false, outcomes: [] };
     }

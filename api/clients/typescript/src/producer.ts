@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type * as api from "./api.js";
 import { halves } from "./batch.js";
-import { isTooLarge, TaskFailed } from "./errors.js";
+import { isTooLarge, Refused, TaskFailed } from "./errors.js";
 import { Gate } from "./gate.js";
 import { parseExactly, stringify } from "./json.js";
 import type { Keeper } from "./keeper.js";
@@ -192,6 +192,10 @@ export class Producer {
         if (task?.state === "done") return typeof target === "string" ? task.result : target.parseResult(task.result);
         if (task && FAILED_STATES.includes(task.state ?? "")) throw new TaskFailed(task);
       } while (now() < end);
+    } catch (error) {
+      if (!(error instanceof Refused && error.code === "task_not_found")) throw error;
+      const detail = `task ${queue}/${id} does not exist; a queue keeps finished tasks only within its retain_done and retain_max`;
+      throw new Refused({ ...error.problem, detail });
     } finally {
       detach();
     }

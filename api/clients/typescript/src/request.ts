@@ -53,7 +53,7 @@ const UNLISTED = new Map<string, Operation>([
   ["watch", WATCH],
   [ENQUEUE_BATCH, { ...OPERATIONS.get("queue.enqueue"), ...OPERATIONS.get("queue.enqueue_many") }],
 ]);
-const BATCHES = new Set(["queue.claim", "queue.next", ENQUEUE_BATCH, "batch"]);
+const BATCHES = new Set(["queue.claim", "queue.claim_any", "queue.next", ENQUEUE_BATCH, "batch"]);
 const BATCH_ITEM_LENGTH = 16 * 1024; // A larger call gains nothing from a batch.
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const paths = new Map<Operation, { start: string; parameters: Map<string, string> }>();

@@ -2,10 +2,10 @@
 
 import { hostname } from "node:os";
 import { setImmediate } from "node:timers";
-import { inspect } from "node:util";
 import { recover } from "./acquire.js";
 import type { OnHung, Task, WorkOptions } from "./api.js";
-import { isError, messageOf } from "./config.js";
+import { Claims } from "./claims.js";
+import { messageOf } from "./config.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
@@ -13,21 +13,19 @@ import { responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
-import { Slots, type Claimer } from "./slots.js";
 import { Tenure, type Cover, type Granted, type Renewal } from "./tenure.js";
-import { milliseconds, now, settle, sleep } from "./time.js";
-import type { Queue, TaskFinished } from "./types.js";
+import { milliseconds, now, settle, sleep, waitOf } from "./time.js";
+import { describe, truncate } from "./traceback.js";
+import type { TaskFinished } from "./types.js";
 
 const BATCH_ITEMS = 256;
 const BATCH_BYTES = 1_000_000;
 const RESULT_BYTES = 65_536;
-const ERROR_BYTES = 1024;
-const POLL_WAIT = 30_000;
+const SHORT_ERROR_BYTES = 1024; // The limit below cluster level 7.
 const CLAIM_AGE_MAX = 5000; // The most that a task may lose of its timeout if the age of its claim is unknown.
 const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
 const REPORT_GRACE = 3000; // How long the last reports and releases may take after that.
 const HUNG_AFTER = 5000;
-const IDLE_PAUSE_MAX = 250;
 const TIMED_OUT = "the task's timeout is about to end";
 
 type Outcome = { result: unknown } | { error: unknown };
@@ -45,22 +43,17 @@ interface Report {
 
 /** A truncated replay may lack any of these fields. Its claim is undone if it has a lease. */
 interface Claimed {
+  queue?: string;
   lease?: string | null;
   tasks?: Granted[];
   finished?: TaskFinished[];
 }
 
-function describe(error: unknown): string {
-  const text = isError(error) ? Error.prototype.toString.call(error) : typeof error === "string" ? error : inspect(error);
-  const printable = text.slice(0, ERROR_BYTES).replace(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}]/gu, " ");
-  return printable.slice(0, new TextEncoder().encodeInto(printable, new Uint8Array(ERROR_BYTES)).read);
-}
-
-/** What the queues of one worker share. */
-interface Crew<Payload> {
+interface Setup<Payload> {
   handler: (task: Task<Payload>) => unknown;
-  claim: Fields;
-  slots: Slots;
+  claims: Claims;
+  concurrency: number;
+  maxStall: number;
   grace: number;
   onHung: OnHung;
   bigints: boolean | undefined;
@@ -73,7 +66,7 @@ interface Crew<Payload> {
 
 /** Serves the queues until the signal is aborted. Closing the client stops the worker without a grace period. */
 export async function work<Payload>(
-  keeper: Keeper, queues: string[], options: WorkOptions, handler: Crew<Payload>["handler"],
+  keeper: Keeper, queues: string[], options: WorkOptions, handler: Setup<Payload>["handler"],
 ): Promise<void> {
   const { concurrency = 1, ttl, worker = hostname(), onHung = "wait", bigints, signal } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1) throw new TypeError("concurrency must be an integer of at least 1");
@@ -82,11 +75,11 @@ export async function work<Payload>(
   keeper.closing.throwIfAborted();
   const [stopping, overdue] = [new AbortController(), new AbortController()];
   const failures: unknown[] = [];
-  const crew: Crew<Payload> = {
+  const setup: Setup<Payload> = {
     handler: aroundHandler(keeper.nodes.config.middleware, handler),
-    claim: { worker, ttl },
-    slots: new Slots(concurrency),
-    grace, onHung, bigints,
+    claims: new Claims(queues, { worker, ttl }),
+    maxStall: waitOf(options.maxStall, "maxStall"),
+    concurrency, grace, onHung, bigints,
     stopping: stopping.signal,
     overdue: overdue.signal,
     fail(error) {
@@ -101,49 +94,46 @@ export async function work<Payload>(
     await sleep(SIGNAL_GRACE + REPORT_GRACE, undefined, true);
     overdue.abort(new Unavailable("the worker's grace period has ended"));
   });
-  const loops = queues.map((queue) => new QueueLoop(keeper, queue, crew));
-  await keeper.scope(() => Promise.all(loops.map((loop) => loop.run())));
+  await keeper.scope(() => new Worker(keeper, queues, setup).run());
   if (failures.length) throw failures[0];
 }
 
-class QueueLoop<Payload> implements Claimer {
+class Worker<Payload> {
   readonly #running = new Map<Tenure, Promise<void>>();
   /** Those running tasks whose handlers have neither returned nor been abandoned. */
   readonly #handling = new Set<Tenure>();
   readonly #reports: Report[] = [];
   #poll: Promise<void> | undefined;
-  /** The number of claims since the last one that returned tasks. */
-  #emptyClaims = 0;
+  /** The slots for which claims are in flight. */
+  #reserved = 0;
   #finished = false;
-  wake = () => {};
+  #wake = () => {};
 
-  constructor(private readonly keeper: Keeper, private readonly queue: string, private readonly crew: Crew<Payload>) {
-    crew.slots.register(this);
-  }
+  constructor(private readonly keeper: Keeper, private readonly queues: string[], private readonly setup: Setup<Payload>) {}
 
   async run(): Promise<void> {
     const dispatcher = this.#dispatch();
-    await new Promise<void>((resolve) => onAbort(this.crew.stopping, resolve));
+    await new Promise<void>((resolve) => onAbort(this.setup.stopping, resolve));
     await this.keeper.track(this.#stop(dispatcher));
   }
 
   async #stop(dispatcher: Promise<void>): Promise<void> {
     for (const tenure of this.#running.keys()) tenure.askToYield("the worker is stopping");
-    await settle(this.#running.values(), this.crew.grace, this.keeper.closing);
+    await settle(this.#running.values(), this.setup.grace, this.keeper.closing);
     for (const tenure of this.#running.keys()) tenure.lose("the worker is stopping");
     await settle(this.#running.values(), SIGNAL_GRACE);
     const releases = [...this.#running].map(([tenure, ending]) => {
       if (!this.#handling.delete(tenure)) return ending;
       this.keeper.warn(`releasing ${tenure.label}, whose handler ignores its stop signal`);
-      return this.keeper.release(tenure, this.crew.overdue);
+      return this.keeper.release(tenure, this.setup.overdue);
     });
     this.#finished = true;
-    this.wake();
+    this.#wake();
     await Promise.all([dispatcher, this.#poll, ...releases]);
   }
 
   #freeSlots(): number {
-    return this.crew.stopping.aborted ? 0 : Math.min(this.crew.slots.availableTo(this), BATCH_ITEMS);
+    return this.setup.stopping.aborted ? 0 : Math.min(this.setup.concurrency - this.#running.size - this.#reserved, BATCH_ITEMS);
   }
 
   /** Reports results together with a claim that does not wait. A claim that waits runs concurrently with the reports. */
@@ -152,112 +142,104 @@ class QueueLoop<Payload> implements Claimer {
       if (this.#reports.length) {
         await new Promise(setImmediate); // Handlers that end in the same event-loop iteration share one request.
         await this.#report();
-      } else if (!this.#poll && !this.crew.stopping.aborted && (this.#freeSlots() || this.crew.slots.isIdle(this))) {
+      } else if (!this.#poll && this.#freeSlots()) {
         this.#poll = this.#waitForTasks().finally(() => {
           this.#poll = undefined;
-          this.wake();
+          this.#wake();
         });
       } else {
-        await new Promise<void>((resolve) => (this.wake = resolve));
+        await new Promise<void>((resolve) => (this.#wake = resolve));
       }
     }
   }
 
-  /** With several queues, a claim must not wait, because another queue may need its slots first. */
   async #waitForTasks(): Promise<void> {
-    const { slots, claim, stopping } = this.crew;
+    const { claims, stopping } = this.setup;
     const max = this.#freeSlots();
+    const [operation, args] = claims.next(max);
     try {
-      if (max) await this.#exchange("queue.claim", { ...claim, max, wait: slots.shared ? undefined : POLL_WAIT }, max, stopping);
-      else await this.#awaitBacklog().then(() => slots.lineUp(this));
+      await this.#exchange(operation, args, max, stopping);
     } catch (error) {
-      if (error !== stopping.reason) await this.#handleFailure(error);
+      if (error !== stopping.reason && !claims.fallBack(operation, error)) await this.#handleFailure(error);
     }
   }
 
-  /** Reads the queue with long polls, and returns when a claim is worth trying. */
-  async #awaitBacklog(): Promise<void> {
-    const { queue, crew: { stopping: signal } } = this;
-    // A rate limit can hold back tasks that are ready, so the pause grows with each claim that gets nothing.
-    let pause = Math.min(2 ** this.#emptyClaims, IDLE_PAUSE_MAX);
-    for (let since: number | undefined; ; ) {
-      await sleep(pause, signal);
-      try {
-        const request = new Request("queue.get", { queue, since, wait: since === undefined ? undefined : POLL_WAIT });
-        const { value } = await this.keeper.nodes.send<Queue | null>(request, { signal });
-        if (!value || (value.ready && !value.paused)) return;
-        since = value.revision;
-      } catch (error) {
-        if (!(error instanceof Refused)) throw error;
-        if (error.code !== "queue_not_found") return; // A worker that may not read the queue polls it with claims.
-        since = 0;
+  /** Removes the oldest report, and those of the same queue that fit into its request. */
+  #takeReports(): Report[] {
+    const batch: Report[] = [];
+    let size = 0;
+    for (const report of this.#reports.splice(0)) {
+      const [first] = batch;
+      const fits = !report.alone && batch.length < BATCH_ITEMS && size + report.size <= BATCH_BYTES;
+      if (!first || (fits && !first.alone && report.tenure.args.queue === first.tenure.args.queue)) {
+        batch.push(report);
+        size += report.size;
+      } else {
+        this.#reports.push(report);
       }
-      pause = Math.min(2 * pause, IDLE_PAUSE_MAX);
     }
+    return batch;
   }
 
   async #report(): Promise<void> {
-    const batch = this.#reports.splice(0, 1);
-    const alone = batch[0]?.alone;
-    for (let size = 0, next; !alone && (next = this.#reports[0]) && !next.alone; this.#reports.shift()) {
-      size += next.size;
-      if (batch.length === BATCH_ITEMS || size > BATCH_BYTES) break;
-      batch.push(next);
-    }
-    const max = alone ? 0 : this.#freeSlots();
+    const batch = this.#takeReports();
+    const queue = batch[0]?.tenure.args.queue;
+    const max = batch[0]?.alone ? 0 : this.#freeSlots();
     const args: Record<string, Fields[]> = {};
     for (const { field, item } of batch) (args[field] ??= []).push(item);
     try {
-      const claim = max ? { ...this.crew.claim, max } : undefined;
-      await this.#exchange("queue.next", { ...args, claim }, max, this.crew.overdue).finally(() => {
+      const claim = max ? this.setup.claims.withReport(max) : undefined;
+      await this.#exchange("queue.next", { ...args, queue, claim }, claim ? max : 0, this.setup.overdue).finally(() => {
         for (const { cover } of batch) cover?.end();
       });
     } catch (error) {
-      if (error instanceof Refused && [400, 413, 422].includes(error.status)) return this.#isolate(batch, error);
+      const rejected = error instanceof Refused && ([400, 413, 422].includes(error.status) || error.code === "cluster_level");
+      if (rejected) return this.#isolate(batch, error);
       await this.#handleFailure(error);
-      if (!this.crew.stopping.aborted) this.#reports.push(...batch.filter((each) => now() < each.tenure.expiresAt));
+      if (!this.setup.stopping.aborted) this.#reports.push(...batch.filter((each) => now() < each.tenure.expiresAt));
     }
   }
 
   /** A report that the node rejects affects only its own task. */
   #isolate(batch: Report[], error: Refused): void {
     for (const report of batch) {
+      const short = truncate(String(report.item.error), SHORT_ERROR_BYTES);
       if (!report.alone) this.#reports.push({ ...report, alone: true });
       else if (report.field === "done") this.#reports.push(this.#unstorable(report.tenure, error));
+      else if (short !== report.item.error) this.#reports.push({ ...report, item: { ...report.item, error: short } });
       else this.#warnUnreported(report.tenure, error);
     }
   }
 
   async #handleFailure(error: unknown): Promise<void> {
     if (error instanceof Unavailable || error instanceof Unknown) {
-      this.keeper.warn(`the worker for queue ${JSON.stringify(this.queue)} cannot reach the cluster: ${error.message}`);
-      await sleep(200, this.crew.stopping);
+      const names = this.queues.map((queue) => JSON.stringify(queue)).join(", ");
+      this.keeper.warn(`the worker for queue ${names} cannot reach the cluster: ${error.message}`);
+      await sleep(200, this.setup.stopping);
     } else {
-      this.crew.fail(error);
+      this.setup.fail(error);
     }
   }
 
   /** Sends a request that may claim tasks, and starts their handlers. */
   async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal): Promise<void> {
-    const { queue, crew: { slots, bigints, stopping } } = this;
-    const request = new Request(operation, { ...args, queue }, { lane: "ending", bigints });
+    const { claims, maxStall, bigints, stopping } = this.setup;
+    const request = new Request(operation, args, { lane: "ending", bigints });
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
-    if (reserved) {
-      slots.beginClaim(this, reserved);
-      this.#emptyClaims++;
-    }
+    this.#reserved += reserved;
     try {
       const start = now();
       const { value, sent } = await this.keeper.nodes.send<Claimed | null>(request, { signal });
       unused = value?.lease ?? null;
       for (const { id, code } of value?.finished ?? []) {
-        if (code === "claim_lost") this.keeper.warn(`the result of task ${queue}/${id} was discarded: its claim had ended`);
+        if (code === "claim_lost") this.keeper.warn(`the result of task ${args.queue}/${id} was discarded: its claim had ended`);
       }
-      const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, { queue }, task, sent));
+      const queue = value?.queue ?? args.queue;
+      const options = { queue, max_stall: maxStall };
+      const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, options, task, sent));
       const [first] = tenures;
       if (!first) return;
-      this.#emptyClaims = 0;
-      slots.lineUp(this);
+      claims.gotTasks(operation);
       const claimed = await this.#claimTime(tenures, start, signal);
       if (claimed !== undefined && (await this.keeper.confirm(first, { signal })) && !stopping.aborted) {
         unused = null;
@@ -269,7 +251,7 @@ class QueueLoop<Payload> implements Claimer {
       if (!(error instanceof Refused && (error.status === 410 || error.code === "queue_not_found"))) throw error;
       unused ??= null;
     } finally {
-      slots.add(reserved);
+      this.#reserved -= reserved;
       if (unused || (unused === undefined && reserved && request.mayHaveRun)) {
         this.keeper.later(() => this.#undoClaim(request, unused));
       }
@@ -300,9 +282,9 @@ class QueueLoop<Payload> implements Claimer {
 
   /** Ending the lease of a claim returns its tasks to their places in the queue. */
   async #undoClaim(request: Request, lease: string | null | undefined): Promise<void> {
-    const id = lease ?? (await recover<Claimed | null>(this.keeper, request, this.crew.overdue))?.value?.lease;
+    const id = lease ?? (await recover<Claimed | null>(this.keeper, request, this.setup.overdue))?.value?.lease;
     if (!id) return;
-    await recover(this.keeper, new Request("lease.revoke", { id }, { repeatable: true, lane: "ending" }), this.crew.overdue);
+    await recover(this.keeper, new Request("lease.revoke", { id }, { repeatable: true, lane: "ending" }), this.setup.overdue);
   }
 
   /** The tasks of one claim share a lease, so the renewal that confirmed one of them counts for all. */
@@ -317,33 +299,32 @@ class QueueLoop<Payload> implements Claimer {
       if (this.#handling.has(tenure)) void sleep(HUNG_AFTER, undefined, true).then(() => this.#checkHung(tenure));
     };
     this.#handling.add(tenure);
-    this.crew.slots.add(-1);
     const task = new TaskHandle<Payload>(this.keeper, tenure);
     this.#running.set(tenure, this.#attempt(task).then((outcome) => this.#finish(tenure, outcome)));
   }
 
   #checkHung(tenure: Tenure): void {
     if (!this.#handling.has(tenure)) return;
-    const { onHung } = this.crew;
+    const { onHung } = this.setup;
     const problem = `the handler of ${tenure.label} ignores its stop signal (${tenure.reason})`;
     const effect = { wait: "it keeps its slot; see the option onHung", free: "freeing its slot", stop: "stopping the worker" };
     this.keeper.warn(`${problem}; ${effect[onHung]}`);
     if (onHung === "wait") return;
-    if (onHung === "stop") this.crew.fail(new Error(problem));
+    if (onHung === "stop") this.setup.fail(new Error(problem));
     this.#handling.delete(tenure);
     this.#vacate(tenure);
   }
 
   #vacate(tenure: Tenure): void {
     this.#running.delete(tenure);
-    this.crew.slots.add(1);
+    this.#wake();
   }
 
   async #attempt(task: Task<Payload>): Promise<Outcome> {
     await undefined; // The handler may stop the worker, so all tasks of the claim must be registered first.
     try {
       task.check();
-      return { result: await this.crew.handler(task) };
+      return { result: await this.setup.handler(task) };
     } catch (error) {
       return { error };
     }
@@ -358,13 +339,13 @@ class QueueLoop<Payload> implements Claimer {
         this.#reports.push(this.#failed(tenure, tenure.error));
       } else if (tenure.reason !== undefined) {
         this.keeper.warn(tenure.error.message);
-        if (!tenure.code) await this.keeper.release(tenure, this.crew.overdue);
+        if (!tenure.code) await this.keeper.release(tenure, this.setup.overdue);
       } else if ("result" in outcome) {
         this.#reports.push(this.#done(tenure, outcome.result));
       } else if (outcome.error instanceof Release) {
         tenure.takeCover()?.end();
         const request = new Request("queue.release", { ...tenure.identity(), delay: outcome.error.delay }, { lane: "ending" });
-        await this.keeper.nodes.send(request, { signal: this.crew.overdue });
+        await this.keeper.nodes.send(request, { signal: this.setup.overdue });
       } else {
         this.#reports.push(this.#failed(tenure, outcome.error));
       }
@@ -396,7 +377,7 @@ class QueueLoop<Payload> implements Claimer {
     if (error instanceof Permanent) item.permanent = true;
     if (!(error instanceof Retry)) this.keeper.warn(`${tenure.label} failed`, error);
     else if (error.after !== undefined) item.retry_after = milliseconds(error.after, "after");
-    return { tenure, field: "failed", item, size: 2 * ERROR_BYTES, cover: tenure.takeCover() };
+    return { tenure, field: "failed", item, size: Buffer.byteLength(stringify(item)), cover: tenure.takeCover() };
   }
 
   #warnUnreported(tenure: Tenure, cause: unknown): void {
