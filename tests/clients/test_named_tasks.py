@@ -1,9 +1,14 @@
 """Named tasks in every client library, and between each pair of libraries."""
 
 import functools
+import json
 from datetime import datetime
+from pathlib import Path
+
+import pytest
 
 from tests.clients.driver import eventually, together
+from tests.clients.relay import PASS, response
 
 LARGE = 2**53 + 1
 ARGS = {"text": 'ä "12345678901234567890"', "count": str(LARGE), "at": "2026-01-02T03:04:05.678Z",
@@ -53,9 +58,39 @@ def test_tasks_that_cannot_succeed(everyone):
         unknown = outcome({"task": "newer", "args": {}})
         assert unknown["dead_reason"] == "failures" and 'unknown task "newer"' in unknown["error"], unknown
         for payload in (None, "text", {"task": t.name, "args": ARGS | {"count": 1, "at": "yesterday"}}):
-            assert outcome(payload)["dead_reason"] == "permanent", (t.name, payload)
+            assert outcome(payload)["dead_reason"] == "failures", (t.name, payload)
         [id] = t.c.do("submit", **named(t), arguments=[ARGS | {"text": "fail"}])
         assert "failed on purpose" in t.c.send("result", **named(t), task=id).error("other")["message"]
+
+
+def test_the_vectors_of_the_task_format(everyone):
+    vectors = json.loads(Path(__file__).with_name("task_vectors.json").read_text(encoding="utf-8"))
+    rows = [(kind, args, results) for kind, each in vectors.items() for args, *results in each["valid"]]
+    rows += [(kind, args, []) for kind, each in vectors.items() for args in each["invalid"]]
+
+    @everyone
+    def _(t):
+        tasks = [{"payload": {"task": kind, "args": args}, "max_attempts": 1} for kind, args, _ in rows]
+        created = t.api("POST", "queues/{}/tasks", tasks)["tasks"]
+        t.c.send("serve", tasks=[{"name": kind, "queue": t.name, "type": kind} for kind in vectors], concurrency=len(rows))
+        for each, (kind, args, results) in zip(created, rows):
+            task = t.task(each["id"] + "?wait=50s")
+            assert task["result"] in results if results else task["dead_reason"] == "failures", (t.name, kind, args, task)
+
+
+def test_a_deleted_result_names_the_retention_settings(everyone):
+    @everyone
+    def _(t):
+        t.api("PUT", "queues/{}")
+        assert "retain_max" in t.c.send("result", **named(t), task="1").error("refused", "task_not_found")["message"]
+
+
+def test_concurrent_enqueues_into_one_group_keep_their_order(everyone):
+    @everyone
+    def _(t):
+        assert t.c.do("burst", queue=t.name, count=20, group="g") == 20
+        ids = sorted((task["id"] for task in t.api("GET", "queues/{}/tasks")["tasks"]), key=int)
+        assert [t.task(id)["payload"] for id in ids] == list(range(20)), t.name
 
 
 def test_many_tasks_are_enqueued_in_order_with_few_requests(everyone):
@@ -87,6 +122,34 @@ def test_one_worker_serves_several_queues(everyone):
         worker.result()
 
     everyone(a_backlog_starves_no_other_queue, one_slot_waits_at_all_queues)
+
+
+def test_a_worker_with_several_queues_does_not_poll(everyone):
+    @everyone
+    def _(t):
+        relay = t.relay()
+        t.api("PUT", "queues/{}a?rate=5&rate_burst=1")
+        t.c.do("submit", **named(t, "a"), arguments=[ARGS] * 4)
+        t.client([relay.url]).send("serve", tasks=[named(t, suffix) for suffix in "abc"])
+        eventually(lambda: t.api("GET", "queues/{}a")["done"] == 4, "the tasks are done")
+        targets = [request.target for request in relay.matching("/v1/")]
+        assert relay.matching("/v1/claims") and len(targets) <= 12, targets
+
+
+@pytest.mark.parametrize("rejection", [response(404, "route_not_found"), response(409, "cluster_level"),
+                                       response(403, "forbidden", headers="")], ids=["old_node", "low_level", "proxy"])
+def test_queues_take_turns_without_the_claim_for_several(everyone, rejection):
+    @everyone
+    def _(t):
+        relay = t.relay(lambda request: rejection if b'"queues"' in request.body else PASS)
+        t.c.do("submit", **named(t, "a"), arguments=[ARGS] * 8)
+        [single] = t.c.do("submit", **named(t, "b"), arguments=[ARGS])
+        worker = t.client([relay.url]).send("serve", tasks=[named(t, suffix) for suffix in "ab"], concurrency=1)
+        assert [worker.next("task")["task"] for _ in range(9)].index(single) < 5, t.name
+        t.c.do("submit", **named(t, "b"), arguments=[ARGS])
+        worker.next("task")
+        worker.tell("stop").result()
+        worker.result()
 
 
 def test_a_schedule_enqueues_a_named_task(everyone):

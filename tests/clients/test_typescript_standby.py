@@ -65,7 +65,7 @@ def expect_success(*processes: subprocess.Popen[str]) -> None:
 
 
 def test_a_blocked_program_keeps_its_grants_and_learns_what_happened(start: Start) -> None:
-    names = "allKinds", "lateResponse", "unsentResult", "lossAndYield", "boundedReports"
+    names = "allKinds", "lateResponse", "unsentResult", "lossAndYield", "boundedReports", "slowNode", "ownClock"
     expect_success(*(start(SCRIPT, name) for name in names))
 
 
@@ -74,7 +74,8 @@ def test_grants_that_must_end_do_and_the_loss_reports_why(start: Start, node: No
     permission = ["--permission" if " --permission " in flags else "--experimental-permission", "--allow-fs-read=*"]
     permission += ["--allow-net"] if "--allow-net " in flags else []
     forbidden = start(*permission, "--no-warnings", SCRIPT, "forbiddenThread")
-    stopped, *others = (start(SCRIPT, name) for name in ("stopped", "endedGrants", "terminatedThread"))
+    names = "stopped", "endedGrants", "terminatedThread", "stalledLeader", "limitedStall"
+    stopped, *others = (start(SCRIPT, name) for name in names)
     eventually((tmp_path / "holding").exists, "the program holds its lock")
     eventually(lambda: not node.request("GET", "/v1/locks/stopped")[2]["holders"], "the lock expires")
     stopped.send_signal(signal.SIGCONT)

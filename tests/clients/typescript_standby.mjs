@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { closeSync, open, openSync, rmSync } from "node:fs";
-import { setImmediate as nextIteration } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 import { Coordd } from "coordd";
 
 const ttl = 4000;
@@ -20,6 +20,27 @@ async function workOnce(handler) {
 const programs = {
   async firstGrant() {
     await c.withLock(name, { ttl }, () => block());
+  },
+
+  /** In Bun and Deno, the clock of a thread starts later than that of the process. */
+  async ownClock() {
+    const read = performance.now.bind(performance);
+    const lead = 60_000;
+    const timeOrigin = { value: performance.timeOrigin - lead };
+    Object.defineProperties(performance, { timeOrigin, now: { value: () => read() + lead } });
+    await programs.firstGrant();
+  },
+
+  async slowNode() {
+    await c.call("group.put", { group: name, fall: 1, rise: 100 });
+    await c.withMember(name, "a", { ttl }, async ({ current: { keeper, tenure } }) => {
+      const { renewedAt } = tenure;
+      const { send } = keeper.nodes;
+      keeper.nodes.send = () => sleep(ttl / 6).then(() => assert.fail("timed out"));
+      while (tenure.valid() && tenure.renewedAt === renewedAt) await sleep(50);
+      keeper.nodes.send = send;
+      assert.equal((await c.call("group.get_member", { group: name, id: "a" })).health, "pass");
+    });
   },
 
   async fullPoolAndDeletedCredentials() {
@@ -91,6 +112,38 @@ const programs = {
     assert.ok(broken.signal.aborted && member.yieldSignal.aborted);
     const read = `fetch("${process.env.COORDD_ENDPOINTS}/v1/groups/${name}/members/a").then((r) => r.text()).then(console.log)`;
     assert.equal(JSON.parse(execFileSync(process.execPath, ["-e", read])).load, 7);
+  },
+
+  async stalledLeader() {
+    const warnings = [];
+    const logged = new Coordd({ onWarning: (message) => warnings.push(message) });
+    const short = { ttl: 1500 };
+    const [term, patient, lock, member] = await Promise.all([
+      logged.campaign(name, short), logged.campaign(`${name}-patient`, { ...short, maxStall: Infinity }), logged.lock(name, short),
+      logged.join(name, "a", { ...short, maxStall: "1m" }),
+    ]);
+    block(3 * short.ttl);
+    term.check();
+    block(1.5 * short.ttl);
+    assert.throws(() => term.check(), /maxStall is 4.5 s/);
+    for (const grant of [patient, lock, member]) grant.check();
+    assert.deepEqual(warnings.map((each) => each.includes("stalled")), [true]);
+    const health = async () => (await c.call("group.get_member", { group: name, id: "a" })).health;
+    assert.equal(await health(), "fail");
+    await c.campaign(name, { wait: short.ttl });
+    while ((await health()) !== "pass") await sleep(50);
+  },
+
+  async limitedStall() {
+    const quiet = new Coordd({ onWarning() {} });
+    const options = { ttl, maxStall: 0 };
+    const session = await quiet.session(options);
+    const grants = [session, await session.lock(name), await quiet.lock(`${name}-single`, options)];
+    const stop = new AbortController();
+    await c.enqueue(name);
+    await quiet.work(name, { ...options, signal: stop.signal }, (task) => (grants.push(task), block(), stop.abort()));
+    for (const grant of grants) assert.throws(() => grant.check(), /maxStall/);
+    await c.lock(name, { wait: 0 });
   },
 
   async endedGrants() {

@@ -1,6 +1,7 @@
 // The TypeScript library's codecs, middleware, bursts of waits and test helper. test_typescript.py runs this file.
 
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import { after, describe, it, mock } from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
@@ -166,6 +167,64 @@ describe("tasks and bursts", () => {
     const id = await c.enqueue("retries");
     await node.drain("retries", ({ attempt }) => (attempt < 3 ? assert.fail() : attempt));
     assert.equal(await c.result("retries", id, { wait: 0 }), 3);
+  });
+
+  it("fails a drain with the error of a handler, and stores its stack trace", async () => {
+    const error = Object.assign(new Error("outer", { cause: new RangeError("inner") }), { password: "secret" });
+    const task = defineTask("failing", { queue: "failing", maxAttempts: 1 }, () => Promise.reject(error));
+    const id = await c.enqueue(task, {});
+    await assert.rejects(node.drain([task]), error);
+    const stored = (await c.call("queue.get_task", { queue: "failing", id })).error;
+    assert.match(stored, /^Error: outer\n +at .*typescript_tasks[^]*\nCaused by: RangeError: inner\n +at /);
+    assert.doesNotMatch(stored, /secret/);
+    await c.enqueue(task, {});
+    await node.drain([task], { raiseErrors: false });
+  });
+
+  it("serves more queues than one claim can list", async () => {
+    const tasks = range(101).map((number) => defineTask(`many${number}`, { queue: `many${number}` }, (_, task) => task.queue));
+    const id = await c.enqueue(tasks[2], {});
+    await node.drain(tasks);
+    assert.equal(await c.result(tasks[2], id), "many2");
+  });
+
+  it("continues a group's enqueues after a rejection or a cancellation, but not after an outage", async () => {
+    const cancel = new AbortController();
+    const payload = {};
+    const calls = [{}, { priority: 99 }, { signal: cancel.signal }, {}].map((options, index) =>
+      c.enqueue("fifo", Object.assign(payload, { index }), { ...options, group: "g" }));
+    cancel.abort();
+    const ids = (await Promise.allSettled(calls)).flatMap(({ value }) => value ?? []);
+    const tasks = await Promise.all(ids.map((id) => c.call("queue.get_task", { queue: "fifo", id })));
+    assert.deepEqual(tasks.map((task) => task.payload.index), [0, 3]);
+    const down = new Coordd("unix:./no-node.socket", { timeout: 50 });
+    await Promise.all([/no node/, /earlier request/].map((text) => assert.rejects(down.enqueue("fifo", 1, { group: "g" }), text)));
+  });
+
+  it("delivers the write that follows a watch's ready", async () => {
+    const changes = c.watch({ path: "/kv/ready" });
+    await changes.ready();
+    const revision = await c.put("ready", "");
+    assert.equal((await changes.next()).value.revision, revision);
+    await changes.return();
+    await assert.rejects(c.watch({ path: "/kv/a", since: -1 }).ready(), Refused);
+  });
+
+  it("calls a health function in the context of its member", async () => {
+    const [storage, seen] = [new AsyncLocalStorage(), []];
+    const health = () => void seen.push(storage.getStore());
+    const member = await storage.run("mine", () => c.join("context", "a", { ttl, health }));
+    await storage.run("other", () => member.current.keeper.renew([member.current.tenure]));
+    assert.deepEqual(seen, ["mine", "mine"]);
+    await member.leave();
+  });
+
+  it("leaves a run open after an invalid option, a generator or a cancellation", async () => {
+    const cancel = new AbortController();
+    await assert.rejects(c.once("open", { ttl, maxStall: "long" }, () => {}), /maxStall must be/);
+    await assert.rejects(c.once("open", { ttl }, () => (function* () {})()), /generator/);
+    await assert.rejects(c.once("open", { ttl, signal: cancel.signal }, () => cancel.abort()), { name: "AbortError" });
+    assert.equal(await c.once("open", { ttl, wait: 0 }, () => {}), true);
   });
 
   it("takes a burst of locks on few connections", async () => {

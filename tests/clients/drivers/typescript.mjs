@@ -7,8 +7,12 @@ import { createInterface } from "node:readline";
 import { codec, Coordd, defineTask, Held, Lost, Permanent, Refused, Release, Retry, Unavailable, Unknown } from "coordd";
 
 const KINDS = { held: Held, lost: Lost, refused: Refused, unavailable: Unavailable, unknown: Unknown, invalid: TypeError };
-const DURATIONS = ["ttl", "wait", "max_hold", "grace", "timeout", "every"];
+const DURATIONS = ["ttl", "wait", "max_hold", "grace", "timeout", "every", "max_stall", "period", "window"];
 const SAMPLE = codec.object({ text: codec.string, count: codec.bigint, at: codec.date, id: codec.uuid });
+const TYPES = {
+  integer: codec.bigint, float: codec.number, boolean: codec.boolean, string: codec.string, time: codec.date,
+  duration: codec.seconds, bytes: codec.bytes, list: codec.array(codec.bigint), optional: codec.optional(codec.bigint),
+};
 const POOL_THREADS = 4;
 /** The ID of the `serve` command for each queue. */
 const servers = new Map();
@@ -22,6 +26,10 @@ function emit(id, event, fields = {}) {
 function whenAborted(signal, action) {
   if (signal.aborted) action();
   else signal.addEventListener("abort", action);
+}
+
+function blockWhile(condition) {
+  while (condition()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
 }
 
 class Scope {
@@ -84,7 +92,8 @@ async function lockMany(scope, c, { prefix, count, ttl }) {
   for (const lock of locks) await lock.release();
 }
 
-function sampleTask({ name, queue }) {
+function sampleTask({ name, queue, type }) {
+  if (type) return defineTask(name, { queue, args: codec.object({ value: TYPES[type] }) }, (args) => args);
   return defineTask(name, { queue, args: SAMPLE, result: SAMPLE }, ({ text, count, at, id }) => {
     if (text === "fail") throw new Permanent("failed on purpose");
     return { text: `${name}:${text}`, count: count + 1n, at: new Date(at.getTime() + 1000), id };
@@ -110,8 +119,13 @@ const COMMANDS = {
   lead: (scope, c, { name, deferred, linger, ...options }) =>
     c.lead(name, { ...options, signal: scope.cancel.signal }, scope.work({ deferred, linger }, scope.granted)),
   session: (scope, c, options) => c.withSession({ ...options, signal: scope.cancel.signal }, scope.granted),
-  member: (scope, c, { group, member, load, health, ...options }) => {
+  once: (scope, c, { name, fail, ...options }) => c.once(name, { ...options, signal: scope.cancel.signal }, async (run) => {
+    await scope.granted(run);
+    if (fail) throw new Error("failed on purpose");
+  }),
+  member: (scope, c, { group, member, load, health, stallFile, ...options }) => {
     const samples = { load: load && (() => load), health: health && (() => health) };
+    if (stallFile) samples.health = () => (blockWhile(() => existsSync(stallFile)), health ?? "pass");
     return c.withMember(group, member, { ...options, ...samples, signal: scope.cancel.signal }, scope.granted);
   },
   work: (scope, c, { queue, deferred, ...options }) =>
@@ -127,7 +141,10 @@ const COMMANDS = {
   delete: (_, c, { key }) => c.delete(key),
   txn: (_, c, { fence, ...transaction }) => c.txn(transaction, { fence }),
   enqueue: (_, c, { queue, payload }) => c.enqueue(queue, payload),
-  burst: async (_, c, { queue, count }) => new Set(await Promise.all(Array.from({ length: count }, () => c.enqueue(queue)))).size,
+  async burst(_, c, { queue, count, group }) {
+    const calls = Array.from({ length: count }, (_, index) => c.enqueue(queue, group && index, { group }));
+    return new Set(await Promise.all(calls)).size;
+  },
   occupy(scope, _, { file }) {
     for (let thread = 0; thread < POOL_THREADS; thread++) open(file, () => {});
     emit(scope.id, "occupied");
@@ -162,7 +179,7 @@ const COMMANDS = {
   data: (_, target) => target.grant.data,
   spin(scope, target, { file }) {
     emit(scope.id, "spinning");
-    while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    blockWhile(() => !existsSync(file));
     target.grant.check();
   },
   upgrade: (_, { grant }, options) => grant.upgrade(options).then(() => grant.token),

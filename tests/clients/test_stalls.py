@@ -1,0 +1,40 @@
+"""A member whose health function hangs, in every client library. In Node.js, that blocks the whole driver."""
+
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.clients.driver import eventually
+
+pytestmark = pytest.mark.timing
+TTL = 2
+
+
+def member(t: Any, id: str) -> Any:
+    return t.api("GET", "groups/{}/members/" + id)
+
+
+def test_a_stalled_member_loses_its_traffic_and_then_its_place(everyone: Any, tmp_path: Path) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        file = tmp_path / t.name
+        options = {"group": t.name, "ttl": TTL, "stall_file": file, "rejoin": False}
+        lock = t.c.hold(name=t.name, ttl=TTL)
+        usual = t.c.hold("member", member="usual", **options)
+        patient = t.c.hold("member", member="patient", max_stall=100, **options)
+        file.touch()
+        start = time.monotonic() + TTL / 3  # The next heartbeat calls the function.
+        try:
+            eventually(lambda: not any(member(t, id)["eligible"] for id in ("usual", "patient")), "the traffic ends")
+            assert time.monotonic() - start < TTL, t.name
+            eventually(lambda: member(t, "usual")["state"] == "failed", "the membership ends")
+            assert 3 * TTL < time.monotonic() - start < 5 * TTL, t.name
+            assert "stalled" in t.driver.log.read_text(), t.name
+        finally:
+            file.unlink()
+        usual.error("lost")
+        eventually(lambda: member(t, "patient")["eligible"], "the other member recovers")
+        patient.finish().result()
+        lock.finish().result()
