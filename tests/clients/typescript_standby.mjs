@@ -24,10 +24,7 @@ const programs = {
 
   /** In Bun and Deno, the clock of a thread starts later than that of the process. */
   async ownClock() {
-    const read = performance.now.bind(performance);
-    const lead = 60_000;
-    const timeOrigin = { value: performance.timeOrigin - lead };
-    Object.defineProperties(performance, { timeOrigin, now: { value: () => read() + lead } });
+    Object.defineProperty(performance, "timeOrigin", { value: 0 });
     await programs.firstGrant();
   },
 

@@ -30,9 +30,9 @@ export function shareClock(): SharedClock {
   return { origin: performance.timeOrigin, sharedAt: performance.now(), suspended };
 }
 
-/** In Bun and Deno, a thread's clock starts with the thread. It then lags slightly, which only makes its renewals look older. */
+/** In Bun and Deno, each thread has its own clock. This one then lags by its startup time, so its renewals only look older. */
 export function adoptClock(clock: SharedClock): void {
-  if (clock.origin !== performance.timeOrigin) threadOffset = clock.sharedAt;
+  if (clock.origin !== performance.timeOrigin) threadOffset = clock.sharedAt - performance.now();
   suspended = clock.suspended;
 }
 
