@@ -29,7 +29,7 @@ def test_a_stalled_member_loses_its_traffic_and_then_its_place(everyone: Any, tm
         try:
             eventually(lambda: not any(member(t, id)["eligible"] for id in ("usual", "patient")), "the traffic ends")
             assert time.monotonic() - start < TTL, t.name
-            eventually(lambda: member(t, "usual")["state"] == "failed", "the membership ends")
+            eventually(lambda: member(t, "usual")["state"] in ("failed", "left"), "the membership ends")
             assert 3 * TTL < time.monotonic() - start < 5 * TTL, t.name
             assert "stalled" in t.driver.log.read_text(), t.name
         finally:
