@@ -2,7 +2,6 @@
 
 import argparse
 import re
-import signal
 import sys
 import threading
 from contextlib import closing, suppress
@@ -12,6 +11,7 @@ from . import _background as background
 from ._app import App
 from ._child import NoApp, load
 from ._processes import Children
+from ._signals import handling_stop
 from ._threads import Pool, log
 from ._worker import OnHung, Worker
 from .errors import Error
@@ -44,6 +44,8 @@ def _parser() -> argparse.ArgumentParser:
     worker.add_argument("--grace", type=_duration, default=20, metavar="DURATION",
                         help="Time for running tasks to finish at shutdown (default: 20s)")
     worker.add_argument("--ttl", type=_duration, metavar="DURATION", help="TTL of the claims (default: the queue's setting)")
+    worker.add_argument("--max-stall", type=_duration, metavar="DURATION",
+                        help="How long claims are renewed while this process is blocked (default: no limit)")
     worker.add_argument("--worker", metavar="NAME", help="Name that stays the same across restarts (default: the host name)")
     worker.add_argument("--on-hung", choices=get_args(OnHung), default="wait",
                         help="If a thread ignores its stop signal: wait for it, free its slot, or exit (default: wait)")
@@ -80,12 +82,12 @@ def main() -> int:
     if not app.tasks:
         parser.error(f"{flags.target} declares no tasks; it must import the modules that declare them")
     stop, queues = threading.Event(), flags.queue or app.queues
-    options = {"grace": flags.grace, "ttl": flags.ttl, "worker": flags.worker}
-    signal.signal(signal.SIGINT, on_signal)
-    signal.signal(signal.SIGTERM, on_signal)
-    log.info("worker started; queues: %s; tasks: %s", ", ".join(queues), ", ".join(app.tasks))
+    options = {"grace": flags.grace, "ttl": flags.ttl, "worker": flags.worker, "max_stall": flags.max_stall}
+    config = app.client._nodes.config
+    config.standby = config.standby is not False  # This command does not mind a further child if it is process 1.
     try:
-        with suppress(KeyboardInterrupt), app.client:
+        with suppress(KeyboardInterrupt), handling_stop(on_signal), app.client:
+            log.info("worker started; queues: %s; tasks: %s", ", ".join(queues), ", ".join(app.tasks))
             if flags.processes:
                 _work_in_processes(app, flags.target, queues, flags.processes, stop, **options)
             else:

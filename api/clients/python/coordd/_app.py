@@ -243,26 +243,27 @@ class App:
     @contextmanager
     def _handler(self) -> Iterator[Callable[[Task], Any]]:
         """Coroutine functions share an event loop, so they can share connections. It is not the loop that renews claims."""
-        loop = background.start_loop("coordd-tasks")
+        loop = background.start_loop("coordd-tasks", asyncio.new_event_loop)
         try:
             yield lambda task: self._handle(task, loop)
         finally:
             background.stop_loop(loop)
 
     def work(self, queues: str | Sequence[str] | None = None, *, concurrency: int = 1, stop: threading.Event | None = None,
-             grace: Duration = 20, ttl: Duration | None = None, worker: str | None = None, on_hung: OnHung = "wait") -> None:
+             grace: Duration = 20, ttl: Duration | None = None, worker: str | None = None, on_hung: OnHung = "wait",
+             max_stall: Duration | None = None) -> None:
         """Runs the tasks of the given queues, or of all declared ones, until `stop` is set."""
         with self._handler() as handler:
             self.client.work(queues or self.queues, handler, concurrency=concurrency, stop=stop, grace=grace, ttl=ttl,
-                             worker=worker, on_hung=on_hung)
+                             worker=worker, on_hung=on_hung, max_stall=max_stall)
 
     async def awork(self, queues: str | Sequence[str] | None = None, *, concurrency: int = 1, stop: asyncio.Event | None = None,
                     grace: Duration = 20, ttl: Duration | None = None, worker: str | None = None,
-                    on_hung: OnHung = "wait") -> None:
+                    on_hung: OnHung = "wait", max_stall: Duration | None = None) -> None:
         """Like `work`, but coroutine functions run on the caller's event loop."""
         here, engine = asyncio.get_running_loop(), self.client._engine
         with self.client._in_threads(lambda task: self._handle(task, here)) as handle:
-            loop = Worker(engine, queues or self.queues, handle, concurrency, worker, ttl, grace, on_hung)
+            loop = Worker(engine, queues or self.queues, handle, concurrency, worker, ttl, grace, on_hung, max_stall)
             await background.await_(engine.loop, loop.run(lambda: background.until_set(stop)))
 
 

@@ -2,15 +2,16 @@
 
 import asyncio
 import os
+import socket
 import threading
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from typing import Any, Generic
 
 from . import _threads as threads
 from ._engine import Engine
 from ._grants import Signal
 from ._retry import T
+from ._signals import reraise_signal, suppress
 from .errors import Closed, Error, Stopped
 
 STOP_POLL = 0.05  # An event loop cannot wait for a threading.Event.
@@ -43,26 +44,47 @@ class Remote(Generic[T]):
 
     def __init__(self, loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T],
                  on_done: Callable[[], object] = lambda: None) -> None:
-        def start() -> None:
-            self._task = loop.create_task(work)
-            self._task.add_done_callback(lambda _: on_done())
+        self._loop, self._work, self._on_done = loop, work, on_done
+        self._task: asyncio.Task[T] | None = None
+        self._done = False
+        self._error: BaseException | None = None
 
-        self._loop = loop
+    def start(self) -> None:
         try:
-            loop.call_soon_threadsafe(start)
+            self._loop.call_soon_threadsafe(self._start)
         except RuntimeError:
-            work.close()
+            reraise_signal()
+            self._work.close()
             raise Closed from None
 
+    def _start(self) -> None:
+        if not self._done:
+            self._task = self._loop.create_task(self._work)
+            self._task.add_done_callback(self._finish)
+
+    def _finish(self, task: "asyncio.Task[T] | None") -> None:
+        """The task must be destroyed in this thread, because its finalizers would swallow the exception of a signal handler."""
+        self._task, self._done = None, True
+        self._error = task.exception() if task and not task.cancelled() else Closed()
+        if task and self._error is None:
+            self._result = task.result()
+        self._on_done()
+
     def cancel(self) -> None:
-        with suppress(RuntimeError):  # The loop is closed.
-            # The work takes its first step before it is cancelled, so that its cleanup runs.
-            self._loop.call_soon_threadsafe(lambda: self._loop.call_soon(self._task.cancel))
+        """It also works if `start` was interrupted or never called."""
+        threads.post_to(self._loop, self._cancel)
+
+    def _cancel(self) -> None:
+        if self._task:
+            self._loop.call_soon(self._task.cancel)  # The work takes its first step before that, so that its cleanup runs.
+        elif not self._done:
+            self._work.close()
+            self._finish(None)
 
     def result(self) -> T:
-        if self._task.cancelled():
-            raise Closed
-        return self._task.result()
+        if self._error is not None:
+            raise self._error
+        return self._result
 
 
 def wait(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
@@ -70,6 +92,7 @@ def wait(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
     done = threads.event()
     remote = Remote(loop, work, done.set)
     try:
+        remote.start()
         while not done.wait(1):
             if loop.is_closed() and not done.is_set():
                 raise Closed
@@ -86,19 +109,31 @@ async def await_(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) 
     done = threads.LoopEvent()
     remote = Remote(loop, work, done.set)
     try:
+        remote.start()
         await done.wait()
-    except asyncio.CancelledError:
+    except BaseException as error:
         remote.cancel()
-        await done.wait()
+        if not (isinstance(error, GeneratorExit) or loop.is_closed()):
+            await done.wait()
         raise
     return remote.result()
 
 
-def start_loop(name: str) -> asyncio.AbstractEventLoop:
+class _Loop(asyncio.SelectorEventLoop):
+    _csock: socket.socket | None
+
+    def _write_to_self(self) -> None:
+        """This part of `call_soon_threadsafe` would otherwise swallow a signal handler's TimeoutError."""
+        if wakeup := self._csock:
+            with suppress(OSError):
+                wakeup.send(b"\0")
+
+
+def start_loop(name: str, create: Callable[[], asyncio.AbstractEventLoop] = _Loop) -> asyncio.AbstractEventLoop:
     """Runs a new event loop in a native thread until `stop_loop` is called."""
     def serve() -> None:
         try:
-            loop = asyncio.new_event_loop()
+            loop = create()
         except Exception as error:
             outcome.append(error)
             started.release()
@@ -142,4 +177,4 @@ def stop_engine(engine: Engine, process: int, on_done: Callable[[], object] = la
         on_done()
 
     if process == os.getpid():
-        Remote(engine.loop, engine.close(), closed)
+        Remote(engine.loop, engine.close(), closed).start()

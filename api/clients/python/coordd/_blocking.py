@@ -20,11 +20,13 @@ from ._calls import BlockingCalls
 from ._config import Config, FilePath
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
+from ._members import Membership
 from ._retry import Flow, Nodes, T
+from ._signals import reraise_signal, tracked_exit
 from ._sockets import Sockets
 from ._threads import log
-from ._time import Duration
+from ._time import Duration, stall_limit
 from ._watch import Batch, Position
 from ._wire import Json
 from ._worker import OnHung, Worker
@@ -49,13 +51,8 @@ class _Releasable(_Bound, scopes.Scoped):
         """Releases what `acquire` has returned. Raises Lost if it had ended before. A second call does nothing."""
         self._client._run(self._end(None))
 
-    def _end(self, error: BaseException | None) -> Flow[None]:
-        engine, self._engine = self._engine, None
-        if engine and (lost := (yield from engine.end_scope(self._tenure))) and error is None:
-            raise lost
 
-
-G = TypeVar("G", bound=_Releasable)
+G = TypeVar("G", bound=scopes.Scoped)
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -88,66 +85,90 @@ class Task(_Bound, BaseTask[threading.Event]):
 class _Holding(Generic[G]):
     """A grant that has yet to be acquired: by `with`, by `acquire`, or by calling a function that it decorates."""
 
-    def __init__(self, client: "Client", kind: type[G], prepare: Callable[[], flows.Acquisition], on_lost: OnLost | None,
-                 stop: threading.Event | None) -> None:
+    _block: Block | None = None
+
+    def __init__(self, client: "Client", kind: Callable[["Client", Tenure], G], prepare: Callable[[], flows.Acquisition],
+                 on_lost: OnLost | None, stop: threading.Event | None, max_stall: Duration | None) -> None:
         if on_lost:
             scopes.require_blocking(on_lost)
         self._client, self._kind, self._prepare, self._on_lost, self._stop = client, kind, prepare, on_lost, stop
-        self._entered = False
+        self._max_stall, self._entered = stall_limit(max_stall), False
         self._acquired: scopes.Acquired[G] = scopes.Acquired()
 
     def __call__(self, function: F) -> F:
         """As a decorator, it acquires a new grant for each call of a function, coroutine function or generator."""
-        decorated: F = scopes.decorate(
-            function, lambda: _Holding(self._client, self._kind, self._prepare, self._on_lost, self._stop), self._hold_async)
+        decorated: F = scopes.decorate(function, self._copy, self._hold_async)
         return decorated
 
-    def _keep(self, engine: Engine, tenure: Tenure) -> G:
+    def _copy(self) -> "_Holding[G]":
+        return _Holding(self._client, self._kind, self._prepare, self._on_lost, self._stop, self._max_stall)
+
+    def _keep(self, engine: Engine, tenure: Tenure, home: threads.Post | None, block: Block | None) -> G:
         def notify() -> None:
-            if grant._engine and not tenure.inherited:  # A slow callback must not delay the renewals of other grants.
+            if grant._engine and not tenure.inherited and tenure.code != ABANDONED:  # A slow callback must not delay renewals.
                 post(lambda: threading.Thread(target=self._on_lost, args=(tenure.error(),), daemon=True).start())
 
+        engine.keep(tenure, self._max_stall, home, block)
         grant = self._kind(self._client, tenure)
-        grant._engine = engine
+        grant._begin(engine)
         if self._on_lost:
             post = threads.poster()
             tenure.listen(notify)
-        engine.keep(tenure)
         return grant
 
-    def _take(self) -> G:
-        engine = self._client._engine
-        grant = self._keep(engine, self._client._acquire(engine, self._prepare(), self._stop))
-        if not grant._tenure.valid():
-            grant.release()  # This raises Lost.
-        return grant
+    def _take(self, block: Block | None, holder: object = None) -> G:
+        engine, acquisition = self._client._engine, self._prepare()
+        try:
+            if self._stop:
+                tenure = background.wait(engine.loop, self._acquire_remotely(engine, acquisition))
+            else:
+                tenure = self._client._run(acquisition.acquire())
+            grant = self._keep(engine, tenure, threads.hub(), block)
+            if grant._tenure.valid():
+                return self._acquired.add(holder, grant) if holder else grant
+        except BaseException:
+            self._undo(engine, acquisition)
+            raise
+        self._client._run(grant._end(None))
+        raise tenure.error()
+
+    async def _acquire_remotely(self, engine: Engine, acquisition: flows.Acquisition) -> Tenure:
+        return await background.unless_stopped(engine.streams.run(acquisition.acquire()), self._stop)
+
+    def _undo(self, engine: Engine, acquisition: flows.Acquisition) -> None:
+        if engine is self._client._started:
+            engine.undo(acquisition)
+        elif flow := acquisition.abandon():
+            self._client._engine.later(flow)
 
     @asynccontextmanager
     async def _hold_async(self) -> AsyncIterator[G]:
-        engine, acquisition = self._client._engine, self._prepare()
+        engine, acquisition, failure = self._client._engine, self._prepare(), None
         try:
-            tenure = await background.await_(engine.loop, background.unless_stopped(
-                engine.streams.run(acquisition.acquire()), self._stop))
+            tenure = await background.await_(engine.loop, self._acquire_remotely(engine, acquisition))
+            grant = self._keep(engine, tenure, threads.running_loop(), None)
         except BaseException:
-            self._client._abandon(acquisition)
+            self._undo(engine, acquisition)
             raise
-        grant, failure = self._keep(engine, tenure), None
         try:
-            grant.check()
+            grant._tenure.check()
             yield grant
         except BaseException as error:
             failure = error
             raise
         finally:
-            await self._client._run_async(grant._end(failure))
+            try:
+                await self._client._run_async(grant._end(failure))
+            finally:
+                engine.abandon_if_kept(tenure)
 
     def acquire(self) -> G:
         """Holds the grant, and renews it, until `release`."""
-        return self._acquired.add(threading.current_thread(), self._take())
+        return self._take(None, threading.current_thread())
 
     def release(self) -> None:
         """Releases the grant that this thread has acquired. Another thread must call `release` on the grant itself."""
-        self._acquired.pop(threading.current_thread()).release()
+        self._client._run(self._acquired.latest(threading.current_thread())._end(None))
 
     def _enter_once(self) -> None:
         if self._entered:
@@ -168,9 +189,10 @@ class _Holding(Generic[G]):
 
     def __enter__(self) -> G:
         self._enter_once()
-        self._grant = self._take()
+        self._grant = self._take(self._block if self._block and self._block() else None)
         return self._grant
 
+    @tracked_exit
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         self._client._run(self._grant._end(error))
 
@@ -180,7 +202,7 @@ class Client(BlockingCalls):
 
     def __init__(self, urls: str | Sequence[str] | None = None, *, token: str | None = None, token_file: FilePath | None = None,
                  ca: FilePath | None = None, cert: FilePath | None = None, key: FilePath | None = None,
-                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool = True) -> None:
+                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool | None = None) -> None:
         self._middleware = tuple(middleware)
         self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby))
         self._sockets = Sockets(self._nodes)
@@ -214,9 +236,10 @@ class Client(BlockingCalls):
         threads.poster()  # Its first call can switch greenlets, which must not happen under a native lock.
         with self._guard:
             if self._started is None:
-                self._started = Engine(self._nodes, background.start_loop("coordd"))
-                self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, self._started, os.getpid())
+                engine = Engine(self._nodes, background.start_loop("coordd"))
+                self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, engine, os.getpid())
                 self._finalizer.atexit = False  # The application's exit handlers may still need the engine.
+                self._started = engine
             return self._started
 
     def _run(self, flow: Flow[T]) -> T:
@@ -230,50 +253,39 @@ class Client(BlockingCalls):
               fence: Fence = None) -> Any:
         return self._run(flows.call(self._nodes, operation, arguments, timeout, key, fence))
 
-    def _abandon(self, acquisition: flows.Acquisition) -> None:
-        if undo := acquisition.abandon():
-            self._engine.later(undo)
-
-    def _acquire(self, engine: Engine, acquisition: flows.Acquisition, stop: threading.Event | None) -> Tenure:
-        try:
-            if stop:
-                return background.wait(engine.loop, background.unless_stopped(engine.streams.run(acquisition.acquire()), stop))
-            return self._run(acquisition.acquire())
-        except BaseException:
-            self._abandon(acquisition)
-            raise
-
     def session(self, *, ttl: Duration = 15, owner: str | None = None, meta: Any = None,
-                on_lost: OnLost | None = None) -> _Holding[Session]:
+                on_lost: OnLost | None = None, max_stall: Duration | None = None) -> _Holding[Session]:
         """Renews one lease for the `with` block. The locks and keys that are attached to it end with it."""
-        return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta), on_lost, None)
+        return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta), on_lost, None, max_stall)
 
     def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
              limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
              priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
              on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
-             stop: threading.Event | None = None, session: Session | None = None) -> _Holding[Lock]:
+             stop: threading.Event | None = None, session: Session | None = None,
+             max_stall: Duration | None = None) -> _Holding[Lock]:
         """Holds a lock, or all locks of a list, for the `with` block. Raises Held if `wait` ends first; None waits forever."""
         return _Holding(self, Lock, lambda: sessions.lock(
             session, self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner,
-            priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict), on_lost, stop)
+            priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict), on_lost, stop, max_stall)
 
     def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
-                 on_lost: OnLost | None = None, stop: threading.Event | None = None) -> _Holding[Term]:
+                 on_lost: OnLost | None = None, stop: threading.Event | None = None,
+                 max_stall: Duration | None = None) -> _Holding[Term]:
         """Leads for one term, which is the `with` block.
 
         `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
         """
         return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), on_lost, stop)
+            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), on_lost, stop, max_stall)
 
     def lead(self, name: str, run: Callable[[Term], object], *, value: Any = None, candidate: str | None = None,
              ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
              max_hold: Duration | None = None, on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
-             stop: threading.Event | None = None) -> None:
+             stop: threading.Event | None = None, max_stall: Duration | None = None) -> None:
         """Calls `run` in each term. Returns when `stop` is set, or when `run` returns without having been asked to."""
         async def end_at_stop(term: Term) -> None:
             await background.until_set(stop)
@@ -286,18 +298,19 @@ class Client(BlockingCalls):
             try:
                 with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
                                    ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict, on_lost=on_lost,
-                                   stop=stop) as term:
+                                   stop=stop, max_stall=max_stall) as term:
                     on_conflict = None
                     watcher = background.Remote(engine.loop, end_at_stop(term))
+                    term._tenure.listen(watcher.cancel)
+                    watcher.start()
                     try:
                         scopes.completed(term._tenure, scopes.started(run(term)))
                     except Exception as failure:
+                        reraise_signal()
                         if term._tenure.valid() and not term.lost.is_set():
                             raise
                         if not isinstance(failure, Lost):
                             log.warning("the leader function of %r failed after its stop signal", name, exc_info=True)
-                    finally:
-                        watcher.cancel()
                     finished = not term.yield_requested.is_set()
                 if finished:
                     return
@@ -342,47 +355,35 @@ class Client(BlockingCalls):
 
     def work(self, queue: str | Sequence[str], handler: Callable[[Task], Any], *, concurrency: int = 1,
              stop: threading.Event | None = None, grace: Duration = 20, ttl: Duration | None = None, worker: str | None = None,
-             on_hung: OnHung = "wait") -> None:
+             on_hung: OnHung = "wait", max_stall: Duration | None = None) -> None:
         """Runs `handler` for each task until `stop` is set. Its result completes the task, and an exception fails it."""
         scopes.require_blocking(handler)
         engine = self._engine
         with self._in_threads(handler) as handle:
-            loop = Worker(engine, queue, handle, concurrency, worker, ttl, grace, on_hung)
+            loop = Worker(engine, queue, handle, concurrency, worker, ttl, grace, on_hung, max_stall, threads.hub())
             background.wait(engine.loop, loop.run(lambda: background.until_set(stop)))
 
-    @contextmanager
     def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None, version: str | None = None,
                tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None, ttl: Duration | None = None,
                on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
-               health: Callable[[], str] | None = None, rejoin: bool = True) -> Iterator[Member]:
+               health: Callable[[], str] | None = None, rejoin: bool = True,
+               max_stall: Duration | None = None) -> _Holding[Membership[threading.Event]]:
         """Is a member of the group for the `with` block. `load` and `health` are called in a background thread.
 
         `health` is also called once in the caller's thread, before the member joins."""
-        def sample() -> Json:
-            return {"load": load() if load else None, "health": health() if health else None}
+        def create(_: Client, tenure: Tenure) -> Membership[threading.Event]:
+            def sample() -> Json:
+                with busy:  # A function that hangs is not called again for the next membership.
+                    return {"load": load() if load else None, "health": health() if health else None}
 
-        engine = self._engine
-        tenure = self._acquire(engine, flows.join(self._nodes, dict(
+            pool, busy = threads.Pool(), threading.Lock()
+            member = Membership(tenure, threads.event, lambda: pool.run(sample), rejoin)
+            member._tenure.listen(pool.close)
+            return member
+
+        return _Holding(self, create, lambda: flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), None)
-        member = BaseMember(tenure, threads.event)
-        if not rejoin:
-            tenure.listen(member.lost.set)
-        pool, left = threads.Pool(), threads.event()
-        upkeep = background.Remote(engine.loop, engine.stay_member(member, lambda: pool.run(sample), rejoin), left.set)
-        try:
-            engine.keep(tenure)
-            yield member
-        finally:
-            if not tenure.inherited and engine is self._started:
-                upkeep.cancel()
-                left.wait()  # After this, no new membership can replace the current one.
-            pool.close()
-            ended = member.lost.is_set()
-            lost = self._run(engine.end_scope(member.current._tenure))
-            member.lost.set()
-        if lost and (ended or not rejoin):
-            raise lost
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), None, None, max_stall)
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,
@@ -406,7 +407,7 @@ class Client(BlockingCalls):
             return
         finally:
             if engine is self._started:
-                background.Remote(engine.loop, close())
+                background.Remote(engine.loop, close()).start()
 
     def get(self, key: str | bytes) -> keys.Entry | None:
         """Returns None if the key does not exist."""

@@ -16,6 +16,7 @@ from typing import Any
 
 from ._app import App
 from ._grants import Tenure
+from ._signals import handling_stop
 from ._time import now
 from ._wire import to_json
 from ._worker import Described, describe, unstorable
@@ -97,8 +98,6 @@ def _follow(parent: Connection, tasks: queue.Queue[Tenure | None]) -> None:
 
 
 def main(target: str, descriptor: int) -> None:
-    for number in (signal.SIGINT, signal.SIGTERM):  # A supervisor may signal every process, but the parent leads the shutdown.
-        signal.signal(number, lambda *_: None)
     os.set_inheritable(descriptor, False)
     parent, app = Connection(descriptor), load(target)
     tasks: queue.Queue[Tenure | None] = queue.Queue()
@@ -116,4 +115,5 @@ def main(target: str, descriptor: int) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], int(sys.argv[2]))
+    with handling_stop(lambda *_: None):  # A supervisor may signal every process, but the parent leads the shutdown.
+        main(sys.argv[1], int(sys.argv[2]))

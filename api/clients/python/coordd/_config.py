@@ -4,9 +4,9 @@ import ipaddress
 import os
 import ssl
 from collections.abc import Sequence
-from contextlib import suppress
 from urllib.parse import urlsplit
 
+from ._signals import reraise_signal, suppress
 from ._time import Duration, seconds
 
 FilePath = str | os.PathLike[str]
@@ -55,7 +55,7 @@ def _clean_token(text: str, source: str) -> str:
 
 class Config:
     def __init__(self, urls: str | Sequence[str] | None, token: str | None, token_file: FilePath | None, ca: FilePath | None,
-                 cert: FilePath | None, key: FilePath | None, timeout: Duration, standby: bool) -> None:
+                 cert: FilePath | None, key: FilePath | None, timeout: Duration, standby: bool | None) -> None:
         self.standby = standby
         if urls is None:
             urls = os.environ.get("COORDD_ENDPOINTS") or "http://127.0.0.1:7400"
@@ -96,7 +96,7 @@ class Config:
             try:
                 self._token = self._read_token(self._token_file)
             except (OSError, ValueError):
-                pass  # The file is being replaced, so the previous token is the best that there is.
+                reraise_signal()  # The file is being replaced, so the previous token is the best that there is.
         return self._token
 
     def tls_context(self) -> ssl.SSLContext:
@@ -110,6 +110,7 @@ class Config:
                     context.load_cert_chain(cert, key, password="")
                 self._tls = versions, context
         except OSError as error:
+            reraise_signal()
             if self._tls is None:
                 raise ValueError(f"cannot load the TLS files {', '.join(filter(None, self._tls_files))}: {error}") from error
         return self._tls[1]

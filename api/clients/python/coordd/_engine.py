@@ -1,7 +1,7 @@
-"""Background work on an event loop: renewals, stop signals, cleanup and memberships.
+"""Background work on an event loop: renewals, stop signals and cleanup.
 
 The blocking client runs it on a loop in one background thread. The asyncio client runs it on the caller's loop, except for the
-renewals and stop signals, which the application must not be able to delay.
+renewals and stop signals, which continue while that loop is blocked.
 """
 
 import asyncio
@@ -9,20 +9,21 @@ import functools
 import math
 import weakref
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Coroutine
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar
 
 from . import _flows as flows
-from ._grants import BaseMember, Tenure
-from ._retry import KEY_RETENTION, Flow, Nodes
+from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
+from ._retry import Flow, Nodes
 from ._standby import Slot, standby
+from ._standby_launch import would_be_adopted
 from ._streams import Streams
 from ._switching import switching
-from ._threads import log, post_to
+from ._threads import Post, log, post_to
 from ._time import now
 from ._wire import Json
-from .errors import Error, Lost, Refused
+from .errors import Error, Lost
 
 CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
 TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
@@ -40,7 +41,7 @@ def _publish_position(slot: Slot, settings: Json, position: int) -> None:
 
 
 class Engine:
-    """`keep`, `drop`, `later` and `end_scope` may be called from any thread, and everything else only on the loop."""
+    """Its coroutines must run on the loop. Any thread may call the other public methods."""
 
     instances: "ClassVar[weakref.WeakSet[Engine]]" = weakref.WeakSet()  # The test fixture finds the grants here.
 
@@ -59,15 +60,26 @@ class Engine:
         self._next_tick = math.inf
         self._settings: list[Slot] = []  # Threads that get their first grants concurrently may each add a slot.
         self._settings_reference = 0
+        self._no_standby = TURNED_OFF if nodes.config.standby is False else ""
+        if nodes.config.standby is None and would_be_adopted():
+            self._no_standby = "there is no standby, because this program would adopt it as a child; standby=True allows that"
         self.closed = False
         Engine.instances.add(self)
 
-    def keep(self, tenure: Tenure) -> None:
+    def keep(self, tenure: Tenure, max_stall: float | None, home: Post | None, block: Block | None = None) -> None:
+        if max_stall is None:
+            max_stall = STALL_LIMIT * tenure.ttl if tenure.kind in ("election", "member") else math.inf
+        if tenure.session:  # Renewing the lock also renews its session.
+            max_stall = min(max_stall, tenure.session.max_stall)
+        tenure.ran_at, tenure.max_stall, tenure.home, tenure.block = now(), max_stall, home, block
         self.tenures.add(tenure)
-        if not self.nodes.config.standby or Nodes.redirect:
-            tenure.no_standby = "the standby is turned off"
+        if self._no_standby or Nodes.redirect:
+            tenure.no_standby = self._no_standby or "the test fixture has no standby"
         elif self._settings_reference or self._publish_settings(tenure):
             tenure.enlist(self._settings_reference)
+        self.schedule(tenure)
+
+    def schedule(self, tenure: Tenure) -> None:
         if self.closed:
             self._lose_all("the client was closed")
         elif tenure.renew_at < self._next_tick or tenure.limit < self._next_tick:
@@ -75,14 +87,8 @@ class Engine:
 
     def _publish_settings(self, first: Tenure) -> bool:
         settings = self.nodes.config.for_standby()
-        try:
-            slot = standby.add((settings, self.nodes.position), math.inf)
-        except BaseException:  # Ctrl-C has interrupted the launch, so the caller never receives the grant.
-            self.drop(first)
-            first.lose("its acquisition was interrupted")
-            self.later(flows.release(self.nodes, first))
-            raise
-        if slot:
+        standby.start(first.ttl)
+        if slot := standby.add((settings, self.nodes.position), math.inf):
             self.nodes.on_move = functools.partial(_publish_position, slot, settings)
             self._settings_reference = standby.reference(slot)
             self._settings.append(slot)
@@ -100,34 +106,49 @@ class Engine:
 
     def later(self, flow: Flow[Any]) -> None:
         """Runs a cleanup flow that the cancellation of its caller cannot interrupt."""
-        with suppress(RuntimeError):  # The loop is closed, so the grant is left to expire.
-            self.loop.call_soon_threadsafe(lambda: self._spawn(self._cleanups, self._clean_up(flow)))
+        post_to(self.loop, lambda: self._spawn(self._cleanups, self._clean_up(flow)))
+
+    def abandon(self, tenure: Tenure) -> None:
+        """Releases the grant of a holder that was interrupted."""
+        tenure.lose("its holder was interrupted", ABANDONED)
+        self.drop(tenure)
+        if not tenure.inherited:
+            self.later(flows.release(self.nodes, tenure))
+
+    def undo(self, acquisition: flows.Acquisition) -> None:
+        if acquisition.tenure:
+            self.abandon(acquisition.tenure)
+        elif flow := acquisition.abandon():
+            self.later(flow)
+
+    def abandon_if_kept(self, tenure: Tenure) -> None:
+        if tenure in self.tenures:
+            self.abandon(tenure)
 
     def end_scope(self, tenure: Tenure) -> Flow[Lost | None]:
         """Releases a grant. Returns the error to raise if the grant ended before the work did."""
         try:
             valid = tenure.valid()
-        finally:
             self.drop(tenure)
             tenure.lose("it was released")
-        if not valid:
-            if tenure.inherited:
-                return tenure.error()
-            if self.closed:
+            if valid:
+                reason = yield from flows.release(self.nodes, tenure)
+                return Lost(tenure.error().name, reason) if reason else None
+            if self.closed and not tenure.inherited:
                 yield from flows.release(self.nodes, tenure, CLOSE_LIMIT)
             else:
-                self.later(flows.release(self.nodes, tenure))
+                self.abandon(tenure)
             return tenure.error()
-        try:
-            reason = yield from flows.release(self.nodes, tenure)
         except BaseException:
-            self.later(flows.release(self.nodes, tenure))
+            self.abandon(tenure)
             raise
-        return Lost(tenure.error().name, reason) if reason else None
 
     async def _clean_up(self, flow: Flow[Any]) -> None:
         async with self._cleanup_slots:
-            await self.streams.run(flow)
+            try:
+                await self.streams.run(flow)
+            except Error as error:
+                log.warning("the cleanup after an interruption failed: %s", error)
 
     def _spawn(self, tasks: set[asyncio.Task[Any]], coroutine: Coroutine[Any, Any, Any]) -> None:
         task = asyncio.create_task(coroutine)
@@ -141,12 +162,19 @@ class Engine:
         if self.closed or self.loop.is_closed():
             self._end_renewals()
             return
+        for tenure in self.tenures.copy():
+            if tenure.block and tenure.block() is None:
+                post_to(self.loop, functools.partial(self.abandon_if_kept, tenure))
         tenures = [tenure for tenure in self.tenures.copy() if tenure.valid()]
         if lag > LAG_LIMIT:
             for tenure in tenures:
                 tenure.lag = max(tenure.lag, lag)
         time = now()
-        self._due = deque(flows.due_renewals(tenures, time))
+        for tenure in tenures:
+            tenure.ask_for_progress(time)
+            if tenure.renew_at <= time and not tenure.may_renew(time):
+                tenure.renew_at = time + tenure.ttl / 50
+        self._due = deque(flows.due_renewals([tenure for tenure in tenures if tenure.may_renew(time)], time))
         self._start_renewals()
         due_soon = any(time > (each.renewed_at + each.renew_at) / 2 for each in tenures)
         if due_soon and not (self._renewals or self._reserving or self._renewal_streams.has_reserve(self.nodes.current)):
@@ -196,62 +224,6 @@ class Engine:
         self._renewals -= {asyncio.current_task()}
         self._start_renewals()
         self._tick_by(min(self._next_event(tenure, now()) for tenure in group))
-
-    async def acquire(self, acquisition: flows.Acquisition, patience: float | None = None) -> Tenure:
-        try:
-            return await self.streams.run(acquisition.acquire(patience))
-        except BaseException:
-            if undo := acquisition.abandon():
-                self.later(undo)
-            raise
-
-    async def stay_member(self, member: BaseMember[Any], sample: Callable[[], Awaitable[Json]], rejoin: bool) -> None:
-        """Supplies the heartbeats with fresh values, and joins again after a loss. It returns when `member.lost` is set."""
-        while True:
-            tenure, ended = member.current._tenure, asyncio.Event()
-            tenure.listen(lambda: post_to(self.loop, ended.set))
-            sampler = self.loop.create_task(self._sample(tenure, sample))
-            try:
-                await ended.wait()
-            finally:
-                sampler.cancel()
-            self.drop(tenure)
-            may_rejoin = rejoin and tenure.code != "member_fenced" and not self.closed
-            successor = await self._rejoin(tenure, sample) if may_rejoin else None
-            if successor is None:
-                member.lost.set()
-                return
-            member._adopt(successor)
-            self.keep(successor)
-
-    async def _sample(self, tenure: Tenure, sample: Callable[[], Awaitable[Json]]) -> None:
-        while True:
-            try:
-                tenure.heartbeat = flows.checked_heartbeat(await sample())
-            except Exception:
-                tenure.heartbeat = {}
-                log.exception("the load or health function of member %r failed", tenure.name)
-            tenure.publish()
-            await asyncio.sleep(tenure.data["heartbeat_in_ms"] / 2000)
-
-    async def _rejoin(self, previous: Tenure, sample: Callable[[], Awaitable[Json]]) -> Tenure | None:
-        log.warning("%s; joining again", previous.error())
-        # With a takeover, two processes that use the same ID would keep displacing each other.
-        arguments = previous.arguments | {"on_conflict": "reject"}
-        while not self.closed:
-            arguments["initial_health"] = None
-            with suppress(Exception):  # The heartbeats log a function that fails.
-                arguments["initial_health"] = flows.initial_health((await sample())["health"])
-            try:
-                return (await self.streams.run(flows.rejoin(self.nodes, previous))
-                        or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))
-            except Error as error:
-                if isinstance(error, Refused) and error.code in ("member_fenced", "member_alive"):
-                    previous.reason = str(error)
-                    break
-                log.warning("member %r could not join again and keeps trying: %s", previous.name, error)
-                await asyncio.sleep(1)
-        return None
 
     async def settle(self) -> None:
         """Waits briefly for the pending cleanups."""

@@ -6,12 +6,13 @@ import os
 import random
 import socket
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any, Literal
 
 from ._batches import DIRECT_CALLS
 from ._grants import BaseGrant, Fence, Tenure
 from ._retry import MANY_WAITS, RESPONSE_LIMIT, Flow, Nodes, Reply
+from ._signals import suppress
 from ._threads import log
 from ._time import Duration, now, seconds
 from ._wire import Json, Request
@@ -24,6 +25,7 @@ CLEANUP_LIMIT = 15.0  # A node that has died keeps its waiting requests for 10 s
 LOCK_CONNECTIONS = 512  # Further callers that wait for a lock poll for it,
 LOCK_POLLS = 200  # together at most about this often per second.
 LOAD_MAX = 1_000_000_000
+HEALTHS = ("pass", "warn", "fail")
 ENDED = (404, 409, 410)
 
 
@@ -188,9 +190,9 @@ class Acquisition:
             nodes.lock_waiters.add(self)
             return (yield from self._acquire(left, patience))
         finally:
-            nodes.lock_calls.discard(self)
-            nodes.lock_pollers.discard(self)
-            nodes.lock_waiters.discard(self)
+            nodes.lock_calls -= {self}  # No signal handler runs between these lines, because they contain no call.
+            nodes.lock_pollers -= {self}
+            nodes.lock_waiters -= {self}
 
     def _acquire(self, left: float, patience: float | None) -> Flow[Tenure]:
         start = now()
@@ -219,11 +221,13 @@ class Acquisition:
 
     def abandon(self) -> Flow[None] | None:
         """Must be called when `acquire` has failed. Returns a flow that releases what may have been granted."""
+        if self.request and self.request.successful_wait is not None:
+            self.request.doubtful_waits.append(self.request.successful_wait)
         return self._undo() if self.tenure or self.request and self.request.doubtful_waits else None
 
     def _undo(self) -> Flow[None]:
         if self.tenure is None and self.request and (reply := (yield from recover(self.nodes, self.request))):
-            if "token" in reply.value:  # A truncated response may lack the token. That grant expires.
+            if ("lease" if self.kind == "session" else "token") in reply.value:  # A truncated response may lack it.
                 self.tenure = Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent)
         if self.tenure:
             yield from release(self.nodes, self.tenure)
@@ -303,7 +307,7 @@ def checked_heartbeat(values: Json) -> Json:
     load, health = values["load"], values["health"]
     if load is not None and not 0 <= (load := float(load)) <= LOAD_MAX:
         raise ValueError(f"load must return a number from 0 to {LOAD_MAX}, not {load!r}")
-    if health not in (None, "pass", "warn", "fail"):
+    if health not in (None, *HEALTHS):
         raise ValueError(f'health must return "pass", "warn" or "fail", not {health!r}')
     return {"load": load, "health": health}
 
@@ -363,7 +367,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
                 raise
         except BaseException as error:
             unsent = isinstance(error, Unavailable) and not request.doubtful_waits
-            if tenure.session and not unsent and not isinstance(error, (Lost, Refused)):
+            if tenure.session and not unsent and type(error) not in (Lost, Refused):
                 tenure.on_released(False)  # After the release, the request could acquire the lock again.
             raise
     tenure.token = tenure.data["token"]

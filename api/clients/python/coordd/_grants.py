@@ -8,12 +8,17 @@ from urllib.parse import quote
 
 from ._standby import Slot, standby
 from ._switching import switching
-from ._threads import Polled, native_lock
+from ._threads import Polled, Post, log, reentrant_lock
 from ._time import now
 from ._wire import Json, Request
 from .errors import Lost
 
 RENEW_AT, OVERDUE_AT, STOP_AT = 1 / 3, 5 / 12, 3 / 4  # Fractions of the TTL.
+PROGRESS_AGE = 1 / 6  # The fraction of the TTL for which a program that has responded counts as running.
+STALL_WARNING, STALL_LIMIT = 2, 3  # In TTLs. The limit is the default of terms and members, which expire one TTL later.
+ABANDONED = "abandoned"  # The code of a grant whose holder was interrupted.
+TURNED_OFF = "the standby is turned off"
+Block = Callable[[], object]  # It returns None after the holder's `with` statement has ended.
 MEMBER_CELLS = 4  # The standby reports the whole response to a heartbeat.
 
 
@@ -24,13 +29,21 @@ def _ignore(*_: object) -> None:
 class Tenure:
     """One grant. `kind` is "lock", "locks", "election", "task", "member" or "session"."""
 
-    _guard = native_lock()
+    _guard = reentrant_lock()
     _process = os.getpid()
+    _stall_logged = 0.0
     # Short grants never set these. Creating an instance is much slower if it has 30 attributes or more.
     no_standby = ""  # Why the client does not use the standby.
     heartbeat: Json = {}  # What a member reports with its next heartbeat. It is replaced, never changed.
     limit_reason = last_error = ""
     lag = 0.0  # The longest delay of the renewing thread since the last renewal.
+    limit = math.inf  # An end that no renewal postpones.
+    session: "Tenure | None" = None
+    renewing = asked_to_yield = asked_for_progress = False
+    home: Post | None = None  # It posts to the holder's event loop.
+    block: Block | None = None
+    ran_at = math.inf  # When the holder was last known to be running. The engine sets it when the work starts.
+    max_stall = math.inf
 
     def __init__(self, kind: str, name: str, arguments: Json, data: Json, sent: float) -> None:
         self.kind, self.name = kind, name
@@ -43,13 +56,10 @@ class Tenure:
         self.owns_lease = kind in ("lock", "election")
         self.process = Tenure._process
         self.ttl = 0.0
-        self.limit = math.inf  # An end that no renewal postpones.
         self.reason: str | None = None  # Why the grant was lost.
         self.code = ""  # The error code with which a node reported the loss.
         self.interruption: str | None = None  # Why the work must stop, even if the grant is still valid.
-        self.session: Tenure | None = None
         self.on_released: Callable[[bool], object] = _ignore
-        self.renewing = self.asked_to_yield = False
         self.on_lost: list[Callable[[], object]] = []
         self.on_yield: Callable[[], object] = _ignore
         self.slot: Slot | None = None  # Where the standby finds this grant,
@@ -58,7 +68,7 @@ class Tenure:
 
     @classmethod
     def after_fork(cls) -> None:
-        cls._guard, cls._process = native_lock(), os.getpid()
+        cls._guard, cls._process = reentrant_lock(), os.getpid()
 
     @property
     def inherited(self) -> bool:
@@ -73,6 +83,8 @@ class Tenure:
         self.renew_at: float = sent + lifetime * RENEW_AT
         if "heartbeat_in_ms" in response:
             self.renew_at = min(self.renew_at, sent + response["heartbeat_in_ms"] / 1000)
+            if self._stalled(sent):  # The node must receive two reports of the failure within one TTL.
+                self.renew_at = min(self.renew_at, sent + lifetime * RENEW_AT / 2)
         if (left := response.get("max_hold_left_ms")) is not None:
             self.limit = sent + 0.99 * left / 1000 - self.ttl * (1 - STOP_AT)  # Clocks may differ by 1%.
             self.limit_reason = "its max_hold is about to end"
@@ -97,7 +109,7 @@ class Tenure:
         if self.kind in ("task", "member"):
             more = self.arguments["queue" if self.kind == "task" else "group"], self.data["id"], self.heartbeat
         return (self.client, self.kind, self.names, self.token, self.lease, self.owns_lease, self.ttl, self.renewed_at,
-                self.expires_at, self.limit, more)
+                self.expires_at, self.limit, self.ran_at, self.max_stall, more)
 
     def enlist(self, client: int) -> None:
         """Lets the standby renew the grant until `lose` is called."""
@@ -124,6 +136,33 @@ class Tenure:
         self.asked_to_yield = True
         self.on_yield()
 
+    def ask_for_progress(self, time: float) -> None:
+        """The renewing thread calls this, which shows that the interpreter runs. A member reports its progress by itself."""
+        if self.kind == "member":
+            return
+        if not self.home:
+            self.ran_at = time
+        elif not self.asked_for_progress and time - self.ran_at > self.ttl * PROGRESS_AGE / 2:
+            self.asked_for_progress = True
+            self.home(self.note_progress)
+
+    def note_progress(self) -> None:
+        self.asked_for_progress = False
+        self.valid()  # It reports a stall that has just ended.
+        self.ran_at = now()
+
+    def _stalled(self, time: float) -> bool:
+        return time - self.ran_at > self.ttl * OVERDUE_AT
+
+    def may_renew(self, time: float) -> bool:
+        covered = 0 if self.home and self.no_standby == TURNED_OFF else self.max_stall
+        return time - self.ran_at <= self.ttl * PROGRESS_AGE + covered
+
+    def _describe_stall(self, time: float) -> str:
+        part = "its event loop or interpreter" if self.home else "its interpreter"
+        functions = ", or its load or health function," if self.kind == "member" else ""
+        return f"the program has stalled: {part}{functions} was blocked for {time - self.ran_at:.2f} s"
+
     def valid(self) -> bool:
         """Reads the clock, because the timer has not fired yet if the process was paused."""
         if self.session:
@@ -140,12 +179,20 @@ class Tenure:
                 cause = self.last_error or "no node responded"
                 if not self.renewing and not self.last_error or time - self.stop_at > self.ttl / 10:
                     cause = f"the process was paused or its interpreter was blocked for at least {time - self.stop_at:.2f} s"
+                if self._stalled(time) and not self.may_renew(time):
+                    cause += f"; {self._describe_stall(time)}"
+                    if time - self.ran_at > self.max_stall:
+                        cause += f", and max_stall is {self.max_stall:g} s"
                 if self.lag > self.ttl / 100:
                     cause += (f"; this process delayed the renewals by {self.lag:.2f} s at a time, as happens when threads that "
                               "compute hold the interpreter lock (GIL) or the machine is overloaded")
                 if problem := self.no_standby or standby.problem(self.slot):
                     cause += f"; {problem}"
                 self.lose(f"not renewed for {time - self.renewed_at:.2f} s of a {self.ttl:g} s TTL: {cause}")
+            elif time - self.ran_at > self.ttl * STALL_WARNING and self.ran_at > Tenure._stall_logged:
+                Tenure._stall_logged = time  # One warning covers all grants.
+                log.warning("%s; %s %r was renewed meanwhile, which max_stall can limit", self._describe_stall(time),
+                            self.kind, self.name)
         return self.reason is None
 
     def check(self) -> None:
@@ -156,21 +203,23 @@ class Tenure:
         return Lost(f"{self.kind} {self.name!r}", self.reason or self.interruption or "")
 
     def lose(self, reason: str, code: str = "") -> None:
+        """A further call completes one that was interrupted."""
         with Tenure._guard:
-            if self.reason is not None:
-                return
-            self.reason, self.code = reason, code
-            self.interruption, listeners, self.on_lost = reason, self.on_lost, []
+            if self.reason is None:
+                self.reason, self.code, self.interruption = reason, code, reason
         standby.remove(self.slot)
-        for listener in listeners.copy():
-            listener()
+        self._notify()
 
     def interrupt(self, reason: str) -> None:
         """Fires the stop signal. By itself, this ends neither the renewals nor the fence."""
         with Tenure._guard:
             self.interruption = reason
-            listeners, self.on_lost = self.on_lost, []
-        for listener in listeners.copy():
+        self._notify()
+
+    def _notify(self) -> None:
+        while self.on_lost:
+            with Tenure._guard:
+                listener = self.on_lost.pop(0) if self.on_lost else _ignore
             listener()
 
     def listen(self, listener: Callable[[], object]) -> None:
@@ -202,7 +251,8 @@ class Tenure:
         if self.kind == "session":
             return [Request("lease.renew", {"id": self.lease}, repeatable=True)]
         operation = {"election": "election.renew", "task": "queue.extend", "member": "group.heartbeat"}
-        return [self._request(operation.get(self.kind, "lock.renew"), name, **self.heartbeat) for name in self.names]
+        values = self.heartbeat | {"health": "fail"} if self.kind == "member" and self._stalled(now()) else self.heartbeat
+        return [self._request(operation.get(self.kind, "lock.renew"), name, **values) for name in self.names]
 
     def release(self) -> Request:
         if self.kind == "session":

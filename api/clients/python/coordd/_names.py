@@ -6,6 +6,7 @@ import os
 import socket
 
 from ._config import Endpoint
+from ._signals import reraise_signal
 from ._threads import original, start_native
 from ._time import now
 
@@ -24,11 +25,15 @@ class Host:
     def refresh(self, max_age: float) -> None:
         if self.endpoint.address or now() - self._started < max_age or self.resolving:
             return
-        self._started, self._process = now(), os.getpid()
         try:
+            self._started, self._process = now(), os.getpid()
             start_native("coordd-lookup", self._look_up)
-        except RuntimeError as error:
-            self.endpoint.lookup_error, self._process = str(error), 0
+        except BaseException as error:
+            self._started, self._process = -math.inf, 0
+            reraise_signal()
+            if not isinstance(error, RuntimeError):
+                raise
+            self.endpoint.lookup_error = str(error)
 
     def _look_up(self) -> None:
         try:

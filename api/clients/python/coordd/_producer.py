@@ -107,8 +107,8 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
 
 def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any]:
     end, me, closings = math.inf if wait is None else now() + seconds(wait), object(), nodes.closings
-    nodes.result_waiters.add(me)
     try:
+        nodes.result_waiters.add(me)
         while closings == nodes.closings:
             polling = len(nodes.result_waiters) > RESULT_CONNECTIONS
             left = 0 if polling else min(max(end - now(), 0), flows.WAIT_MAX)

@@ -9,13 +9,13 @@ import math
 import random
 import ssl
 from collections.abc import Callable, Generator
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
 from ._batches import Call, Lane
 from ._config import Config, Endpoint
 from ._names import Host
+from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Json, Request, Response, encode_batch, probe, with_lowest_priority
 from .errors import Closed, Held, Refused, Unavailable, Unknown
@@ -89,6 +89,7 @@ def problem_of(response: Response) -> Json:
     try:
         return dict(json.loads(response.body))
     except (ValueError, TypeError):
+        reraise_signal()
         return {"status": response.status, "detail": response.body[:200].decode(errors="replace")}
 
 
@@ -120,6 +121,7 @@ def interpret(outcome: Response | Failure, returns_text: bool = False) -> Any:
         try:
             return json.loads(outcome.body.decode()) if outcome.body else None
         except ValueError:
+            reraise_signal()
             return Setback("the response is not valid JSON", True)
     return setback_of(outcome.status, problem_of(outcome), retry_after(outcome))
 
@@ -240,6 +242,8 @@ class Nodes:
                 outcome = yield Exchange(endpoint, self.count_wait(request, data) if wait else data, wait, limit)
             finally:
                 self.waits.discard(request)
+            if isinstance(outcome, Response) and outcome.status < 300:
+                request.successful_wait = asked
             result = None
             try:
                 result = interpret(outcome, request.returns_text)
@@ -328,15 +332,18 @@ class Nodes:
         if call := request.offer(limit):
             try:
                 yield call
+                if type(part := call.outcome) is dict and part["status"] < 300:
+                    request.successful_wait = 0
+                    return Reply(part.get("body"), call.sent)
+                start = max(start, self._last_progress)
             except BaseException:
                 call.withdrawn = True
+                if call.direct:
+                    call.direct.discard(call)
                 if call.taken:
                     request.abandoned = call
                     request.doubtful_waits.append(0)
                 raise
-            if type(part := call.outcome) is dict and part["status"] < 300:
-                return Reply(part.get("body"), call.sent)
-            start = max(start, self._last_progress)
             if part:
                 yield from self._after_batch(request, call, start + patience)
                 key_end = call.sent + KEY_RETENTION if request.key and request.doubtful_waits else math.inf

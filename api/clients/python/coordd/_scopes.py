@@ -3,35 +3,50 @@
 import asyncio
 import functools
 import inspect
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager, suppress
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from contextvars import ContextVar
 from typing import Any, Generic, TypeVar
 
 from ._engine import Engine
 from ._grants import BaseGrant, Tenure
-from ._retry import T
-from ._threads import post_to
+from ._retry import Flow, T
+from ._signals import suppress
+from ._threads import post_to, running_loop
 from .errors import Lost
 
-Hold = Callable[[], AbstractContextManager[BaseGrant[Any]]]
-AsyncHold = Callable[[], AbstractAsyncContextManager[BaseGrant[Any]]]
+Hold = Callable[[], AbstractContextManager["Scoped"]]
+AsyncHold = Callable[[], AbstractAsyncContextManager["Scoped"]]
 Function = Callable[..., Any]
 G = TypeVar("G", bound="Scoped")
-ENTERED_TWICE = "the result of lock(), campaign() or session() can be entered only once; call the method again"
-_current: ContextVar[BaseGrant[Any]] = ContextVar("coordd.grant")
+ENTERED_TWICE = "the result of lock(), campaign(), member() or session() can be entered only once; call the method again"
+_current: ContextVar[BaseGrant[Any] | None] = ContextVar("coordd.grant", default=None)
 
 
 def current_grant() -> BaseGrant[Any]:
     """Returns the lock or leadership term of the innermost decorated function that is running."""
-    try:
-        return _current.get()
-    except LookupError:
-        raise RuntimeError("current_grant() works only in a function that is decorated with lock() or campaign()") from None
+    if grant := _current.get():
+        return grant
+    raise RuntimeError("current_grant() works only in a function that is decorated with lock() or campaign()")
 
 
 class Scoped:
     _engine: Engine | None = None  # It renews the grant, and is None after the release.
+    _tenure: Tenure
+
+    def _begin(self, engine: Engine) -> None:
+        self._engine = engine
+
+    def _end(self, error: BaseException | None) -> Flow[None]:
+        if engine := self._engine:
+            try:
+                self._engine = None
+                lost = yield from engine.end_scope(self._tenure)
+            except BaseException:
+                engine.abandon_if_kept(self._tenure)
+                raise
+            if lost and error is None:
+                raise lost
 
 
 class Acquired(Generic[G]):
@@ -46,10 +61,9 @@ class Acquired(Generic[G]):
         self._grants[grant] = holder
         return grant
 
-    def pop(self, holder: object) -> G:
+    def latest(self, holder: object) -> G:
         for grant, its_holder in reversed(self._grants.copy().items()):
             if its_holder is holder and grant._engine:
-                self._grants.pop(grant, None)
                 return grant
         raise RuntimeError("release() needs an earlier acquire() by the same thread or task")
 
@@ -82,6 +96,7 @@ class CancelScope:
 
 
 async def until_lost(tenure: Tenure, work: Awaitable[T]) -> T:
+    tenure.home = tenure.home or running_loop()
     with CancelScope(tenure.error) as scope:
         tenure.listen(scope.cancel)
         try:
@@ -98,6 +113,11 @@ def _is(function: object, *tests: Callable[[Any], bool]) -> bool:
 def reject_generator(function: object) -> None:
     if _is(function, inspect.isgeneratorfunction, inspect.isasyncgenfunction):
         raise TypeError(f"{function!r} is a generator, so calling it would not run its body")
+
+
+def reject_task(function: object) -> None:
+    if hasattr(type(function), "aenqueue"):
+        raise TypeError(f"a worker would run {function!r} without its grant; put this decorator below @app.task")
 
 
 def require_blocking(function: object) -> None:
@@ -122,19 +142,24 @@ async def awaited(result: Any) -> Any:
     return await result if inspect.isawaitable(result) else result
 
 
-@contextmanager
-def _step(grant: BaseGrant[Any]) -> Iterator[None]:
-    token = _current.set(grant)
-    try:
-        yield
-    finally:
-        _current.reset(token)
+class _Step:
+    """Sets the current grant. An interrupted generator would instead reset it whenever the garbage collector runs."""
+
+    def __init__(self, grant: Scoped) -> None:
+        self._grant, self._outer = grant, _current.get()
+
+    def __enter__(self) -> None:
+        if isinstance(self._grant, BaseGrant):
+            _current.set(self._grant)
+
+    def __exit__(self, *_: object) -> None:
+        _current.set(self._outer)
 
 
 def _coroutine(function: Function, hold: AsyncHold) -> Function:
     async def holding(*args: Any, **kwargs: Any) -> Any:
         async with hold() as grant:
-            with _step(grant):
+            with _Step(grant):
                 return await until_lost(grant._tenure, awaited(started(function(*args, **kwargs))))
 
     return holding
@@ -147,13 +172,13 @@ def _generator(function: Function, hold: Hold) -> Function:
             resume, value = inner.send, None
             while True:
                 try:
-                    with _step(grant):
+                    with _Step(grant):
                         item = resume(value)
                 except StopIteration as end:
                     return end.value
                 try:
                     resume, value = inner.send, (yield item)
-                    grant.check()
+                    grant._tenure.check()
                 except BaseException as error:
                     resume, value = inner.throw, error
 
@@ -168,13 +193,13 @@ def _async_generator(function: Function, hold: AsyncHold) -> Function:
             step = until_lost(tenure, inner.asend(None))
             while True:
                 try:
-                    with _step(grant):
+                    with _Step(grant):
                         item = await step
                 except StopAsyncIteration:
                     return
                 try:
                     value = yield item
-                    grant.check()
+                    grant._tenure.check()
                     step = until_lost(tenure, inner.asend(value))
                 except BaseException as error:
                     step = until_lost(tenure, inner.athrow(error)) if tenure.valid() else inner.athrow(error)
@@ -184,7 +209,7 @@ def _async_generator(function: Function, hold: AsyncHold) -> Function:
 
 def _plain(function: Function, hold: Hold, async_hold: AsyncHold) -> Function:
     def holding(*args: Any, **kwargs: Any) -> Any:
-        with hold() as grant, _step(grant):
+        with hold() as grant, _Step(grant):
             result = function(*args, **kwargs)
         # Another decorator has hidden the kind of the function, so its body has yet to run, and needs a grant, too.
         if inspect.iscoroutine(result):
@@ -203,6 +228,7 @@ def _plain(function: Function, hold: Hold, async_hold: AsyncHold) -> Function:
 
 def decorate(function: Any, hold: Hold | None, async_hold: AsyncHold) -> Any:
     """Returns a function of the same kind that holds a new grant in each call. The asyncio client has no `hold`."""
+    reject_task(function)
     if isinstance(function, (staticmethod, classmethod)):
         return type(function)(decorate(function.__func__, hold, async_hold))
     if _is(function, inspect.isasyncgenfunction):

@@ -1,12 +1,12 @@
 """Sessions, and the locks that share their lease. This module does no I/O."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any
 
 from . import _flows as flows
 from ._grants import BaseSession, Tenure
 from ._retry import Flow, Nodes, Reply
+from ._signals import suppress
 from ._time import Duration, now
 from .errors import Error, Held, Refused
 

@@ -5,11 +5,12 @@ import socket
 import threading
 import time
 from collections import defaultdict
-from contextlib import suppress
 
+from . import _threads as threads
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._retry import CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, Exchange, Failure, Flow, Nodes, T, Turn, responds
+from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Response
 
@@ -22,6 +23,37 @@ def _readable(sock: socket.socket) -> bool:
     return bool(poll.poll(0))
 
 
+class _Turns:
+    """The first `count` flows of a queue may use a connection. Unlike with a semaphore, leaving twice is harmless."""
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._queue: list[object] = []
+        self._asleep: dict[object, threading.Lock] = {}
+
+    def take(self, flow: object, limit: float) -> bool:
+        if flow not in self._queue:
+            self._queue.append(flow)
+        if len(self._queue) <= self._count:
+            return True
+        end, wakeup = now() + limit, threading.Lock()
+        wakeup.acquire()
+        self._asleep[flow] = wakeup
+        while flow not in self._queue[:self._count]:
+            if (left := end - now()) <= 0:
+                return False
+            wakeup.acquire(timeout=min(left, 1))  # The thread that was about to release it may have been interrupted.
+        return True
+
+    def leave(self, flow: object) -> None:
+        self._asleep.pop(flow, None)
+        if flow in self._queue:
+            self._queue.remove(flow)
+        for each in self._queue[:self._count] if self._asleep else ():
+            if wakeup := self._asleep.pop(each, None):
+                wakeup.release()
+
+
 class Sockets:
     """A pool of connections that any thread may use. Each connection carries one request at a time."""
 
@@ -29,7 +61,7 @@ class Sockets:
         self._nodes, self._config = nodes, nodes.config
         self._lanes: dict[object, Lane] = defaultdict(lambda: Lane(lambda done: done.release()))
         self._idle: dict[Endpoint, list[tuple[socket.socket, float]]] = defaultdict(list)
-        self._turns = {urgent: threading.Semaphore(count) for urgent, count in CONNECTIONS.items()}
+        self._turns = {urgent: _Turns(count) for urgent, count in CONNECTIONS.items()}
         self._probing: dict[Endpoint, threading.Lock] = defaultdict(threading.Lock)
         self._waiting: set[socket.socket] = set()
 
@@ -46,11 +78,11 @@ class Sockets:
                 elif isinstance(step, Exchange):
                     outcome = self._exchange(step)
                     if turn:
-                        turn.release()
+                        turn.leave(flow)
                         turn = None
                 elif isinstance(step, Turn):
-                    turn = turn or self._take(step)
-                    outcome = bool(turn)
+                    turn = self._turns[step.urgent]
+                    outcome = turn.take(flow, step.limit)
                 else:
                     time.sleep(step)
                     outcome = None
@@ -60,7 +92,7 @@ class Sockets:
         finally:
             flow.close()
             if turn:
-                turn.release()
+                turn.leave(flow)
 
     def _join(self, lane: Lane, call: Call) -> None:
         done = threading.Lock()
@@ -75,13 +107,10 @@ class Sockets:
     def _start_sender(self, lane: Lane) -> None:
         sender = self._nodes.send_batches(lane)
         try:
-            threading.Thread(target=self.run, args=(sender,), name="coordd-batches", daemon=True).start()
+            threads.start("coordd-batches", lambda: self.run(sender))
         except RuntimeError:  # The process has too many threads, or is exiting.
+            reraise_signal()
             self.run(sender)
-
-    def _take(self, step: Turn) -> threading.Semaphore | None:
-        turns = self._turns[step.urgent]
-        return turns if turns.acquire(timeout=step.limit) else None
 
     def end_waits(self) -> None:
         waiting, self._waiting = self._waiting, set()
@@ -123,6 +152,7 @@ class Sockets:
         try:
             sock = self._reuse(step.endpoint) or self._connect(step.endpoint, step.limit)
         except OSError as error:
+            reraise_signal()
             return Failure(error, sent=False)
         response, keep = Response(), False
         try:
@@ -140,12 +170,14 @@ class Sockets:
                 try:
                     response.feed(sock.recv(65536))
                 except TimeoutError:
+                    reraise_signal()
                     if deadline - now() > step.limit and not self._responds(step):
                         raise
             step.endpoint.last_response = now()
             keep = response.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
+            reraise_signal()
             return Failure(error, sent=True)
         finally:
             waiting.discard(sock)

@@ -5,12 +5,12 @@ import json
 import marshal
 import os
 from collections import defaultdict
-from contextlib import suppress
 from typing import Any
 
+from ._signals import reraise_signal, suppress
 from ._standby_launch import launch, relaunch
 from ._standby_table import CELL, CELLS, PROBLEM, PULSE, USED, Table
-from ._threads import original
+from ._threads import reentrant_lock
 from ._time import now
 
 SILENCE_LIMIT = 1.0
@@ -19,7 +19,6 @@ MARSHAL_VERSION = 2  # It has no back references, so the size of a record depend
 SPARE_BYTES = 80  # For the checksum, and for the longer token or the heartbeat values that an update may add.
 Slot = int  # The serial number of a slot.
 Place = tuple[int, int]  # The first cell and the number of cells.
-_reentrant_lock = original("_thread", "RLock")  # A signal handler may check a grant.
 
 
 class _Standby:
@@ -33,7 +32,7 @@ class _Standby:
         self._reset()
 
     def _reset(self) -> None:
-        self._guard = _reentrant_lock()
+        self._guard = reentrant_lock()
         self._file: tuple[int, os.stat_result] | None = None
         self._failure = ""
         self._live: dict[Slot, Place] = {}
@@ -51,14 +50,18 @@ class _Standby:
                     self._table.close()
         self._reset()
 
-    def _start(self) -> bool:
-        if not self._failure:
-            try:
-                self._table, descriptor = launch()
-                self._file = descriptor, os.fstat(descriptor)
-            except Exception as error:  # An audit hook can raise anything.
-                self._failure = f"the standby could not start: {error}"
-        return self._file is not None
+    def start(self, ttl: float) -> None:
+        """`ttl` is that of the first grant."""
+        if self._process != os.getpid():
+            self.after_fork()
+        with self._guard:
+            if not (self._file or self._failure):
+                try:
+                    self._table, descriptor = launch(ttl)
+                    self._file = descriptor, os.fstat(descriptor)
+                except Exception as error:  # An audit hook can raise anything.
+                    reraise_signal()
+                    self._failure = f"the standby could not start: {error}"
 
     def revive(self) -> None:
         """Replaces a standby that has run and then ended, for example because it was killed."""
@@ -72,7 +75,7 @@ class _Standby:
 
     def _allocate(self, cells: int) -> Place | None:
         with self._guard:
-            if not (self._file or self._start()):
+            if not self._file:
                 return None
             if self._used + cells > CELLS:
                 self._failure = "the standby had no capacity for more grants"
@@ -138,6 +141,7 @@ def _encode(serial: int, cells: int, record: Any) -> bytes:
     try:
         return marshal.dumps((serial, cells, record), MARSHAL_VERSION)
     except ValueError:  # A name has a subclass of str as its type, such as an enum.
+        reraise_signal()
         return _encode(serial, cells, json.loads(json.dumps(record, default=os.fsdecode)))
 
 

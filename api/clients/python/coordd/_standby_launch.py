@@ -1,10 +1,13 @@
 """Starts the standby process, detached from the application."""
 
+import functools
 import os
 import re
+import signal
 import sys
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
+from ._signals import suppress
 from ._standby_table import APPLICATION_BYTE, SIZE, STANDBY_BYTE, Table
 from ._threads import original
 
@@ -13,6 +16,30 @@ SHELL = "/bin/sh"
 PROGRAM = ("import sys; sys.modules['coordd'] = package = type(sys)('coordd'); package.__path__ = [sys.argv[1]]; "
            "from coordd._standby_main import main; main(sys.argv[2])")
 PACKAGE = [os.path.abspath(path) for path in sys.modules[__name__.rpartition(".")[0]].__path__]
+PR_GET_CHILD_SUBREAPER = 37
+FORK_DELAY = 1.0  # A process that was forked for one short job has ended by then, and never pays for a second interpreter.
+_importer = os.getpid()
+_parent_adopts = False
+
+
+def _adopts_orphans() -> bool:
+    with suppress(ImportError, OSError, AttributeError):
+        import ctypes
+        ctypes.CDLL(None).prctl(PR_GET_CHILD_SUBREAPER, ctypes.byref(subreaper := ctypes.c_int()), 0, 0, 0)
+        if subreaper.value:
+            return True
+    return os.getpid() == 1
+
+
+def _before_fork() -> None:
+    """A parent that handles SIGCHLD, as gunicorn does, reaps the children that it does not know."""
+    global _parent_adopts
+    _parent_adopts |= signal.getsignal(signal.SIGCHLD) == signal.SIG_DFL and _adopts_orphans()
+
+
+def would_be_adopted() -> bool:
+    """Whether the standby would become a child of this process, or a zombie of the process that forked it."""
+    return sys.platform == "linux" and (_parent_adopts or _adopts_orphans())
 
 
 def _anonymous_file() -> int:
@@ -22,24 +49,41 @@ def _anonymous_file() -> int:
     return int(ctypes.CDLL(None).memfd_create(b"coordd-standby", 1))
 
 
-def _spawn(descriptor: int) -> None:
+def _spawn(descriptor: int, delay: float = 0) -> None:
     """An intermediate process exits immediately, so os.wait() never sees the standby. A shell does that sooner than Python."""
-    python, arguments = [sys.executable, "-SPBc"], [PACKAGE[0], os.readlink("/proc/self")]
+    python, process = [sys.executable, "-SPBc"], os.readlink("/proc/self")
     if os.access(SHELL, os.X_OK):
-        command = [SHELL, "-c", 'trap "" HUP INT TERM; "$@" &', "sh", *python, PROGRAM, *arguments]
+        pause = f"sleep {delay:.3f}; test -e /proc/{process} &&" if delay else ""
+        script = f'trap "" HUP INT QUIT TERM USR1 USR2; ({pause} exec "$@" {process}) &'
+        command = [SHELL, "-c", script, "sh", *python, PROGRAM, PACKAGE[0]]
     else:
-        command = [*python, "import posix; posix.fork() and posix._exit(0); " + PROGRAM, *arguments]
+        command = [*python, "import posix; posix.fork() and posix._exit(0); " + PROGRAM, PACKAGE[0], process]
     variables = {name: value for name, value in os.environ.items()
                  if name == "PYTHONHOME" or not name.startswith(("PYTHON", "COORDD_"))}
     # The detour through 0 clears the close-on-exec flag even if the descriptor is already 3.
     files = [(os.POSIX_SPAWN_DUP2, descriptor, 0), (os.POSIX_SPAWN_DUP2, 0, 3),
              *[(os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in range(3)]]
-    child = original("os", "posix_spawn")(command[0], command, variables, file_actions=files, setpgroup=0)
-    with suppress(ChildProcessError):  # The application ignores or handles SIGCHLD.
-        original("os", "waitpid")(child, 0)
+    for number in map(int, os.listdir("/proc/self/fd")):
+        with suppress(OSError):
+            if number > 3 and os.get_inheritable(number):
+                files.append((os.POSIX_SPAWN_CLOSE, number))
+    spawn = functools.partial(original("os", "posix_spawn"), command[0], command, file_actions=files, setpgroup=0)
+    children: list[int] = []
+    try:
+        children.extend(map(spawn, [variables]))  # Unlike with an assignment, no signal handler runs before the ID is stored.
+        _reap(children)
+    finally:
+        _reap(children)
 
 
-def launch() -> tuple[Table, int]:
+def _reap(children: list[int]) -> None:
+    while children:
+        with suppress(ChildProcessError):  # The application ignores or handles SIGCHLD.
+            original("os", "waitpid")(children[-1], 0)
+        children.pop()
+
+
+def launch(ttl: float) -> tuple[Table, int]:
     """Returns the table and its descriptor. The standby exits when that descriptor is closed."""
     if sys.platform != "linux":
         raise OSError("it needs Linux")
@@ -54,7 +98,7 @@ def launch() -> tuple[Table, int]:
         undo.callback(table.close)
         # This lock ends with exit or exec. Unlike a pipe, it is not inherited by a fork.
         fcntl.lockf(descriptor, fcntl.LOCK_EX, 1, APPLICATION_BYTE)
-        _spawn(descriptor)
+        _spawn(descriptor, 0 if os.getpid() == _importer else min(FORK_DELAY, ttl / 10))
         undo.pop_all()
     return table, descriptor
 
@@ -69,3 +113,7 @@ def relaunch(descriptor: int) -> bool:
     fcntl.lockf(descriptor, fcntl.LOCK_UN, 1, STANDBY_BYTE)
     _spawn(descriptor)
     return True
+
+
+if sys.platform == "linux":
+    os.register_at_fork(before=_before_fork)

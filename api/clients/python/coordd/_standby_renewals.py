@@ -19,13 +19,17 @@ class Copy(Tenure):
     def __init__(self, table: Table, slot: int, record: Any, running: Callable[[], bool]) -> None:
         self._table, self._first, self._record, self._running = table, slot, record, running
         self._serial, self._cells, fields = record
-        self.settings, kind, names, token, lease, owns_lease, ttl, renewed_at, expires_at, limit, more = fields
+        self.settings, kind, names, token, lease, owns_lease, ttl, renewed_at, expires_at, limit, ran_at, max_stall, more = fields
         parent, id, heartbeat = more or ("", "", self.heartbeat)
         data = {"token": token, "lease": lease, "id": id, "expires_in_ms": (expires_at - renewed_at) * 1000}
         super().__init__(kind, names[0], {"queue": parent, "group": parent}, data, renewed_at)
         self.names, self.owns_lease, self.ttl, self.limit, self.heartbeat = names, owns_lease, ttl, limit, heartbeat
+        self.ran_at, self.max_stall = ran_at, max_stall
         if (report := table.report(slot)) and report[0] == self._serial:
             self.adopt(*report[1])
+
+    def ask_for_progress(self, time: float) -> None:
+        """Only a new record shows that the application has made progress."""
 
     def _current(self) -> bool:
         return bool(self._table.record(self._first) == self._record)
@@ -88,9 +92,9 @@ class Renewals:
                     self._take_over(slot, record, arrivals)
                 except (OSError, ValueError) as error:  # The credential files of one client are unreadable.
                     self._table.put_report(PROBLEM, 1, str(error)[:300])
-        for engine, copies in arrivals.items():  # Calling `keep` for each copy would scan all grants each time.
+        for engine, copies in arrivals.items():  # Calling `schedule` for each copy would scan all grants each time.
             engine.tenures.update(copies)
-            engine.keep(min(copies, key=lambda each: each.renew_at))
+            engine.schedule(min(copies, key=lambda each: each.renew_at))
 
     async def run(self, interval: float) -> None:
         while True:

@@ -3,13 +3,13 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncGenerator
-from contextlib import suppress
 
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
 from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes,
                      Setback, T, Turn, interpret, responds)
+from ._signals import reraise_signal, suppress
 from ._threads import log
 from ._time import now
 from ._watch import SILENCE_LIMIT, Batch, Position
@@ -140,6 +140,7 @@ class Streams:
         try:
             connection = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
         except OSError as error:
+            reraise_signal()
             return Failure(error, sent=False)
         connection.transport.write(step.data)  # The read reports its errors. The next lines run while the node works.
         response, keep = Response(), False
@@ -157,6 +158,7 @@ class Streams:
             keep = response.reusable and connection.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
+            reraise_signal()
             return Failure(error, sent=True)
         finally:
             self._waiting.discard(connection)
@@ -209,6 +211,7 @@ class Streams:
                 position.history_gone()
                 setback.stay = True
             except (OSError, ValueError) as error:
+                reraise_signal()
                 setback.cause = str(error) or "timed out"
             finally:
                 nodes.waits.discard(request)

@@ -5,16 +5,19 @@ application's greenlets directly, so it posts such calls to them."""
 
 import asyncio
 import collections
+import functools
 import importlib
 import logging
+import math
 import os
 import queue
 import socket
 import sys
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any, Literal
+
+from ._signals import suppress
 
 Post = Callable[[Callable[[], object]], object]
 log = logging.getLogger("coordd")
@@ -34,7 +37,18 @@ def original(module: str, name: str) -> Any:
 
 
 native_lock: Callable[[], "threading.Lock"] = original("_thread", "allocate_lock")
+reentrant_lock: Callable[[], "threading.RLock"] = original("_thread", "RLock")  # A signal handler may use a grant.
 _local = original("_thread", "_local")()
+
+
+def start(name: str, run: Callable[[], object]) -> None:
+    try:
+        threading.Thread(target=run, name=name, daemon=True).start()
+    except (RuntimeError, KeyError) as error:
+        # The cleanup in `start` can fail after a signal handler has raised an exception, which would hide that exception.
+        if error.__context__ and (isinstance(error, KeyError) or "unlocked lock" in str(error)):
+            raise error.__context__ from None
+        raise
 
 
 class _Mailbox:
@@ -72,9 +86,15 @@ def poster() -> Post:
         return post
     mailbox: _Mailbox | None = getattr(_local, "mailbox", None)
     if mailbox is None or mailbox.process != os.getpid():
-        mailbox = _local.mailbox = _Mailbox()
-        threading.Thread(target=mailbox.serve, name="coordd-mailbox", daemon=True).start()
+        mailbox = _Mailbox()
+        start("coordd-mailbox", mailbox.serve)
+        _local.mailbox = mailbox
     return mailbox.post
+
+
+def hub() -> Post | None:
+    """Returns a function that posts to the event loop of the caller's greenlets, if it has any."""
+    return poster() if _patched() else None
 
 
 def start_native(name: str, run: Callable[[], object]) -> None:
@@ -86,7 +106,7 @@ def start_native(name: str, run: Callable[[], object]) -> None:
         post = poster()
         original("_thread", "start_new_thread")(main, ())
     else:
-        threading.Thread(target=run, name=name, daemon=True).start()
+        start(name, run)
 
 
 def _log_in_creator(record: logging.LogRecord) -> bool:
@@ -105,24 +125,39 @@ class Polled:
     valid: Callable[[], bool] | None = None
     _fired = False
 
+    def __repr__(self) -> str:
+        return f"<coordd event, {'set' if self._fired else 'unset'}>"
+
     def is_set(self) -> bool:
         return self._fired or self.valid is not None and not self.valid()
 
 
 class _ThreadEvent(Polled, threading.Event):
+    """It has no shared lock, so an interrupted thread cannot block the others."""
+
+    def __init__(self) -> None:
+        self._waiters: set[threading.Lock] = set()
+
     def set(self) -> None:
         self._fired = True
-        super().set()
+        for waiter in self._waiters.copy():
+            with suppress(RuntimeError):  # Another thread has released it.
+                waiter.release()
 
     def clear(self) -> None:
         self._fired = False
-        super().clear()
 
     def wait(self, timeout: float | None = None) -> bool:
-        """A wait without a timeout would miss a signal that arrives just before it begins, or that another thread receives."""
-        while timeout is None and not super().wait(1):
-            pass
-        return super().wait(timeout)
+        """One long wait would miss a signal that arrives just before it begins, or that another thread receives."""
+        waiter, left = native_lock(), math.inf if timeout is None else timeout
+        waiter.acquire()
+        try:
+            self._waiters.add(waiter)
+            while not self.is_set() and left > 0 and not waiter.acquire(timeout=min(left, 1)):
+                left -= 1
+            return left > 0 or self.is_set()
+        finally:
+            self._waiters.discard(waiter)
 
 
 class _PostedEvent(Polled, threading.Event):
@@ -150,6 +185,10 @@ def post_to(loop: asyncio.AbstractEventLoop, call: Callable[[], object]) -> None
         loop.call_soon_threadsafe(call)
 
 
+def running_loop() -> Post:
+    return functools.partial(post_to, asyncio.get_running_loop())
+
+
 class LoopEvent(Polled, asyncio.Event):
     """An event of the running loop that any thread may set. Most are never awaited, so the first wait creates their state."""
 
@@ -157,9 +196,6 @@ class LoopEvent(Polled, asyncio.Event):
 
     def __init__(self) -> None:
         self._home = asyncio.get_running_loop()
-
-    def __repr__(self) -> str:
-        return f"<coordd event, {'set' if self._fired else 'unset'}>"
 
     async def wait(self) -> Literal[True]:
         self._awaited = self._awaited or asyncio.Event()
@@ -196,12 +232,12 @@ class Pool:
     One thread is always idle and starts its own successor. Starting a thread can take long, and must not stall the loop."""
 
     def __init__(self) -> None:
-        self._jobs: queue.Queue[tuple[Callable[[], Any], asyncio.Future[Any]] | None] = queue.Queue()
+        self._jobs: queue.SimpleQueue[tuple[Callable[[], Any], asyncio.Future[Any]] | None] = queue.SimpleQueue()
         self._post, self._spare = poster(), threading.Semaphore(0)  # It counts the idle threads other than the last.
         self._add_thread()
 
     def _add_thread(self) -> None:
-        threading.Thread(target=self._work, name="coordd-handler", daemon=True).start()
+        start("coordd-handler", self._work)
 
     async def run(self, function: Callable[[], Any]) -> Any:
         future = asyncio.get_running_loop().create_future()

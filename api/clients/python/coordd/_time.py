@@ -28,5 +28,9 @@ def seconds(duration: Duration) -> float:
     return duration
 
 
+def stall_limit(max_stall: Duration | None) -> float | None:
+    return None if max_stall is None else math.inf if max_stall == math.inf else seconds(max_stall)
+
+
 def milliseconds(duration: Duration) -> int:
     return math.ceil(round(seconds(duration) * 1000, 3))

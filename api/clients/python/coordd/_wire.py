@@ -12,6 +12,7 @@ from ._batches import Call
 from ._config import Endpoint
 from ._idempotency import new_key
 from ._operations import OPERATIONS
+from ._signals import reraise_signal
 from ._time import milliseconds, seconds
 
 Json = dict[str, Any]
@@ -79,6 +80,7 @@ class Request:
     """One operation with its arguments. All attempts to send it use the same idempotency key."""
 
     abandoned: Call | None = None  # The attempt in a batch during which the request was interrupted.
+    successful_wait: float | None = None  # The `wait` of the attempt that succeeded.
 
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
                  repeatable: bool = False, items: list[bytes] | None = None) -> None:
@@ -134,6 +136,7 @@ class Request:
                 item += f",{json_string(name)}:{text}"
             data = (item + "}").encode()
         except (TypeError, ValueError):  # The single request accepts the value or reports the error.
+            reraise_signal()
             return b""
         return data if len(data) <= BATCH_ITEM_BYTES and BATCH_FIELDS.isdisjoint(self.arguments) else b""
 
@@ -225,6 +228,7 @@ class Response:
                 self._pending.clear()
                 self.complete = self._length is not None and len(self.body) >= self._length
         except (ValueError, IndexError):
+            reraise_signal()
             raise ConnectionError("the response is not valid HTTP/1.1") from None
 
     def _read_head(self) -> bool:

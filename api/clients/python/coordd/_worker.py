@@ -12,8 +12,8 @@ from ._engine import Engine
 from ._grants import Tenure
 from ._retry import Flow, Nodes
 from ._standby import Slot, standby
-from ._threads import log
-from ._time import Duration, now, seconds
+from ._threads import Post, log
+from ._time import Duration, now, seconds, stall_limit
 from ._wire import Json, Request, to_json
 from .errors import Closed, Error, Permanent, Refused, Release, Retry
 
@@ -120,7 +120,8 @@ class Worker:
     """With several queues, it claims from them in turn, and watches the empty ones with reads, which need no slot."""
 
     def __init__(self, engine: Engine, queues: str | Sequence[str], handle: Callable[[Tenure], Awaitable[Any]], concurrency: int,
-                 worker: str | None, ttl: Duration | None, grace: Duration, on_hung: OnHung) -> None:
+                 worker: str | None, ttl: Duration | None, grace: Duration, on_hung: OnHung,
+                 max_stall: Duration | None = None, home: Post | None = None) -> None:
         self.queues = [queues] if isinstance(queues, str) else list(dict.fromkeys(queues))  # In the order of their turns.
         if concurrency < 1:
             raise ValueError("concurrency must be at least 1")
@@ -131,6 +132,7 @@ class Worker:
         self.engine, self.nodes, self.handle, self.on_hung = engine, engine.nodes, handle, on_hung
         self.claim: Json = {"worker": worker or socket.gethostname(), "ttl": None if ttl is None else seconds(ttl)}
         self.concurrency, self.grace = concurrency, seconds(grace)
+        self.max_stall, self.home = stall_limit(max_stall), home
         self.running: dict[Tenure, asyncio.Task[None]] = {}
         self.reports: list[Report] = []
         self.unreported: dict[Tenure, Slot | None] = {}  # The standby renews these, because other handlers can delay a report.
@@ -353,7 +355,7 @@ class Worker:
         if timeout := tenure.data["timeout_ms"] / 1000:
             tenure.limit = claimed + 0.99 * timeout - min(timeout, tenure.ttl) / 10  # Clocks may differ by 1%.
             tenure.limit_reason = TIMED_OUT
-        self.engine.keep(tenure)
+        self.engine.keep(tenure, self.max_stall, self.home)
         self.running[tenure] = asyncio.create_task(self._attempt(tenure))
 
     async def _attempt(self, tenure: Tenure) -> None:

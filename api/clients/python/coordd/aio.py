@@ -4,7 +4,7 @@ import asyncio
 import contextvars
 import functools
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
@@ -18,10 +18,12 @@ from ._calls import AsyncCalls
 from ._config import Config, FilePath
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
+from ._members import Membership
 from ._retry import Flow, Nodes, T
-from ._threads import LoopEvent, log
-from ._time import Duration
+from ._signals import reraise_signal, tracked_exit
+from ._threads import LoopEvent, log, running_loop
+from ._time import Duration, stall_limit
 from ._watch import Batch, Position
 from ._wire import Json
 from ._worker import OnHung, Worker
@@ -44,15 +46,15 @@ class _Bound(BaseGrant[asyncio.Event]):
 class _Releasable(_Bound, scopes.Scoped):
     async def release(self) -> None:
         """Releases what `acquire` has returned. Raises Lost if it had ended before. A second call does nothing."""
-        await self._end(None)
-
-    async def _end(self, error: BaseException | None) -> None:
-        engine, self._engine = self._engine, None
-        if engine and (lost := await engine.streams.run(engine.end_scope(self._tenure))) and error is None:
-            raise lost
+        await _end(self, None)
 
 
-G = TypeVar("G", bound=_Releasable)
+async def _end(grant: scopes.Scoped, error: BaseException | None) -> None:
+    if grant._engine:
+        await grant._engine.streams.run(grant._end(error))
+
+
+G = TypeVar("G", bound=scopes.Scoped)
 Stream = TypeVar("Stream", bound=AsyncIterator[Any])
 P = ParamSpec("P")
 
@@ -101,9 +103,13 @@ async def to_thread(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwar
 class _Holding(Generic[G]):
     """A grant that has yet to be acquired. For `async with`, a class costs much less than an asynchronous generator."""
 
-    def __init__(self, client: "Client", kind: type[G], prepare: Callable[[], flows.Acquisition]) -> None:
+    _block: Block | None = None
+    _cancels = True  # A decorator cancels only its function's own steps.
+
+    def __init__(self, client: "Client", kind: Callable[["Client", Tenure], G], prepare: Callable[[], flows.Acquisition],
+                 max_stall: Duration | None) -> None:
         self._client, self._kind, self._prepare = client, kind, prepare
-        self._entered = False
+        self._max_stall, self._entered = stall_limit(max_stall), False
 
     @functools.cached_property
     def _acquired(self) -> scopes.Acquired[G]:
@@ -118,51 +124,54 @@ class _Holding(Generic[G]):
         """As a decorator, it acquires a new grant for each call of the function."""
         return scopes.decorate(function, None, self._hold)
 
-    @asynccontextmanager
-    async def _hold(self) -> AsyncIterator[G]:
-        grant = await self._take()
-        try:
-            yield grant
-        except BaseException as error:
-            await grant._end(error)
-            raise
-        await grant.release()
+    def _hold(self) -> "_Holding[G]":
+        holding = _Holding(self._client, self._kind, self._prepare, self._max_stall)
+        holding._cancels = False
+        return holding
 
-    async def _take(self) -> G:
-        engine = self._client._engine
-        grant = self._kind(self._client, await engine.acquire(self._prepare()))
-        grant._engine = engine
-        engine.keep(grant._tenure)
-        if not grant._tenure.valid():
-            await grant.release()  # This raises Lost.
-        return grant
+    async def _take(self, block: Block | None, holder: object = None) -> G:
+        engine, acquisition = self._client._engine, self._prepare()
+        try:
+            tenure = await self._client._run(acquisition.acquire())
+            engine.keep(tenure, self._max_stall, running_loop(), block)
+            grant = self._kind(self._client, tenure)
+            grant._begin(engine)
+            if grant._tenure.valid():
+                return self._acquired.add(holder, grant) if holder else grant
+        except BaseException:
+            engine.undo(acquisition)
+            raise
+        await _end(grant, None)
+        raise tenure.error()
 
     async def acquire(self) -> G:
         """Holds the grant until `release`. There is no block to cancel, so the caller must use `check()` or `lost`."""
-        return self._acquired.add(asyncio.current_task(), await self._take())
+        return await self._take(None, asyncio.current_task())
 
     async def release(self) -> None:
         """Releases the grant that this task has acquired. Another task must call `release` on the grant itself."""
-        await self._acquired.pop(asyncio.current_task()).release()
+        await _end(self._acquired.latest(asyncio.current_task()), None)
 
     async def __aenter__(self) -> G:
         if self._entered:
             raise RuntimeError(scopes.ENTERED_TWICE)
         self._entered = True
-        grant = self._grant = await self._take()
+        grant = self._grant = await self._take(self._block if self._block and self._block() else None)
         self._scope = scopes.CancelScope(grant._tenure.error)
         grant._tenure.listen(self._lost)
         return grant
 
     def _lost(self) -> None:
-        if self._grant._engine:  # Otherwise, the block has released the grant early.
+        # The block may have released the grant early, or have been left without its exit.
+        if self._cancels and self._grant._engine and self._grant._tenure.code != ABANDONED:
             self._scope.cancel()
 
+    @tracked_exit
     async def __aexit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         try:
             self._scope.__exit__(None, error, None)
         finally:
-            await self._grant._end(error)
+            await _end(self._grant, error)
 
 
 class Client(AsyncCalls):
@@ -170,7 +179,7 @@ class Client(AsyncCalls):
 
     def __init__(self, urls: str | Sequence[str] | None = None, *, token: str | None = None, token_file: FilePath | None = None,
                  ca: FilePath | None = None, cert: FilePath | None = None, key: FilePath | None = None,
-                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool = True) -> None:
+                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool | None = None) -> None:
         self._middleware = tuple(middleware)
         self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby))
         self._started: Engine | None = None
@@ -204,34 +213,37 @@ class Client(AsyncCalls):
                     fence: Fence = None) -> Any:
         return await self._run(flows.call(self._nodes, operation, arguments, timeout, key, fence))
 
-    def session(self, *, ttl: Duration = 15, owner: str | None = None, meta: Any = None) -> _Holding[Session]:
+    def session(self, *, ttl: Duration = 15, owner: str | None = None, meta: Any = None,
+                max_stall: Duration | None = None) -> _Holding[Session]:
         """Renews one lease for the block. The locks and keys that are attached to it end with it."""
-        return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta))
+        return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta), max_stall)
 
     def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
              limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
              priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
-             on_conflict: OnConflict | None = None, session: Session | None = None) -> _Holding[Lock]:
+             on_conflict: OnConflict | None = None, session: Session | None = None,
+             max_stall: Duration | None = None) -> _Holding[Lock]:
         """Holds a lock, or all locks of a list, for the block. Raises Held if `wait` ends first; None waits forever."""
         return _Holding(self, Lock, functools.partial(
             sessions.lock, session, self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any,
-            owner=owner, priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict))
+            owner=owner, priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict), max_stall)
 
     def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None,
-                 on_conflict: OnConflict | None = None) -> _Holding[Term]:
+                 on_conflict: OnConflict | None = None, max_stall: Duration | None = None) -> _Holding[Term]:
         """Leads for one term, which is the `async with` block.
 
         `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
         """
         return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict))
+            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), max_stall)
 
     async def lead(self, name: str, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
                    ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
-                   max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> None:
+                   max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
+                   max_stall: Duration | None = None) -> None:
         """Awaits `run` in each term, until this task is cancelled or `run` returns without having been asked to."""
         scopes.reject_generator(run)
         engine = self._engine
@@ -239,11 +251,13 @@ class Client(AsyncCalls):
             term = None
             try:
                 async with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-                                         ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict) as term:
+                                         ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict,
+                                         max_stall=max_stall) as term:
                     on_conflict = None
                     try:
                         await scopes.awaited(scopes.started(run(term)))
                     except Exception:
+                        reraise_signal()
                         if term._tenure.valid():
                             raise
                         log.debug("the leader function of %r failed after its term had ended", name, exc_info=True)
@@ -279,7 +293,7 @@ class Client(AsyncCalls):
 
     async def work(self, queue: str | Sequence[str], handler: Callable[[Task], Awaitable[Any]], *, concurrency: int = 1,
                    stop: asyncio.Event | None = None, grace: Duration = 20, ttl: Duration | None = None,
-                   worker: str | None = None, on_hung: OnHung = "wait") -> None:
+                   worker: str | None = None, on_hung: OnHung = "wait", max_stall: Duration | None = None) -> None:
         """Runs `handler` for each task until `stop` is set. Its result completes the task, and an exception fails it."""
         async def handle(tenure: Tenure) -> Any:
             task = Task(self, tenure)
@@ -287,35 +301,24 @@ class Client(AsyncCalls):
                 return await scopes.until_lost(tenure, scopes.awaited(handler(task)))
 
         scopes.reject_generator(handler)
-        await Worker(self._engine, queue, handle, concurrency, worker, ttl, grace, on_hung).run((stop or asyncio.Event()).wait)
+        loop = Worker(self._engine, queue, handle, concurrency, worker, ttl, grace, on_hung, max_stall, running_loop())
+        await loop.run((stop or asyncio.Event()).wait)
 
-    @asynccontextmanager
-    async def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None,
-                     version: str | None = None, tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None,
-                     ttl: Duration | None = None, on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
-                     health: Callable[[], str] | None = None, rejoin: bool = True) -> AsyncIterator[Member]:
+    def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None, version: str | None = None,
+               tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None, ttl: Duration | None = None,
+               on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
+               health: Callable[[], str] | None = None, rejoin: bool = True,
+               max_stall: Duration | None = None) -> _Holding[Membership[asyncio.Event]]:
         """Is a member of the group for the block. `load` and `health` are called on the event loop, and must not block."""
         async def sample() -> Json:
             return {"load": load() if load else None, "health": health() if health else None}
 
-        engine = self._engine
-        tenure = await engine.acquire(flows.join(self._nodes, dict(
+        def create(_: Client, tenure: Tenure) -> Membership[asyncio.Event]:
+            return Membership(tenure, LoopEvent, sample, rejoin)
+
+        return _Holding(self, create, lambda: flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))))
-        member: Member = BaseMember(tenure, LoopEvent)
-        upkeep = asyncio.create_task(engine.stay_member(member, sample, rejoin))
-        try:
-            with scopes.CancelScope(lambda: member.current._tenure.error()) as scope:
-                upkeep.add_done_callback(lambda _: scope.cancel())
-                engine.keep(tenure)
-                yield member
-        finally:
-            upkeep.cancel()
-            ended = member.lost.is_set()
-            member.lost.set()
-            lost = await engine.streams.run(engine.end_scope(member.current._tenure))
-        if lost and (ended or not rejoin):
-            raise lost
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), max_stall)
 
     async def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
                     initial: bool = False, since: int | None = None,

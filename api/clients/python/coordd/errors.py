@@ -63,8 +63,11 @@ class Stopped(Error):
     """The `stop` event was set while the blocking client was waiting for a lock or a leadership term."""
 
 
-class Closed(Stopped, Unavailable):
+class Closed(Stopped, Unavailable, Lost):
     """The client was closed during a wait."""
+
+    def __init__(self, name: str = "a wait", reason: str = "the client was closed") -> None:
+        super().__init__(name, reason)
 
     def __str__(self) -> str:
         return "the client was closed"

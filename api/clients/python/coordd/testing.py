@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from ._config import Endpoint, FilePath
 from ._engine import Engine
 from ._grants import Tenure
 from ._retry import Nodes
+from ._signals import reraise_signal, suppress
 from ._time import Duration, now, seconds
 from ._worker import Worker
 from .errors import Error, Permanent, Refused, Release, Retry
@@ -141,6 +142,7 @@ def _drain(client: Client, queues: Sequence[str], handler: Callable[[Task], Any]
     worker, stopped = Worker(engine, queues, handle, 1, None, None, 0, "wait"), threads.event()
     remote = background.Remote(engine.loop, worker.run(lambda: background.until_set(None)), stopped.set)
     try:
+        remote.start()
         # A task that finishes during the first pass can unblock a task in a queue that was already checked.
         while not jobs.empty() or any(_has_work(client, name) for name in [*queues, *queues]):
             if now() > end:
@@ -150,6 +152,7 @@ def _drain(client: Client, queues: Sequence[str], handler: Callable[[Task], Any]
                 try:
                     future.set_result(client._handle(handler, tenure))
                 except Exception as error:
+                    reraise_signal()
                     errors.append(error)
                     future.set_exception(threads.raisable(error))
     finally:
