@@ -153,8 +153,9 @@ def test_close_ends_the_wait_for_a_grant(node, c):
                 waiter = asyncio.create_task(wait(client))
                 while not c.call("lock.get", {"name": "closed"})["waiters"]:
                     await asyncio.sleep(0.01)
-        with pytest.raises(coordd.Unavailable, match="closed$"):
+        with pytest.raises(coordd.Unavailable, match="closed$") as raised:
             await waiter
+        assert isinstance(raised.value, coordd.Lost) and raised.value.reason == "the client was closed"
 
     asyncio.run(main())
 
@@ -237,3 +238,70 @@ def test_an_alarm_follows_its_latest_setting(earlier_delay):
 def test_a_candidate_that_cannot_outrank_any_leader_gets_a_warning(c, caplog, options, warns):
     with c.campaign("outrank", ttl=600, **options):
         assert ("no effect at priority 0" in caplog.text) == warns
+
+
+def test_a_membership_covers_every_kind_of_function(node, c):
+    def plain():
+        return len(c.call("group.members", {"group": "decorated", "eligible": True})["members"])
+
+    def generator():
+        yield plain()
+
+    async def coroutine():
+        return plain()
+
+    async def stream():
+        yield plain()
+
+    async def main():
+        async with coordd.aio.Client(node.url) as aio:
+            for each in member, aio.member("decorated", "m", ttl=600):
+                assert [await each(coroutine)()] == [item async for item in each(stream)()] == [1]
+            pytest.raises(TypeError, each, generator)
+
+    member = c.member("decorated", "m", ttl=600)
+    asyncio.run(main())
+    assert [member(plain)()] == list(member(generator)()) == [1] and not plain()
+    for decorator in member, c.lock("a"), c.once("a"):
+        pytest.raises(TypeError, decorator, coordd.App(c).task(plain)).match("below @app.task")
+
+
+def test_once_decorates_functions_and_coroutine_functions(node, c):
+    def plain(states):
+        states.append(c.call("once.get", {"name": coordd.current_grant().name})["state"])
+
+    async def coroutine(states):
+        plain(states)
+
+    async def main():
+        async with coordd.aio.Client(node.url) as aio:
+            for job in c.once("coroutine", ttl=600)(coroutine), aio.once("asyncio", ttl=600)(coroutine):
+                assert [await job(seen), await job(seen)] == [True, False]
+
+    seen, job = [], c.once("plain", ttl=600)(plain)
+    asyncio.run(main())
+    assert [job(seen), job(seen)] == [True, False] and seen == ["running"] * 3
+    pytest.raises(TypeError, c.once("generator"), lambda: (yield))
+    pytest.raises(coordd.Refused, c.once, "outer", lambda _: c.call("once.begin", {"name": "plain"}))
+
+
+def test_a_watch_reports_the_write_on_the_next_line(node, c):
+    async def main():
+        async with coordd.aio.Client(node.url) as aio, asyncio.timeout(60):
+            watch = aio.watch(path="/kv/next")
+            assert await aio.put("next", "") == (await anext(watch)).revision
+
+    asyncio.run(main())
+    watch = c.watch(path="/kv/next")
+    assert c.put("next", "") == next(watch).revision
+
+
+def test_split_requests_keep_their_dependencies_and_can_be_repeated(node, c):
+    tasks = [{"payload": "x" * 500, "after": [f"#{number}"] if number else None} for number in range(9)]
+    rejection = b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n"
+    with Relay(node.port, lambda each: rejection if len(each.body) > 2000 else PASS) as relay, coordd.Client(relay.url) as small:
+        ids, repeated = (small.enqueue_many("split", tasks, idempotency_key="split") for _ in range(2))
+    assert ids == repeated
+    for id in ids:
+        [task] = c.call("queue.claim", {"queue": "split", "max": 9, "ttl": 600})["tasks"]
+        c.call("queue.complete", {"queue": "split", "id": id, "token": task["token"]})

@@ -210,3 +210,58 @@ def test_greenlets_share_batches(start):
         with coordd.Client() as c:
             print(len(set(pool.Pool(100).map(c.enqueue, ["q"] * 300))))
     """, first="from gevent import monkey, pool; monkey.patch_all()")) == "300"
+
+
+@pytest.mark.parametrize("slots", ["--concurrency", "--processes"])
+def test_the_children_of_a_task_do_not_inherit_the_signal_handlers_of_the_worker(node, start, slots):
+    node.request("POST", "/v1/queues/default/tasks", {"payload": {"task": "fork"}})
+    worker = start("""
+        import multiprocessing
+        app = coordd.App()
+
+        @app.task
+        def fork():
+            children = [multiprocessing.get_context("fork").Process(target=time.sleep, args=[30]) for _ in range(10)]
+            for child in children:
+                child.start()
+                child.terminate()
+            print({child.join() or child.exitcode for child in children}, flush=True)
+    """, "-m", "coordd", "worker", "program", slots, "1")
+    assert worker.stdout.readline() == "{-15}\n"
+    worker.terminate()
+    output(worker)
+
+
+def test_a_program_that_adopts_orphans_sees_only_its_own_children(start):
+    assert output(start("""
+        import ctypes, os
+        ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # PR_SET_CHILD_SUBREAPER
+        child = os.fork()
+        with coordd.Client() as c, c.lock(str(child), ttl=600):
+            pass
+        if child:
+            os.waitpid(child, 0)
+            try:
+                os.waitpid(-1, os.WNOHANG)
+            except ChildProcessError:
+                print("no children")
+    """)) == "no children"
+
+
+def test_annotations_may_be_imported_only_for_type_checkers(start):
+    assert output(start("""
+        from typing import TYPE_CHECKING
+        if TYPE_CHECKING:
+            import decimal as numbers
+            from collections.abc import Sequence
+            from only_stubs import shapes
+        app, stop = coordd.App(), threading.Event()
+
+        @app.task
+        def show(prices: Sequence[numbers.Decimal], shape: shapes.Box[int] | None) -> None:
+            print(prices, shape)
+            stop.set()
+
+        show.enqueue(["1.5"], {"a": 1})
+        app.work(stop=stop)
+    """, first="from __future__ import annotations")) == "[Decimal('1.5')] {'a': 1}"

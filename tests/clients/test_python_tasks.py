@@ -161,7 +161,7 @@ def test_an_idle_worker_for_several_queues_claims_only_for_its_slots(node):
             gate = await c.enqueue("gate")
             ids = [await c.enqueue(queue, after=[gate]) for queue in queues]
             worker = asyncio.create_task(c.work(queues, handle, stop=stop, ttl=600))
-            while len(c._engine.streams._waiting) < 3:
+            while not c._engine.streams._waiting:
                 await asyncio.sleep(0.01)
             node.run_until_empty("gate", lambda _: None)
             attempts = [await c.result(queue, id) for queue, id in zip(queues, ids)]
@@ -179,3 +179,27 @@ def test_a_schedule_keeps_the_attempt_limit_of_its_task(node):
     job = divide.job(node.client.call("schedule.run", {"schedule": "daily"})["id"])
     node.run_until_empty(app, raise_errors=False)
     pytest.raises(coordd.TaskFailed, job.result, wait=0)
+
+
+@pytest.mark.parametrize("size", [10, 100_000])
+def test_an_error_has_its_summary_and_its_innermost_frame(node, size):
+    def innermost(_):
+        raise ValueError("ä" * size)
+
+    id = node.client.enqueue("errors", max_attempts=1)
+    node.run_until_empty("errors", innermost, raise_errors=False)
+    error = pytest.raises(coordd.TaskFailed, node.client.result, "errors", id).value.task["error"]
+    assert error.startswith("ValueError: ää") and "in innermost\n" in error
+
+
+def test_a_missing_result_names_the_settings_that_delete_results(node):
+    node.client.enqueue("missing")
+    pytest.raises(coordd.Refused, node.client.result, "missing", "999999").match("retain_done.*retain_max")
+
+
+def test_an_unknown_argument_leaves_the_task_to_a_newer_worker(node):
+    app = coordd.App(node.client)
+    task = app.task(name="send", queue="deployed")(lambda: None)
+    id = node.client.enqueue("deployed", {"task": "send", "args": {"locale": "de"}})
+    pytest.raises(Exception, node.run_until_empty, app).match("no parameter 'locale'")
+    pytest.raises(TimeoutError, task.job(id).result, wait=0)

@@ -46,6 +46,10 @@ class Scope:
         finished = asyncio.run_coroutine_threadsafe(self.finish.wait(), asyncio.get_running_loop())
         await coordd.aio.to_thread(finished.result)
 
+    async def fail(self, grant):
+        await self.granted(grant)
+        raise RuntimeError("failed on purpose")
+
     def work(self, options, default):
         if "deferred" in options:
             return common.deferred(self, options.pop("deferred"))
@@ -89,6 +93,9 @@ async def perform(scope, do, client=None, target=None, **options):
         case "lead":
             scope.leads = True
             await c.lead(options.pop("name"), scope.work(options, scope.granted), **options)
+        case "once":
+            work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
+            return await c.once(options.pop("name"), work, **options)
         case "member":
             async with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 await scope.granted(me)
@@ -110,6 +117,9 @@ async def perform(scope, do, client=None, target=None, **options):
             return common.format_values(await common.named(app_clients[client], options).job(options["task"]).aresult())
         case "schedule":
             common.schedule(app_clients[client], options)
+        case "burst" if "group" in options:
+            calls = [c.enqueue(options["queue"], number, group=options["group"]) for number in range(options["count"])]
+            return len(set(await asyncio.gather(*calls)))
         case "burst":
             return len(set(await asyncio.gather(*(c.enqueue(options["queue"]) for _ in range(options["count"])))))
         case "occupy":

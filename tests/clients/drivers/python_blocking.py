@@ -40,6 +40,10 @@ class Scope:
         common.emit_granted(self.id, grant)
         self.finish.wait()
 
+    def fail(self, grant):
+        self.granted(grant)
+        raise RuntimeError("failed on purpose")
+
     def work(self, options, default):
         if "deferred" in options:
             return common.deferred(self, options.pop("deferred"))
@@ -81,6 +85,9 @@ def perform(scope, do, client=None, target=None, **options):
                 scope.finish.wait()
         case "lead":
             c.lead(options.pop("name"), scope.work(options, scope.granted), stop=scope.stop, **options)
+        case "once":
+            work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
+            return c.once(options.pop("name"), work, stop=scope.stop, **options)
         case "member":
             with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 scope.granted(me)
@@ -102,6 +109,8 @@ def perform(scope, do, client=None, target=None, **options):
             return common.format_values(common.named(c, options).job(options["task"]).result())
         case "schedule":
             common.schedule(c, options)
+        case "burst" if "group" in options:
+            return len({c.enqueue(options["queue"], number, group=options["group"]) for number in range(options["count"])})
         case "burst":
             with ThreadPoolExecutor(options["count"]) as pool:
                 return len(set(pool.map(c.enqueue, [options["queue"]] * options["count"])))

@@ -19,6 +19,8 @@ import coordd
 KINDS = {coordd.Held: "held", coordd.Lost: "lost", coordd.Refused: "refused", coordd.Unavailable: "unavailable",
          coordd.Unknown: "unknown", coordd.Stopped: "cancelled", ValueError: "invalid", TypeError: "invalid",
          coordd.errors.Closed: "unavailable"}
+TYPES = {"integer": int, "float": float, "boolean": bool, "string": str, "time": datetime, "duration": timedelta, "bytes": bytes,
+         "list": list[int]}
 output = threading.Lock()
 
 
@@ -99,8 +101,13 @@ def end_attempt(payload):
 
 
 def member_options(options):
-    load, health = options.pop("load", None), options.pop("health", None)
-    return options | {"load": lambda: load, "health": lambda: health}
+    def check_health():
+        while file and os.path.exists(file):
+            time.sleep(0.02)
+        return health or file and "pass"
+
+    load, health, file = (options.pop(name, None) for name in ("load", "health", "stall_file"))
+    return options | {"load": lambda: load, "health": check_health}
 
 
 def txn_options(options):
@@ -142,7 +149,17 @@ class Announce(coordd.Middleware):
         yield
 
 
-def declare(app, name, queue, asynchronous):
+def echo(type):
+    def required(value: TYPES.get(type)):
+        return {"value": value}
+
+    def optional(value: int | None = None):
+        return {"value": value}
+
+    return optional if type == "optional" else required
+
+
+def declare(app, name, queue, asynchronous, type=None):
     def plain(text: str, count: int, at: datetime, id: UUID) -> Values:
         if text == "fail":
             raise coordd.Permanent("failed on purpose")
@@ -152,7 +169,7 @@ def declare(app, name, queue, asynchronous):
     async def coroutine(*arguments):
         return plain(*arguments)
 
-    return app.task(name=name, queue=queue)(coroutine if asynchronous else plain)
+    return app.task(name=name, queue=queue)(echo(type) if type else coroutine if asynchronous else plain)
 
 
 @contextmanager

@@ -15,14 +15,14 @@ from . import _background as background
 from . import _producer as producer
 from . import _scopes as scopes
 from ._blocking import Client, Task
-from ._codec import Codec, hints_of
+from ._codec import Codec
 from ._grants import Fence
+from ._hints import hints_of
 from ._retry import Flow, T
 from ._threads import raisable
 from ._time import Duration
 from ._wire import Json, to_json
 from ._worker import Described, OnHung, Worker, unstorable
-from .errors import Permanent
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -114,7 +114,7 @@ class NamedTask(Generic[P, R]):
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
         values = json.loads(to_json(self.app._codec.encode(self._signature.bind(*args, **kwargs).arguments)))
-        self._bind(values)  # A wrong argument fails here, instead of making the task dead.
+        self._bind(values)  # A wrong argument fails here, instead of in the worker.
         return Call(self, {"task": self.name, "args": values})
 
     @contextmanager
@@ -133,7 +133,7 @@ class NamedTask(Generic[P, R]):
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job[R]:
         with self._enqueuing(message := self.prepare(*args, **kwargs)._message()) as flow:
-            await self.app.client._run_async(flow)
+            await producer.in_order(self.app.client._run_async, message, flow)
         return self._job(message)
 
     def job(self, id: str) -> Job[R]:
@@ -220,14 +220,15 @@ class App:
             "schedule": name, "queue": task.queue, "payload": call.payload, "cron": cron, "every": every})
 
     def _handle(self, task: Task, loop: asyncio.AbstractEventLoop) -> Any:
+        """A task that cannot be decoded is retried, because a newer worker may understand it during a deployment."""
         if not (isinstance(task.payload, dict) and isinstance(name := task.payload.get("task"), str)):
-            raise Permanent('the payload is not of the form {"task": NAME, "args": {...}}')
-        if name not in self.tasks:  # During a deployment, a newer worker may know it.
+            raise Described('the payload is not of the form {"task": NAME, "args": {...}}')
+        if name not in self.tasks:
             raise Described(f"unknown task {to_json(name)}")
         try:
             bound = self.tasks[name]._bind({} if task.payload.get("args") is None else task.payload["args"])
         except TypeError as error:
-            raise Permanent(str(error)) from error
+            raise Described(str(error)) from error
         token = _current.set(task)
         try:
             result = self.tasks[name](*bound.args, **bound.kwargs)

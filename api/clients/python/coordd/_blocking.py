@@ -7,11 +7,12 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing, contextmanager
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from . import _background as background
 from . import _flows as flows
 from . import _keys as keys
+from . import _once
 from . import _producer as producer
 from . import _scopes as scopes
 from . import _sessions as sessions
@@ -322,6 +323,31 @@ class Client(BlockingCalls):
                 log.warning("while stopping to lead %r: %s" if pause.is_set() else "campaigning for %r again: %s", name, error)
                 pause.wait(0 if term else 1)
 
+    @overload
+    def once(self, name: str, run: Callable[[Grant], object], *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
+             max_stall: Duration | None = None) -> bool: ...
+
+    @overload
+    def once(self, name: str, *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
+             max_stall: Duration | None = None) -> _once.Decorator: ...
+
+    def once(self, name: str, run: Callable[[Grant], object] | None = None, *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
+             max_stall: Duration | None = None) -> Any:
+        """Calls `run` unless a host has finished it in this period, and returns whether it did. Without `run`, it decorates."""
+        holding = _Holding(self, lambda _, tenure: _once.Run(tenure, threads.event), lambda: _once.begin(
+            self._nodes, name, wait, owner, period=period, window=window, at_most_once=at_most_once, ttl=ttl),
+            on_lost, stop, max_stall)
+        if run is None:
+            return lambda function: _once.decorate(holding._copy, holding._hold_async, function)
+        scopes.require_blocking(run)
+        return _once.run(holding._copy, run)
+
     def enqueue(self, queue: str, payload: Any = None, *, idempotency_key: str | None = None, fence: Fence = None,
                 **options: Any) -> str:
         """Adds a task and returns its ID. `options` are the other arguments of queue.enqueue, such as delay or priority."""
@@ -389,8 +415,13 @@ class Client(BlockingCalls):
               initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,
               stop: threading.Event | None = None) -> Generator[Batch, None, None]:
         """Yields one revision at a time, without gaps or repeats, until `stop` is set."""
+        batches = self._watch(Position(prefix, path, types, initial, since, since_time), stop)
+        next(batches, None)
+        return batches
+
+    def _watch(self, position: Position, stop: threading.Event | None) -> Generator[Batch, None, None]:
         engine = self._engine
-        batches = engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since, since_time))
+        batches = engine.streams.watch(self._nodes, position)
 
         async def next_batch() -> Batch:
             return await anext(batches)

@@ -59,7 +59,7 @@ def _portable(error: BaseException) -> Exception:
         return Retry(str(error), after=error.after)
     if isinstance(error, Release):
         return Release(delay=error.delay)
-    portable = Permanent(str(error)) if isinstance(error, Permanent) else Described(describe(error))
+    portable = Permanent(str(error)) if isinstance(error, Permanent) else Described(*describe(error))
     portable.add_note("In the child process:\n" + "".join(traceback.format_exception(error)).rstrip())
     return portable
 

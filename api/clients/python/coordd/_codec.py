@@ -2,8 +2,8 @@
 
 import base64
 import dataclasses
-import functools
 import json
+import re
 import typing
 from collections import abc
 from datetime import date, datetime, time, timedelta
@@ -14,12 +14,27 @@ from types import NoneType, UnionType
 from typing import Any
 from uuid import UUID
 
+from ._hints import Unresolved, hints_of
+from ._signals import reraise_signal
+
 Convert = abc.Callable[[Any], Any]
+ISO_DURATION = re.compile(r"([-+]?)P(?=.)(?:([-+]?\d+)D)?(?:T(?=.)(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+(?:\.\d+)?)S)?)?")
+
+
+def _duration(value: Any) -> timedelta:
+    if not isinstance(value, str):
+        return timedelta(seconds=_expect(value, int, float))
+    if not (match := ISO_DURATION.fullmatch(value)):
+        raise ValueError("expected a number of seconds, or an ISO 8601 duration such as PT1M30S")
+    days, hours, minutes, seconds = (float(part or 0) for part in match.groups()[1:])
+    return timedelta(days=days, hours=hours, minutes=minutes, seconds=seconds) * (-1 if match[1] == "-" else 1)
+
+
 STANDARD: dict[type, tuple[Convert, Convert]] = {
     datetime: (datetime.isoformat, datetime.fromisoformat),
     date: (date.isoformat, date.fromisoformat),
     time: (time.isoformat, time.fromisoformat),
-    timedelta: (timedelta.total_seconds, lambda value: timedelta(seconds=value)),
+    timedelta: (timedelta.total_seconds, _duration),
     UUID: (str, UUID),
     Decimal: (str, lambda value: Decimal(str(value))),
     Path: (str, Path),
@@ -31,7 +46,6 @@ COLLECTIONS: dict[Any, Convert] = {
 MAPPINGS = (dict, abc.Mapping, abc.MutableMapping)
 # Go writes an empty slice or map as null.
 EMPTY: dict[Any, Any] = {bytes: "", **{kind: [] for kind in COLLECTIONS}, **{kind: {} for kind in MAPPINGS}}
-hints_of: abc.Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)
 
 
 class Mismatch(TypeError):
@@ -86,11 +100,12 @@ class Codec:
         except Mismatch:
             raise
         except (TypeError, ValueError, AttributeError, LookupError, ArithmeticError) as error:
+            reraise_signal()
             raise Mismatch(f"{where} is not a valid {hint.__name__ if isinstance(hint, type) else hint}: {error}") from error
 
     def _decode(self, value: Any, hint: Any, where: str) -> Any:
         kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
-        if kind in (Any, object) or isinstance(kind, typing.TypeVar):
+        if kind in (Any, object) or isinstance(kind, (typing.TypeVar, Unresolved)):
             return value
         if value is None:
             value = EMPTY.get(kind)

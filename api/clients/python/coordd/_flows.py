@@ -101,6 +101,8 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
         for tenure in tenures:
             if len(tenures) == 1 and isinstance(error, Refused) and error.status in ENDED:
                 tenure.lose(str(error), error.code)
+            if isinstance(error, Refused) and error.status == 413:  # A proxy limits the size of requests.
+                tenure.owns_lease = False
             tenure.last_error = str(error) if isinstance(error, Refused) else str(error).partition(": ")[2]
         pause = random.uniform(0.1, 0.3) * limit
         for tenure in tenures:
@@ -154,7 +156,7 @@ class Acquisition:
     """Acquires any grant other than a task, and can undo an attempt that was interrupted."""
 
     OPERATIONS = {"lock": "lock.acquire", "locks": "lock.acquire_many", "election": "election.campaign", "member": "group.join",
-                  "session": "lease.create"}
+                  "session": "lease.create", "once": "once.begin"}
 
     def __init__(self, nodes: Nodes, kind: str, name: str, arguments: Json, wait: Duration | None) -> None:
         self.nodes, self.kind, self.name, self.arguments = nodes, kind, name, arguments

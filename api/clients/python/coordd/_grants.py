@@ -27,7 +27,7 @@ def _ignore(*_: object) -> None:
 
 
 class Tenure:
-    """One grant. `kind` is "lock", "locks", "election", "task", "member" or "session"."""
+    """One grant. `kind` is "lock", "locks", "election", "task", "member", "session" or "once"."""
 
     _guard = reentrant_lock()
     _process = os.getpid()
@@ -232,7 +232,7 @@ class Tenure:
     def fence(self, name: str) -> str:
         if self.kind == "session":
             raise ValueError("a session has no fence; use one of its locks")
-        if self.kind in ("task", "member"):
+        if self.kind in ("task", "member", "once"):
             raise ValueError(f"coordd accepts fences of locks and elections, but not of a {self.kind}; use its token instead")
         if name not in self.names:
             raise ValueError(f"this grant does not include {name!r}")
@@ -248,18 +248,20 @@ class Tenure:
 
     def renewals(self) -> list[Request]:
         """Each lock of a set can be broken separately, so each one is renewed."""
-        if self.kind == "session":
+        if self.kind in ("session", "once"):
             return [Request("lease.renew", {"id": self.lease}, repeatable=True)]
         operation = {"election": "election.renew", "task": "queue.extend", "member": "group.heartbeat"}
         values = self.heartbeat | {"health": "fail"} if self.kind == "member" and self._stalled(now()) else self.heartbeat
         return [self._request(operation.get(self.kind, "lock.renew"), name, **values) for name in self.names]
 
     def release(self) -> Request:
-        if self.kind == "session":
+        # once.fail would let another host repeat work that has started.
+        if self.kind == "session" or self.arguments.get("at_most_once") and self.ran_at < math.inf:
             return Request("lease.revoke", {"id": self.lease}, repeatable=True)
         if self.kind == "locks":
             return Request("lock.release_many", {"lease": self.lease, "token": self.token}, repeatable=True)
-        operation = {"lock": "lock.release", "election": "election.resign", "task": "queue.release", "member": "group.leave"}
+        operation = {"lock": "lock.release", "election": "election.resign", "task": "queue.release", "member": "group.leave",
+                     "once": "once.fail"}
         return self._request(operation[self.kind], self.name)
 
 

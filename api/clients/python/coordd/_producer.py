@@ -1,8 +1,10 @@
 """Middleware, enqueuing, and waiting for results. This module does no I/O."""
 
+import asyncio
 import math
 import random
-from collections.abc import Iterator, Mapping, Sequence
+import weakref
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
@@ -12,7 +14,7 @@ from ._grants import BaseTask, Fence
 from ._retry import Flow, Nodes
 from ._time import Duration, now, seconds
 from ._wire import Json, batch_item
-from .errors import Closed, Error, TaskFailed
+from .errors import Closed, Error, Refused, TaskFailed, Unavailable, Unknown
 
 BATCH_ITEMS, BATCH_BYTES, BATCH_DEPENDENCIES = 1000, 1_400_000, 10_000
 RESULT_CONNECTIONS = 32  # Further callers that wait for a result poll for it,
@@ -74,6 +76,29 @@ def enqueue(nodes: Nodes, each: Message, key: str | None, fence: Fence) -> Flow[
     each.id = (yield from flows.call(nodes, "queue.enqueue", _fields(each) | {"queue": each.queue}, None, key, fence))["id"]
 
 
+class _Group(asyncio.Lock):
+    failures = 0
+
+
+_groups: "weakref.WeakValueDictionary[object, _Group]" = weakref.WeakValueDictionary()
+
+
+async def in_order(run: Callable[[Flow[None]], Awaitable[None]], each: Message, flow: Flow[None]) -> None:
+    """Sends the concurrent enqueues of one task group in the order of their calls. `run` is a method of the client."""
+    if not (name := each.options.get("group")):
+        return await run(flow)
+    group = _groups.setdefault((run, asyncio.get_running_loop(), each.queue, str(name)), _Group())
+    failures = group.failures
+    async with group:
+        if group.failures > failures:
+            raise Unavailable(f"the task was not enqueued, because an earlier task of the group {name!r} got no response")
+        try:
+            await run(flow)
+        except (Unavailable, Unknown):
+            group.failures += 1
+            raise
+
+
 def _dependency(name: str, messages: Sequence[Message], start: int) -> str:
     """Translates a position such as "#1" in the whole list for the request that begins at `start`."""
     if not (name.startswith("#") and name[1:].isdecimal() and (position := int(name[1:]))):
@@ -82,26 +107,37 @@ def _dependency(name: str, messages: Sequence[Message], start: int) -> str:
 
 
 def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fence: Fence) -> Flow[None]:
+    def item(position: int, start: int) -> bytes:
+        if (after := messages[position].options.get("after")) and start:
+            return batch_item(_fields(messages[position]) | {"after": [_dependency(each, messages, start) for each in after]})
+        return items[position]
+
+    def send(start: int, end: int, key: str | None) -> Flow[None]:
+        try:
+            response = yield from flows.call(nodes, "queue.enqueue", {"queue": messages[start].queue}, None, key, fence,
+                                             items=[item(position, start) for position in range(start, end)])
+            for each, task in zip(messages[start:end], response["tasks"], strict=True):
+                each.id = task["id"]
+            return
+        except Error as error:
+            if not (isinstance(error, Refused) and error.code == "body_too_large" and end - start > 1):
+                if start:
+                    error.add_note(f"The first {start} of {len(messages)} tasks were enqueued.")
+                raise
+        yield from send(start, middle := (start + end) // 2, key and f"{key}-a")
+        yield from send(middle, end, key and f"{key}-b")
+
     items = [batch_item(_fields(each)) for each in messages]  # A value that is not JSON fails before the first request.
     start = 0
     while start < len(messages):
         queue, end, size, dependencies = messages[start].queue, start, 0, 0
         while end < min(len(messages), start + BATCH_ITEMS) and messages[end].queue == queue:
-            if (after := messages[end].options.get("after") or ()) and start:
-                items[end] = batch_item(_fields(messages[end]) | {"after": [_dependency(x, messages, start) for x in after]})
-            size, dependencies = size + len(items[end]), dependencies + len(after)
+            size += len(item(end, start))
+            dependencies += len(messages[end].options.get("after") or ())
             if (size > BATCH_BYTES or dependencies > BATCH_DEPENDENCIES) and end > start:
                 break
             end += 1
-        try:
-            response = yield from flows.call(nodes, "queue.enqueue", {"queue": queue}, None,
-                                             f"{key}/{start}" if key and start else key, fence, items=items[start:end])
-        except Error as error:
-            if start:
-                error.add_note(f"The first {start} of {len(messages)} tasks were enqueued.")
-            raise
-        for each, task in zip(messages[start:end], response["tasks"], strict=True):
-            each.id = task["id"]
+        yield from send(start, end, f"{key}/{start}" if key and start else key)
         start = end
 
 
@@ -122,5 +158,10 @@ def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any
             if polling:
                 yield max(0, min(end - now(), random.uniform(1, 2) * len(nodes.result_waiters) / RESULT_POLLS))
         raise Closed
+    except Refused as error:
+        if error.code == "task_not_found":
+            error.problem["detail"] = (f"task {queue}/{id} does not exist; a queue deletes a finished task after retain_done, "
+                                       "or earlier if it has more than retain_max of them")
+        raise
     finally:
         nodes.result_waiters.discard(me)

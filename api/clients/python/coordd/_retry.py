@@ -29,7 +29,7 @@ CONNECTIONS = {False: 32, True: 16}  # For requests that do not wait, by whether
 IDLE_CONNECTIONS = sum(CONNECTIONS.values())
 ADDRESS_AGE, ADDRESS_AGE_AFTER_FAILURE = 30.0, 1.0  # After this time, a host name is resolved again.
 MANY_WAITS = 256  # Further waits and watches do not get the last connections of a node.
-NOT_FOR_BATCHES = (403, 404, 405, 413)  # The responses of a proxy that does not forward batches.
+NO_ROUTE = (403, 404, 405, 413)  # The responses of an older node, or of a proxy that does not forward a kind of request.
 # These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 OBJECT_STATES = {"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
 
@@ -108,12 +108,16 @@ class Setback:
     stay: bool = False  # The node is healthy, so the next attempt goes there, too.
 
 
-def interpret(outcome: Response | Failure, returns_text: bool = False) -> Any:
+def interpret(outcome: Response | Failure, returns_text: bool = False, has_fallback: bool = False) -> Any:
     """Returns the result or a Setback, or raises Held or Refused."""
     if isinstance(outcome, Failure):
         return Setback(str(outcome.error) or "timed out", outcome.sent and not outcome.tls_rejected)
     if not outcome.from_node:
         excerpt = outcome.body[:120].decode(errors="replace")
+        if outcome.status == 413:
+            raise Refused({"status": 413, "code": "body_too_large", "detail": "a proxy has rejected the request as too large"})
+        if has_fallback and outcome.status in NO_ROUTE:
+            raise Refused({"status": outcome.status, "detail": excerpt})
         return Setback(f"status {outcome.status} without a Coord-Node header: {excerpt!r}", True, retry_after(outcome))
     if outcome.status < 300 or outcome.status == 304:
         if returns_text and outcome.status != 304:
@@ -136,7 +140,7 @@ def setback_of(status: int, problem: Json, pause: float) -> Setback:
 
 def interpret_batch(outcome: Response | Failure, count: int) -> list[Json] | Setback | None:
     """Returns None if the node or a proxy does not accept the batch."""
-    if isinstance(outcome, Response) and outcome.status in NOT_FOR_BATCHES:
+    if isinstance(outcome, Response) and outcome.status in NO_ROUTE:
         return None
     try:
         result = interpret(outcome)
@@ -246,7 +250,7 @@ class Nodes:
                 request.successful_wait = asked
             result = None
             try:
-                result = interpret(outcome, request.returns_text)
+                result = interpret(outcome, request.returns_text, request.operation == "queue.claim_any")
                 return result, outcome
             except Refused as error:
                 if error.code != "idempotency_key_reused" or not earlier:
@@ -380,7 +384,7 @@ class Nodes:
             except (Held, Refused) as error:
                 self._decided(request)
                 # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-                if error.status in (401, 403, 507) and request.doubtful_waits and request.method != "GET":
+                if error.status in (401, 403, 413, 507) and request.doubtful_waits and request.method != "GET":
                     message = f"{request.operation} may have been executed; its retry failed: {error}"
                     raise Unknown(message, request.key) from error
                 raise

@@ -27,7 +27,7 @@ def current_grant() -> BaseGrant[Any]:
     """Returns the lock or leadership term of the innermost decorated function that is running."""
     if grant := _current.get():
         return grant
-    raise RuntimeError("current_grant() works only in a function that is decorated with lock() or campaign()")
+    raise RuntimeError("current_grant() works only in a function that is decorated with lock(), campaign() or once()")
 
 
 class Scoped:
@@ -110,6 +110,10 @@ def _is(function: object, *tests: Callable[[Any], bool]) -> bool:
     return any(test(each) for test in tests for each in (function, getattr(function, "__call__", None)))
 
 
+def is_async(function: object) -> bool:
+    return _is(function, inspect.iscoroutinefunction)
+
+
 def reject_generator(function: object) -> None:
     if _is(function, inspect.isgeneratorfunction, inspect.isasyncgenfunction):
         raise TypeError(f"{function!r} is a generator, so calling it would not run its body")
@@ -122,7 +126,7 @@ def reject_task(function: object) -> None:
 
 def require_blocking(function: object) -> None:
     reject_generator(function)
-    if _is(function, inspect.iscoroutinefunction):
+    if is_async(function):
         raise TypeError(f"{function!r} is a coroutine function; use a plain function, or coordd.aio.Client")
 
 
@@ -142,7 +146,7 @@ async def awaited(result: Any) -> Any:
     return await result if inspect.isawaitable(result) else result
 
 
-class _Step:
+class Step:
     """Sets the current grant. An interrupted generator would instead reset it whenever the garbage collector runs."""
 
     def __init__(self, grant: Scoped) -> None:
@@ -159,7 +163,7 @@ class _Step:
 def _coroutine(function: Function, hold: AsyncHold) -> Function:
     async def holding(*args: Any, **kwargs: Any) -> Any:
         async with hold() as grant:
-            with _Step(grant):
+            with Step(grant):
                 return await until_lost(grant._tenure, awaited(started(function(*args, **kwargs))))
 
     return holding
@@ -172,7 +176,7 @@ def _generator(function: Function, hold: Hold) -> Function:
             resume, value = inner.send, None
             while True:
                 try:
-                    with _Step(grant):
+                    with Step(grant):
                         item = resume(value)
                 except StopIteration as end:
                     return end.value
@@ -193,7 +197,7 @@ def _async_generator(function: Function, hold: AsyncHold) -> Function:
             step = until_lost(tenure, inner.asend(None))
             while True:
                 try:
-                    with _Step(grant):
+                    with Step(grant):
                         item = await step
                 except StopAsyncIteration:
                     return
@@ -209,7 +213,7 @@ def _async_generator(function: Function, hold: AsyncHold) -> Function:
 
 def _plain(function: Function, hold: Hold, async_hold: AsyncHold) -> Function:
     def holding(*args: Any, **kwargs: Any) -> Any:
-        with hold() as grant, _Step(grant):
+        with hold() as grant, Step(grant):
             result = function(*args, **kwargs)
         # Another decorator has hidden the kind of the function, so its body has yet to run, and needs a grant, too.
         if inspect.iscoroutine(result):
@@ -233,7 +237,7 @@ def decorate(function: Any, hold: Hold | None, async_hold: AsyncHold) -> Any:
         return type(function)(decorate(function.__func__, hold, async_hold))
     if _is(function, inspect.isasyncgenfunction):
         holding = _async_generator(function, async_hold)
-    elif not hold or _is(function, inspect.iscoroutinefunction):
+    elif not hold or is_async(function):
         if _is(inspect.unwrap(function), inspect.isgeneratorfunction, inspect.isasyncgenfunction):
             raise TypeError(f"{function!r} would run without its grant; decorate the generator itself, using coordd.Client")
         holding = _coroutine(function, async_hold)

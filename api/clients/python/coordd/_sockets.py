@@ -2,6 +2,7 @@
 
 import select
 import socket
+import ssl
 import threading
 import time
 from collections import defaultdict
@@ -162,7 +163,8 @@ class Sockets:
                     return Failure(ConnectionAbortedError(), sent=False)
             deadline = now() + step.wait + step.limit
             sock.settimeout(step.limit)
-            sock.sendall(step.data)
+            with suppress(ConnectionError, ssl.SSLEOFError):  # A proxy may have responded with 413 before it closed.
+                sock.sendall(step.data)
             while not response.complete:
                 if (left := deadline - now()) <= 0:
                     raise TimeoutError

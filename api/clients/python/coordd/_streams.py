@@ -12,7 +12,7 @@ from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, 
 from ._signals import reraise_signal, suppress
 from ._threads import log
 from ._time import now
-from ._watch import SILENCE_LIMIT, Batch, Position
+from ._watch import SILENCE_LIMIT, STARTED, Batch, Position
 from ._wire import Response
 from .errors import Refused
 
@@ -183,9 +183,13 @@ class Streams:
             return await self.run(responds(step, start))
 
     async def watch(self, nodes: Nodes, position: Position) -> AsyncGenerator[Batch, None]:
-        """Reconnects until the caller stops reading, the client is closed, or a node rejects the request."""
-        failures = 0
+        """Reconnects until the caller stops reading, the client is closed, or a node rejects the request.
+
+        It first yields STARTED, as soon as its starting revision is fixed or each node has failed."""
+        failures, started = 0, False
         while not self._ended:
+            if not started and (started := position.fixed or failures >= nodes.count):
+                yield STARTED
             await self.run(nodes.resolve(RESPONSE_LIMIT))
             endpoint, request, response, connection = nodes.current, position.request(), Response(), None
             data = nodes.count_wait(request, request.encode(endpoint, nodes.token(), 0))
@@ -201,12 +205,18 @@ class Streams:
                         *lines, response.body = response.body.split(b"\n")
                         for line in lines:
                             failures = 0
-                            if line.strip() and not position.stream_ended and (batch := position.feed(line)):
+                            batch = position.feed(line) if line.strip() and not position.stream_ended else None
+                            if not started:
+                                started = True
+                                yield STARTED
+                            if batch:
                                 yield batch
                 if response.status != 200 or not response.from_node:
                     setback = interpret(response) or setback
             except Refused as error:
                 if error.code != "revision_gone":
+                    if not started:
+                        yield STARTED
                     raise
                 position.history_gone()
                 setback.stay = True

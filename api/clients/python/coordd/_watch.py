@@ -34,6 +34,9 @@ class Batch:
     reset: bool
 
 
+STARTED = Batch(0, [], False)
+
+
 class Position:
     def __init__(self, prefix: str | None, path: str | None, types: Sequence[str] | None, initial: bool,
                  since: int | None, since_time: str | int | datetime | None) -> None:
@@ -43,6 +46,11 @@ class Position:
         self._reset = initial and since is None and since_time is None
         self._events: list[Event] = []
         self.stream_ended = False
+
+    @property
+    def fixed(self) -> bool:
+        """Whether the watch reports a write even if the stream begins after that write."""
+        return self._initial or self._revision is not None or self._time is not None
 
     def request(self) -> Request:
         """Starts a new stream. The events of an incomplete revision are dropped, because the stream repeats them."""

@@ -20,7 +20,7 @@ HEAD_MAX = 65536
 BATCH_ITEM_BYTES = 16 * 1024  # A larger call gains nothing from a batch.
 BATCH_FIELDS = {"op", "idempotency_key", "fence"}
 # Claims are batches themselves. Renewals accept no key, so they are never batched.
-BATCHED_WRITES = {name for name, row in OPERATIONS.items() if row[2]} - {"queue.claim", "queue.next", "batch"}
+BATCHED_WRITES = {name for name, row in OPERATIONS.items() if row[2]} - {"queue.claim", "queue.claim_any", "queue.next", "batch"}
 BATCHED_READS = {name for name, row in OPERATIONS.items() if name.endswith(".get") and row[1].endswith("}")}
 UNRESERVED = re.compile(r"[\w.~-]*", re.ASCII).fullmatch
 json_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]

@@ -3,6 +3,7 @@
 import asyncio
 import math
 import socket
+import traceback
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Literal, get_args
@@ -10,7 +11,7 @@ from typing import Any, Literal, get_args
 from . import _flows as flows
 from ._engine import Engine
 from ._grants import Tenure
-from ._retry import Flow, Nodes
+from ._retry import NO_ROUTE, Flow, Nodes
 from ._standby import Slot, standby
 from ._threads import Post, log
 from ._time import Duration, now, seconds, stall_limit
@@ -19,13 +20,16 @@ from .errors import Closed, Error, Permanent, Refused, Release, Retry
 
 OnHung = Literal["wait", "free", "stop"]
 BATCH_ITEMS, BATCH_BYTES = 256, 1_000_000
-RESULT_BYTES, ERROR_BYTES = 65536, 1024
+RESULT_BYTES, ERROR_BYTES = 65536, 16384
+SHORT_ERROR_BYTES = 1024  # The limit below cluster level 7.
 POLL_WAIT = 30.0
 CLAIM_AGE_MAX = 5.0  # The most that a task may lose of its timeout if the age of its claim is unknown.
 SIGNAL_GRACE = 1.0  # How long handlers have to react to the stop signal before their tasks are released.
 REPORT_GRACE = 2.0  # How long a stopping worker tries to reach the cluster after its grace period.
 HUNG_LIMIT = 5.0  # A handler is hung if it is still running this long after its stop signal.
-IDLE_PAUSE_MAX = 0.25  # The longest pause between two reads of a queue that has no task to claim.
+QUEUES_MAX = 100  # In one claim.
+ROTATION_WAIT, ROUND_WAIT = 1.0, 5.0  # How long an idle rotation waits at one queue, and at all queues together.
+ROTATION_TIME = 60.0  # After this time, the cluster may have been upgraded.
 TIMED_OUT = "the task's timeout is about to end"
 UNREPORTED = "could not report task %s, which runs again when its lease has expired: %s"
 
@@ -37,14 +41,39 @@ class Report:
     item: Json
     size: int
     alone: bool = False  # A node has rejected a batch with this report, so it is sent by itself to find the one at fault.
+    summary: str = ""  # It replaces an error that a node or proxy rejects.
 
 
 class Described(Exception):
-    """A failure whose message is the task's complete error text."""
+    """A failure whose summary and traceback are already text."""
+
+    def __init__(self, summary: str, trace: str = "") -> None:
+        super().__init__(summary)
+        self.trace = trace
 
 
-def describe(error: BaseException) -> str:
-    return str(error) if isinstance(error, Described) else f"{type(error).__name__}: {error}"
+def describe(error: BaseException) -> tuple[str, str]:
+    """Returns the summary and the traceback."""
+    if isinstance(error, Described):
+        return str(error), error.trace
+    intended = isinstance(error, (Retry, Permanent)) or not error.__traceback__
+    parts = [] if intended else traceback.format_exception(error)
+    # The traceback repeats the message, which must not displace the frames.
+    return f"{type(error).__name__}: {error}", "".join(
+        part if len(part) <= SHORT_ERROR_BYTES else part[:SHORT_ERROR_BYTES] + "...\n" for part in parts).rstrip()
+
+
+def _printable(text: str, kept: str = "\n\t") -> bytes:
+    return "".join(each if each.isprintable() or each in kept else " " for each in text).encode()
+
+
+def error_text(summary: str, trace: str) -> str:
+    """Keeps the start of the summary and the end of the traceback, which has the innermost frames."""
+    head, tail = _printable(summary[:ERROR_BYTES]), _printable(trace and "\n" + trace[-ERROR_BYTES:])
+    head = head[:ERROR_BYTES - min(len(tail), ERROR_BYTES // 4)]
+    if len(tail) > (room := ERROR_BYTES - len(head)):
+        tail = b"\n..." + tail[4 - room:]
+    return (head + tail).decode(errors="ignore")
 
 
 def unstorable(cause: Exception) -> Permanent:
@@ -64,10 +93,11 @@ def report_of(tenure: Tenure, result: Any, error: BaseException | None) -> Repor
             error = unstorable(cause)
     if not isinstance(error, Retry):
         log.warning("task %s failed", tenure.name, exc_info=error)
-    message = "".join(each if each.isprintable() else " " for each in describe(error)[:ERROR_BYTES])
-    item |= {"error": message.encode()[:ERROR_BYTES].decode(errors="ignore"), "permanent": isinstance(error, Permanent) or None,
+    summary, trace = describe(error)
+    item |= {"error": error_text(summary, trace), "permanent": isinstance(error, Permanent) or None,
              "retry_after": seconds(error.after) if isinstance(error, Retry) and error.after is not None else None}
-    return Report(tenure, "failed", item, 2 * ERROR_BYTES)
+    summary = _printable(summary[:SHORT_ERROR_BYTES], "")[:SHORT_ERROR_BYTES].decode(errors="ignore")
+    return Report(tenure, "failed", item, len(to_json(item).encode()), summary=summary)
 
 
 def undo_claim(nodes: Nodes, request: Request, lease: str | None) -> Flow[None]:
@@ -98,31 +128,13 @@ def claim_time(nodes: Nodes, tenures: list[Tenure], start: float) -> Flow[float 
     return max(start, min(reply.sent + left_ms / 1000 - timeout, received))
 
 
-def await_backlog(nodes: Nodes, queue: str, empty_claims: int) -> Flow[None]:
-    """Returns when a claim is worth trying. That includes errors, because a worker may be allowed to claim but not to read."""
-    arguments: Json = {"queue": queue}
-    while True:
-        yield min(0.001 * 2 ** min(empty_claims, 8), IDLE_PAUSE_MAX)  # A rate limit can hold back tasks that are ready.
-        empty_claims += 1
-        try:
-            state = yield from flows.call(nodes, "queue.get", arguments)
-        except Error as error:
-            if not (isinstance(error, Refused) and error.code == "queue_not_found"):
-                return
-            state = {"ready": 0, "revision": 0}
-        if state:
-            if state["ready"] and not state["paused"]:
-                return
-            arguments |= {"since": state["revision"], "wait": POLL_WAIT}
-
-
 class Worker:
-    """With several queues, it claims from them in turn, and watches the empty ones with reads, which need no slot."""
+    """One claim waits at all of its queues. If the cluster does not support that, the worker rotates among them."""
 
     def __init__(self, engine: Engine, queues: str | Sequence[str], handle: Callable[[Tenure], Awaitable[Any]], concurrency: int,
                  worker: str | None, ttl: Duration | None, grace: Duration, on_hung: OnHung,
                  max_stall: Duration | None = None, home: Post | None = None) -> None:
-        self.queues = [queues] if isinstance(queues, str) else list(dict.fromkeys(queues))  # In the order of their turns.
+        self.queues = [queues] if isinstance(queues, str) else list(dict.fromkeys(queues))
         if concurrency < 1:
             raise ValueError("concurrency must be at least 1")
         if not self.queues:
@@ -139,8 +151,10 @@ class Worker:
         self.reserved = 0  # Slots for which a claim is in flight.
         self.changed = asyncio.Event()
         self.stopping = asyncio.Event()
-        self.polls: dict[str, asyncio.Task[None]] = {}
-        self.empty_claims = dict.fromkeys(self.queues, 0)  # Since the last claim that returned tasks.
+        self.poll: asyncio.Task[None] | None = None
+        self.claims_any = False  # Whether a claim over several queues has succeeded.
+        self.rotate_until = math.inf if len(self.queues) > QUEUES_MAX else 0.0
+        self.empty_claims = 0  # Since the last claim that returned tasks.
         self.grace_end = 0.0
         self.handling: dict[Tenure, float] = {}  # When each running handler counts as hung, or 0 before its stop signal.
         self.finished = False
@@ -168,8 +182,8 @@ class Worker:
 
     def _stop_claiming(self) -> None:
         self.stopping.set()
-        for poll in self.polls.values():
-            poll.cancel()
+        if self.poll:
+            self.poll.cancel()
         for tenure in self.running:
             tenure.ask_to_yield()
 
@@ -232,34 +246,28 @@ class Worker:
             self.changed.clear()
             if self.reports:
                 await self._report()
-            elif (slots := self._free_slots()) and len(self.queues) > 1 and (queue := self._next_queue()) is not None:
-                await self._exchange(queue, "queue.claim", self.claim | {"max": slots}, slots)
             else:
-                if slots and not self.polls:
-                    self._poll(self.queues[0])
+                if self._free_slots() and not self.poll:
+                    self.poll = asyncio.create_task(self._wait_for_tasks())
                 await self.changed.wait()
 
-    def _next_queue(self) -> str | None:
-        if len(self.queues) == 1:
-            return self.queues[0]
-        return next((queue for queue in self.queues if queue not in self.polls), None)
+    def _next_claim(self) -> tuple[str, Json]:
+        count = len(self.queues)
+        if count == 1:
+            return "queue.claim", {"queue": self.queues[0], "wait": POLL_WAIT}
+        if now() >= self.rotate_until:
+            return "queue.claim_any", {"queues": self.queues, "wait": POLL_WAIT}
+        self.queues = [*self.queues[1:], self.queues[0]]
+        wait = min(ROTATION_WAIT, ROUND_WAIT / count) if self.empty_claims >= count else None
+        return "queue.claim", {"queue": self.queues[-1], "wait": wait}
 
-    def _note_backlog(self, queue: str, had_tasks: bool) -> None:
-        self.empty_claims[queue] = 0 if had_tasks else self.empty_claims[queue] + 1
-        if not had_tasks and len(self.queues) > 1 and not self.stopping.is_set():
-            self._poll(queue)
-
-    def _poll(self, queue: str) -> None:
-        self.polls[queue] = asyncio.create_task(self._wait_for_tasks(queue))
-
-    async def _wait_for_tasks(self, queue: str) -> None:
+    async def _wait_for_tasks(self) -> None:
         try:
-            if len(self.queues) > 1:
-                await self.engine.streams.run(await_backlog(self.nodes, queue, self.empty_claims[queue]))
-            elif slots := self._free_slots():
-                await self._exchange(queue, "queue.claim", self.claim | {"max": slots, "wait": POLL_WAIT}, slots)
+            if slots := self._free_slots():
+                operation, arguments = self._next_claim()
+                await self._exchange(operation, self.claim | arguments | {"max": slots}, slots)
         finally:
-            del self.polls[queue]
+            self.poll = None
             self.changed.set()
 
     async def _report(self) -> None:
@@ -271,11 +279,11 @@ class Worker:
             else:
                 batch.append(each)
                 size += each.size
-        slots = 0 if alone or queue != self._next_queue() else self._free_slots()
+        slots = self._free_slots() if not alone and (self.claims_any or len(self.queues) == 1) else 0
         arguments: Json = {field: [each.item for each in batch if each.field == field] or None for field in ("done", "failed")}
-        arguments["claim"] = self.claim | {"max": slots} if slots else None
+        arguments["claim"] = self.claim | {"max": slots, "queues": self.queues if self.claims_any else None} if slots else None
         try:
-            if not await self._exchange(queue, "queue.next", arguments, slots):
+            if not await self._exchange("queue.next", arguments | {"queue": queue}, slots):
                 self.reports += [each for each in batch if now() < each.tenure.expires_at and not self.stopping.is_set()]
         except Refused as error:
             self._isolate(batch, error)
@@ -290,18 +298,18 @@ class Worker:
                 self.reports.append(replace(report, alone=True))
             elif report.field == "done":
                 self.reports.append(report_of(report.tenure, None, unstorable(error)))
+            elif report.item["error"] != report.summary:
+                self.reports.append(replace(report, item=report.item | {"error": report.summary}))
             else:
                 log.warning(UNREPORTED, report.tenure.name, error)
 
-    async def _exchange(self, queue: str, operation: str, arguments: Json, slots: int) -> bool:
+    async def _exchange(self, operation: str, arguments: Json, slots: int) -> bool:
         """Sends a request that may claim tasks, and starts their handlers. Returns False if it should be repeated.
 
         It raises Refused if the node finds a report invalid."""
-        request, lease, started = Request(operation, arguments | {"queue": queue}), None, False
+        request, lease, started = Request(operation, arguments), None, False
         request.urgent = True
-        if slots:
-            self.queues.remove(queue)
-            self.queues.append(queue)
+        queue = arguments.get("queue") or ", ".join(self.queues)
         self.reserved += slots
         try:
             start = now()
@@ -310,13 +318,14 @@ class Worker:
             for each in result.get("finished", []):
                 if each["code"] == "claim_lost":
                     log.warning("the result of task %s/%s was discarded, because its claim had ended", queue, each["id"])
-            lease = result.get("lease")
-            tenures = [Tenure("task", f"{queue}/{task['id']}", request.arguments, task, reply.sent)
+            lease, source = result.get("lease"), result.get("queue") or queue
+            tenures = [Tenure("task", f"{source}/{task['id']}", {"queue": source}, task, reply.sent)
                        for task in result.get("tasks", [])]
             if self.engine.closed:
                 self.stopping.set()
+            self.claims_any |= operation == "queue.claim_any"
             if slots:
-                self._note_backlog(queue, bool(tenures))
+                self.empty_claims = 0 if tenures else self.empty_claims + 1
             if not tenures:
                 return True
             claimed = await self.engine.streams.run(claim_time(self.nodes, tenures, start))
@@ -335,8 +344,13 @@ class Worker:
                 return True
             if isinstance(error, Refused) and error.status == 410:
                 return True  # An attempt whose response was lost was executed, and its claim has ended since.
-            if isinstance(error, Refused) and error.status in (400, 413, 422) and operation == "queue.next":
-                raise
+            if isinstance(error, Refused):
+                too_new = error.code == "cluster_level"
+                if operation == "queue.next" and (too_new or error.status in (400, 413, 422)):
+                    raise
+                if operation == "queue.claim_any" and (too_new or error.status in NO_ROUTE):
+                    self.claims_any, self.rotate_until = False, now() + ROTATION_TIME
+                    return False
             if isinstance(error, Refused) or not isinstance(error, Error):
                 self.error = self.error or error
                 self.stopping.set()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from . import _flows as flows
 from . import _keys as keys
+from . import _once
 from . import _producer as producer
 from . import _scopes as scopes
 from . import _sessions as sessions
@@ -20,7 +21,7 @@ from ._engine import Engine
 from ._flows import Mode, OnConflict
 from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
 from ._members import Membership
-from ._retry import Flow, Nodes, T
+from ._retry import RESPONSE_LIMIT, Flow, Nodes, T
 from ._signals import reraise_signal, tracked_exit
 from ._threads import LoopEvent, log, running_loop
 from ._time import Duration, stall_limit
@@ -183,6 +184,7 @@ class Client(AsyncCalls):
         self._middleware = tuple(middleware)
         self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby))
         self._started: Engine | None = None
+        self._starting_watches: set[asyncio.Task[Any]] = set()
 
     async def __aenter__(self) -> "Client":
         return self
@@ -207,7 +209,11 @@ class Client(AsyncCalls):
         return self._started
 
     def _run(self, flow: Flow[T]) -> Awaitable[T]:
-        return self._engine.streams.run(flow)
+        return self._after_watches(self._engine, flow) if self._starting_watches else self._engine.streams.run(flow)
+
+    async def _after_watches(self, engine: Engine, flow: Flow[T]) -> T:
+        await asyncio.wait(self._starting_watches, timeout=RESPONSE_LIMIT)
+        return await engine.streams.run(flow)
 
     async def _call(self, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
                     fence: Fence = None) -> Any:
@@ -271,12 +277,33 @@ class Client(AsyncCalls):
                 log.warning("campaigning for %r again: %s", name, error)
                 await asyncio.sleep(0 if term else 1)
 
+    @overload
+    def once(self, name: str, run: Callable[[Grant], Awaitable[object]], *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, max_stall: Duration | None = None) -> Coroutine[Any, Any, bool]: ...
+
+    @overload
+    def once(self, name: str, *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, max_stall: Duration | None = None) -> _once.AsyncDecorator: ...
+
+    def once(self, name: str, run: Callable[[Grant], Awaitable[object]] | None = None, *, period: Duration | None = None,
+             window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
+             owner: str | None = None, max_stall: Duration | None = None) -> Any:
+        """Calls `run` unless a host has finished it in this period, and returns whether it did. Without `run`, it decorates."""
+        holding = _Holding(self, lambda _, tenure: _once.Run(tenure, LoopEvent), lambda: _once.begin(
+            self._nodes, name, wait, owner, period=period, window=window, at_most_once=at_most_once, ttl=ttl), max_stall)
+        if run is None:
+            return lambda function: _once.decorate(None, holding._hold, function)
+        scopes.reject_generator(run)
+        return _once.run_async(holding._hold, run)
+
     async def enqueue(self, queue: str, payload: Any = None, *, idempotency_key: str | None = None, fence: Fence = None,
                       **options: Any) -> str:
         """Adds a task and returns its ID. `options` are the other arguments of queue.enqueue, such as delay or priority."""
         message = producer.message(queue, options | {"payload": payload})
         with producer.enqueuing(self._middleware, [message]):
-            await self._run(producer.enqueue(self._nodes, message, idempotency_key, fence))
+            await producer.in_order(self._run, message, producer.enqueue(self._nodes, message, idempotency_key, fence))
         return message.id
 
     async def enqueue_many(self, queue: str, tasks: Iterable[Mapping[str, Any]], *, idempotency_key: str | None = None,
@@ -320,14 +347,24 @@ class Client(AsyncCalls):
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
             on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), max_stall)
 
-    async def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
-                    initial: bool = False, since: int | None = None,
-                    since_time: str | int | datetime | None = None) -> AsyncGenerator[Batch, None]:
-        """Yields one revision at a time, without gaps or repeats."""
-        position = Position(prefix, path, types, initial, since, since_time)
-        async with aclosing(self._engine.streams.watch(self._nodes, position)) as batches:
-            async for batch in batches:
-                yield batch
+    def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
+              initial: bool = False, since: int | None = None,
+              since_time: str | int | datetime | None = None) -> AsyncGenerator[Batch, None]:
+        """Yields one revision at a time, without gaps or repeats. This client's next requests wait until it has started."""
+        async def start() -> AsyncGenerator[Batch, None]:
+            batches = self._engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since, since_time))
+            await anext(batches, None)
+            return batches
+
+        async def read() -> AsyncGenerator[Batch, None]:
+            async with aclosing(await (starting or start())) as batches:
+                async for batch in batches:
+                    yield batch
+
+        if starting := asyncio.create_task(start()) if asyncio._get_running_loop() else None:
+            self._starting_watches.add(starting)
+            starting.add_done_callback(self._starting_watches.discard)
+        return read()
 
     async def get(self, key: str | bytes) -> keys.Entry | None:
         """Returns None if the key does not exist."""
