@@ -34,22 +34,26 @@ def c(tmp_path):
             yield client
     finally:
         gc.enable()
+        gc.collect()
         signal.signal(signal.SIGUSR1, previous)
 
 
 class Interrupter:
     """Each use interrupts the first point that no earlier use has interrupted. It keeps the exceptions with their frames."""
 
-    def __init__(self):
+    def __init__(self, files=""):
+        self.files = files
         self.seen, self.errors, self.fired = set(), [], True
 
     def profile(self, frame, event, _):
         code = frame.f_code
+        if self.files not in code.co_filename or "weakref" in code.co_filename:
+            return
         if event == "c_return" or event == "call" and code.co_code[frame.f_lasti] == dis.opmap["RESUME"]:
             callers = self.library_frames(frame)
-            if callers and "weakref" not in code.co_filename and (point := (code, frame.f_lasti, callers)) not in self.seen:
+            if callers and (point := (code, frame.f_lasti, callers)) not in self.seen:
                 self.seen.add(point)
-                self.fired = point
+                self.fired = [f"{each.co_qualname}+{offset}" for each, offset in (point[:2], *callers)]
                 signal.raise_signal(signal.SIGUSR1)
 
     def library_frames(self, frame):
@@ -129,7 +133,7 @@ def test_an_interrupted_coroutine_leaves_nothing_held(c):
                     await job(client, name)
             await asyncio.to_thread(eventually, lambda: not holders(c), "all locks are free")
 
-    interrupter = Interrupter()
+    interrupter = Interrupter(coordd.__path__[0])  # asyncio's own code does not survive every interruption.
     asyncio.run(main())
 
 

@@ -219,7 +219,7 @@ class Tenure:
     def _notify(self) -> None:
         while self.on_lost:
             with Tenure._guard:
-                listener = self.on_lost.pop(0) if self.on_lost else _ignore
+                listener: Callable[[], object] = self.on_lost.pop(0) if self.on_lost else _ignore
             listener()
 
     def listen(self, listener: Callable[[], object]) -> None:

@@ -6,6 +6,7 @@ import ssl
 import threading
 import time
 from collections import defaultdict
+from typing import Any
 
 from . import _threads as threads
 from ._batches import Call, Lane
@@ -136,12 +137,16 @@ class Sockets:
 
     def _connect(self, endpoint: Endpoint, limit: float) -> socket.socket:
         self.close(keep=endpoint)  # The client has left the other nodes, whose addresses may never return.
-        sock = socket.socket(socket.AF_UNIX) if endpoint.socket_path else socket.create_connection(endpoint.target(), limit)
+        # socket.create_connection would swallow some exceptions of signal handlers.
+        family = socket.AF_UNIX if endpoint.socket_path else socket.AF_INET6 if ":" in endpoint.address else socket.AF_INET
+        target: Any = endpoint.socket_path or endpoint.target()
+        if family == socket.AF_INET6 and "%" in endpoint.address:  # `connect` needs the zone as a number.
+            target = socket.getaddrinfo(*target)[0][4]
+        sock = socket.socket(family)
         try:
-            if endpoint.socket_path:
-                sock.settimeout(limit)
-                sock.connect(endpoint.socket_path)
-            else:
+            sock.settimeout(limit)
+            sock.connect(target)
+            if not endpoint.socket_path:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             return self._config.tls_context().wrap_socket(sock, server_hostname=endpoint.host) if endpoint.tls else sock
         except BaseException:
