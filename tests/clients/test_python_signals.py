@@ -14,7 +14,7 @@ from tests.clients.driver import eventually
 from tests.support.node import Node
 from tests.support.python_library import coordd
 
-pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited", "ignore:Exception ignored in thread started")
 
 
 class TimeLimit(TimeoutError, ValueError, RuntimeError):
@@ -105,7 +105,8 @@ def job_once(c, name, _):
     c.once(name, id, ttl=600)
 
 
-@pytest.mark.parametrize("job", [job_lock, job_session, job_decorated, job_member, job_once])
+@pytest.mark.parametrize("job", [job_lock, *(pytest.param(each, marks=pytest.mark.campaign)
+                                             for each in (job_session, job_decorated, job_member, job_once))])
 def test_an_interrupted_call_raises_the_exception_and_leaves_nothing_held(c, job):
     interrupter = Interrupter()
     with c.session(ttl=600) as session:
@@ -118,6 +119,7 @@ def test_an_interrupted_call_raises_the_exception_and_leaves_nothing_held(c, job
     eventually(lambda: not c.call("group.members", {"group": "g", "eligible": True})["members"], "all members have left")
     eventually(lambda: all(each["state"] != "running" for each in c.call("once.list", {"limit": 1000})["once"]), "all runs end")
     assert not any(turns._queue for turns in c._sockets._turns.values()) and not c._engine.tenures
+    assert not coordd._standby.standby._table.overdue(sys.float_info.max)
 
 
 def test_an_interrupted_coroutine_leaves_nothing_held(c):
