@@ -60,6 +60,7 @@ def check(node, log, form, library, standby):
         return len(get("groups/{}/members?eligible=true")["members"])
 
     name = f"{form}-{library}-{standby}"
+    assert node.request("PUT", f"/v1/groups/{name}", {"probation": "0s"})[0] < 300
     with open(log / name, "w") as errors, subprocess.Popen(
             [*PYTHON, "-c", PROGRAM, name, form, library, str(standby), str(TTL)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=errors, text=True, env=environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}")) as program:

@@ -15,7 +15,7 @@ from .errors import Lost
 
 RENEW_AT, OVERDUE_AT, STOP_AT = 1 / 3, 5 / 12, 3 / 4  # Fractions of the TTL.
 PROGRESS_AGE = 1 / 6  # The fraction of the TTL for which a program that has responded counts as running.
-STALL_WARNING, STALL_LIMIT = 2, 3  # In TTLs. The limit is the default of terms and members, which expire one TTL later.
+STALL_WARNING, STALL_LIMIT = 2.5, 3  # In TTLs. The limit is the default of terms and members, which expire one TTL later.
 ABANDONED = "abandoned"  # The code of a grant whose holder was interrupted.
 TURNED_OFF = "the standby is turned off"
 Block = Callable[[], object]  # It returns None after the holder's `with` statement has ended.
@@ -180,7 +180,7 @@ class Tenure:
                 if not self.renewing and not self.last_error or time - self.stop_at > self.ttl / 10:
                     cause = f"the process was paused or its interpreter was blocked for at least {time - self.stop_at:.2f} s"
                 if self._stalled(time) and not self.may_renew(time):
-                    cause += f"; {self._describe_stall(time)}"
+                    cause = self._describe_stall(time)
                     if time - self.ran_at > self.max_stall:
                         cause += f", and max_stall is {self.max_stall:g} s"
                 if self.lag > self.ttl / 100:
