@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.function.Supplier;
 
 /**
@@ -112,7 +113,8 @@ public class Grant implements AutoCloseable {
 
     private <T> CompletableFuture<T> when(Signal signal, Supplier<T> value) {
         CompletableFuture<T> future = new CompletableFuture<>();
-        Runnable stopListening = signal.listen(() -> future.completeAsync(value, keeper.transport.threads));
+        Executor callbacks = keeper.transport.threads.forCaller();
+        Runnable stopListening = signal.listen(() -> future.completeAsync(value, callbacks));
         future.whenComplete((result, error) -> stopListening.run());
         return future;
     }

@@ -1,6 +1,7 @@
 package coordd;
 
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Runs the calls and the cleanups of one client, and waits for them when the client is closed. */
@@ -95,20 +96,20 @@ final class Jobs {
         Signal stop = Signal.childOf(closed);
         future.whenComplete((result, error) -> stop.fire());
         begin();
-        queue(gate, job, stop, future);
+        queue(gate, threads.forCaller(), job, stop, future);
         return future;
     }
 
-    private <T> void queue(Gate gate, Job<T> job, Signal stop, CompletableFuture<T> future) {
+    private <T> void queue(Gate gate, Executor executor, Job<T> job, Signal stop, CompletableFuture<T> future) {
         Slot slot = new Slot();
         slot.vacated.listen(gate::leave);
-        gate.enter(() -> threads.execute(() -> {
+        gate.enter(() -> executor.execute(() -> {
             try {
                 deliver(runIn(slot, job, stop), future);
             } catch (Job.Postponed postponed) {
                 Signal resumed = Signal.childOf(stop, postponed.event);
                 resumed.listen(threads.after(postponed.delay, resumed::fire));
-                resumed.listen(() -> queue(gate, job, stop, future));
+                resumed.listen(() -> queue(gate, executor, job, stop, future));
             } catch (RuntimeException | Error e) {
                 end();
                 future.completeExceptionally(e);

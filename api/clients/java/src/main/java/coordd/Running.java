@@ -20,7 +20,7 @@ public final class Running implements AutoCloseable {
         }
         stopping = Signal.childOf(transport.jobs.closed);
         transport.jobs.begin();
-        transport.threads.execute(() -> {
+        transport.threads.forCaller().execute(() -> {
             thread = Thread.currentThread();
             try {
                 body.accept(stopping);

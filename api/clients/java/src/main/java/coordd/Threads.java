@@ -27,12 +27,27 @@ final class Threads implements Executor {
     private Thread newThread(Runnable body) {
         Thread thread = new Thread(null, body, "coordd-" + created.incrementAndGet(), 0, false);
         thread.setDaemon(true);
+        thread.setPriority(Thread.NORM_PRIORITY);
+        thread.setContextClassLoader(Threads.class.getClassLoader());
         return thread;
     }
 
     @Override
     public void execute(Runnable action) {
         pool.execute(action);
+    }
+
+    /** Returns the executor for the application's code, which gets the context class loader that the calling thread has now. */
+    Executor forCaller() {
+        ClassLoader loader = Thread.currentThread().getContextClassLoader();
+        return action -> pool.execute(() -> {
+            Thread.currentThread().setContextClassLoader(loader);
+            try {
+                action.run();
+            } finally {
+                Thread.currentThread().setContextClassLoader(Threads.class.getClassLoader());
+            }
+        });
     }
 
     /**

@@ -282,7 +282,7 @@ final class Worker {
         Grant claim = new Grant(task);
         claim.lost.listen(() -> threads.after(HUNG_LIMIT, () -> events.add(() -> checkHung(task))));
         running.add(task);
-        threads.execute(() -> {
+        threads.forCaller().execute(() -> {
             keeper.keep(task);
             Runnable sequel = attempt(source, claim);
             events.add(() -> {
