@@ -144,9 +144,12 @@ public final class Client implements AutoCloseable {
     /**
      * Delivers each revision in order, without gaps or repeats, and reconnects by itself. An exception ends the watch.
      * Closing the watch interrupts the callback.
+     *
+     * <p>Without {@code since} or {@code initial}, this method waits until a node has fixed the starting revision, so the watch
+     * sees every later write. If the client's timeout or an interruption ends that wait, the first delivery is a reset.
      */
     public Running watch(WatchOptions options, Callback<Changes> apply) {
-        return new Running(transport, "the watch " + options.arguments(), new Watch(transport, options, apply)::run);
+        return new Watch(transport, options, apply).start();
     }
 
     /** Reads a key. */

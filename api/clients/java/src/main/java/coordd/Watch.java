@@ -19,6 +19,9 @@ final class Watch {
     private final Map<String, Object> arguments;
     private final Callback<Changes> apply;
     private final List<Changes.Event> events = new ArrayList<>();
+    private final Signal positioned = new Signal();
+    /** The caller stopped waiting for the starting revision, so the watch may miss its writes. */
+    private volatile boolean late;
     private boolean reset;
     private int failures;
 
@@ -27,6 +30,13 @@ final class Watch {
         this.apply = apply;
         arguments = options.arguments();
         reset = arguments.containsKey("initial") && !hasPosition();
+    }
+
+    Running start() {
+        boolean startsNow = !reset && !hasPosition();
+        Running running = new Running(transport, "the watch " + arguments, this::run);
+        late = startsNow && !transport.jobs.closed.await(positioned, transport.timeout);
+        return running;
     }
 
     private boolean hasPosition() {
@@ -38,7 +48,7 @@ final class Watch {
         reset = true;
     }
 
-    void run(Signal stop) throws Exception {
+    private void run(Signal stop) throws Exception {
         Interrupter onStop = new Interrupter(stop, transport.threads);
         try {
             follow(stop);
@@ -47,6 +57,7 @@ final class Watch {
                 throw e;
             }
         } finally {
+            positioned.fire();
             onStop.disarm();
         }
     }
@@ -158,6 +169,8 @@ final class Watch {
     private void deliver(long revision) throws Exception {
         arguments.remove("since_time");
         arguments.put("since", Math.max(revision, (Long) arguments.getOrDefault("since", 0L)));
+        reset |= late && !positioned.fired();
+        positioned.fire();
         if (reset || !events.isEmpty()) {
             apply.accept(new Changes(revision, List.copyOf(events), reset));
         }

@@ -27,7 +27,7 @@ public final class WatchOptions extends Arguments<WatchOptions> {
         return with("initial", true);
     }
 
-    /** Starts after this revision (default: the revision at which the watch connects). */
+    /** Starts after this revision (default: the current one). */
     public WatchOptions since(long revision) {
         return with("since", revision);
     }
