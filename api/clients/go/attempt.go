@@ -22,16 +22,15 @@ const (
 )
 
 // accept starts to renew the tasks of a claim, and runs them.
-func (w *worker) accept(s *source, d delivery) {
-	s.empty, s.emptyClaims = false, 0
+func (w *worker) accept(d delivery) {
 	for i, g := range d.grants {
 		claim := d.tasks[i]
 		if timeout := milliseconds(claim.TimeoutMs); timeout > 0 {
 			g.limit, g.limitReason = d.claimed+timeout/100*99-min(timeout, g.ttl)/10, reasonTimedOut // Clocks may differ by 1%.
 		}
 		w.client.keep(g)
-		w.start(s, &RawTask{
-			Grant: g, Queue: s.queue, ID: claim.ID, Payload: claim.Payload, Headers: claim.Headers, Attempt: claim.Attempt, Claim: claim,
+		w.start(&RawTask{
+			Grant: g, Queue: d.queue, ID: claim.ID, Payload: claim.Payload, Headers: claim.Headers, Attempt: claim.Attempt, Claim: claim,
 		})
 	}
 }
@@ -53,7 +52,7 @@ func (w *worker) checkHung(g *Grant) {
 	}
 }
 
-func (w *worker) start(s *source, task *RawTask) {
+func (w *worker) start(task *RawTask) {
 	g := task.Grant
 	w.running[g] = struct{}{}
 	stopWatching := context.AfterFunc(g.ctx, func() { w.postAfter(hungLimit, func() { w.checkHung(g) }) })
@@ -65,7 +64,7 @@ func (w *worker) start(s *source, task *RawTask) {
 				err = fmt.Errorf("the handler panicked: %v\n%s", value, debug.Stack())
 			}
 			stopWatching()
-			w.conclude(s, g, result, err)
+			w.conclude(g, result, err)
 		}()
 		if g.Check() == nil {
 			result, err = w.handle(g.ctx, task)
@@ -74,7 +73,7 @@ func (w *worker) start(s *source, task *RawTask) {
 }
 
 // conclude runs in the goroutine of the handler.
-func (w *worker) conclude(s *source, g *Grant, result any, failure error) {
+func (w *worker) conclude(g *Grant, result any, failure error) {
 	c := w.client
 	_ = g.Check()
 	lost := g.lose(reasonAttemptEnded, "")
@@ -107,7 +106,7 @@ func (w *worker) conclude(s *source, g *Grant, result any, failure error) {
 		}
 		delete(w.running, g)
 		if r != nil {
-			s.reports = append(s.reports, r)
+			w.addReport(r)
 		} else if release != nil {
 			w.release(release)
 		}

@@ -168,7 +168,7 @@ func (c *Client) sendBatch(calls []*batchedCall) (served, rejected bool) {
 		}
 	}
 	failed, _ := interpret(r, whole)
-	if rejected = failed == nil || notForBatches(whole); !rejected && !failed.stay {
+	if rejected = failed == nil || notForwarded(whole.status); !rejected && !failed.stay {
 		c.leave(node)
 	}
 	for _, call := range calls {
@@ -177,9 +177,4 @@ func (c *Client) sendBatch(calls []*batchedCall) (served, rejected bool) {
 		}
 	}
 	return false, rejected
-}
-
-// notForBatches recognizes the responses of a proxy that does not forward batches.
-func notForBatches(o outcome) bool {
-	return o.status == 403 || o.status == 404 || o.status == 405 || o.status == 413
 }

@@ -13,7 +13,7 @@ const batchItemBytes = 16 << 10 // A larger call gains nothing from a batch.
 // batchable reports whether the request is a first attempt that does not wait, at a write or at a plain read of one object.
 func (r *request) batchable() bool {
 	switch r.name {
-	case "queue.claim", "queue.next", "queue.enqueue_many", "batch": // These are batches themselves.
+	case "queue.claim", claimAny, "queue.next", "queue.enqueue_many", "batch": // These are batches themselves.
 		return false
 	}
 	plainRead := len(r.arguments) == 1 && strings.HasSuffix(r.name, ".get") && strings.HasSuffix(r.path, "}")

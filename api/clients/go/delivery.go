@@ -15,16 +15,19 @@ const claimAgeMax = 5000 * time.Millisecond
 
 // A delivery is what one request has claimed.
 type delivery struct {
+	queue   string
 	lease   string
 	tasks   []api.ClaimedTask
 	grants  []*Grant      // It is empty unless the claim is valid.
 	claimed time.Duration // When the timeouts of the tasks began at the earliest.
 }
 
-func (w *worker) fetch(ctx context.Context, queue string, r *request) (delivery, error) {
+func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	c := w.client
+	queue, _ := r.arguments["queue"].(string)
 	var result struct {
 		Finished []api.TaskFinished
+		Queue    string
 		Lease    string
 		Tasks    []json.RawMessage
 	}
@@ -38,7 +41,8 @@ func (w *worker) fetch(ctx context.Context, queue string, r *request) (delivery,
 			c.log().Warn("coordd: the result of a task was discarded, because its claim had ended", "task", queue+"/"+each.ID)
 		}
 	}
-	d := delivery{lease: result.Lease, tasks: make([]api.ClaimedTask, len(result.Tasks))}
+	queue = either(result.Queue, queue) // The new tasks may come from a different queue than the finished ones.
+	d := delivery{queue: queue, lease: result.Lease, tasks: make([]api.ClaimedTask, len(result.Tasks))}
 	var grants []*Grant
 	for i, data := range result.Tasks {
 		task := &d.tasks[i]

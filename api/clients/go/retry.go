@@ -50,6 +50,11 @@ type setback struct {
 	stay     bool // The node is healthy, so the next attempt goes there, too.
 }
 
+// notForwarded recognizes the statuses of a proxy that does not forward a path, or a request of this size.
+func notForwarded(status int) bool {
+	return status == 403 || status == 404 || status == 405 || status == 413
+}
+
 // interpret returns a setback, the error with which the node has decided the request, or neither for a success.
 func interpret(r *request, o outcome) (*setback, error) {
 	if o.err != nil {
@@ -64,7 +69,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 	}
 	seconds, _ := strconv.ParseUint(o.header.Get("Retry-After"), 10, 30)
 	pause, excerpt := time.Duration(seconds)*time.Second, string(o.body[:min(len(o.body), 120)])
-	if !fromNode {
+	if !fromNode && !(r.name == claimAny && notForwarded(o.status)) {
 		cause := fmt.Sprintf("status %d without a Coord-Node header: %q", o.status, excerpt)
 		return &setback{cause: cause, doubtful: true, pause: pause}, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"coordd/api"
@@ -17,7 +18,6 @@ const (
 	pollWait               = 30 * time.Second
 	signalGrace            = time.Second     // How long handlers have to react to the stop signal before their tasks are released.
 	reportGrace            = 3 * time.Second // How long after the grace period a stopping worker still reports and releases tasks.
-	idlePauseMax           = 250 * time.Millisecond
 	reasonTimedOut         = "the task's timeout is about to end"
 	reasonAttemptEnded     = "the attempt has ended"
 )
@@ -62,9 +62,7 @@ func (c *Client) work(ctx context.Context, queues []string, options WorkOptions,
 		claim:   withoutZeros(api.Args{"worker": either(options.Worker, hostName()), "ttl": options.TTL}),
 		running: map[*Grant]struct{}{}, events: make(chan func()), finished: make(chan struct{}),
 		handle: c.aroundHandler(handle), onHung: options.OnHung,
-	}
-	for _, name := range queues {
-		w.sources = append(w.sources, &source{queue: name})
+		claims: claimPlan{queues: queues}, reports: map[string][]*report{}, reporting: map[string]bool{},
 	}
 	c.addBusy(1)
 	defer c.addBusy(-1)
@@ -79,7 +77,7 @@ func (c *Client) work(ctx context.Context, queues []string, options WorkOptions,
 // A worker belongs to the goroutine that called Work. Other goroutines change it by posting events.
 type worker struct {
 	client      *Client
-	sources     []*source
+	claims      claimPlan
 	onHung      HungPolicy
 	claim       api.Args
 	concurrency int
@@ -92,19 +90,12 @@ type worker struct {
 	finishing   context.Context // It ends when a stopping worker abandons its reports and releases.
 
 	running   map[*Grant]struct{}
-	turn      int // The source that gets the next free slots.
+	reports   map[string][]*report // The unsent reports of each queue that has some.
+	reporting map[string]bool      // The queues for which a report is in flight.
+	polling   bool
 	reserved  int // Slots for which a claim is in flight.
 	releasing int
 	err       error
-}
-
-// A source is one queue of a worker.
-type source struct {
-	queue              string
-	reports            []*report
-	polling, reporting bool
-	empty              bool // The latest claim has found no task, and the queue has shown none since.
-	emptyClaims        int  // The number of claims since the last one that returned tasks.
 }
 
 func (w *worker) post(event func()) {
@@ -141,9 +132,7 @@ func (w *worker) run(ctx context.Context) {
 		w.client.log().Warn("coordd: a handler ignores its context; releasing its task", "task", g.Name)
 		w.release(func(ctx context.Context) { _ = g.sendRelease(ctx) })
 	}
-	w.serve(nil, func() bool {
-		return w.releasing > 0 || slices.ContainsFunc(w.sources, func(s *source) bool { return s.polling || s.reporting })
-	})
+	w.serve(nil, func() bool { return w.releasing > 0 || w.polling || len(w.reporting) > 0 })
 }
 
 func (w *worker) awaitHandlers(parent context.Context, limit time.Duration) {
@@ -168,53 +157,15 @@ func (w *worker) serve(until <-chan struct{}, condition func() bool) {
 	}
 }
 
-// dispatch starts the requests that are due. With a single queue, results are reported together with a claim
-// that does not wait, and a claim that waits runs concurrently with the reports.
+// dispatch starts the requests that are due. A report carries a claim that does not wait, and a claim that waits runs concurrently.
 func (w *worker) dispatch() {
-	for _, s := range w.sources {
-		if !s.reporting && len(s.reports) > 0 {
-			w.report(s)
+	for queue := range w.reports {
+		if !w.reporting[queue] {
+			w.report(queue)
 		}
 	}
-	if s := w.sources[0]; len(w.sources) > 1 {
-		w.pollInTurn()
-	} else if !s.reporting && !s.polling && w.freeSlots() > 0 {
-		w.poll(s, pollWait)
-	}
-}
-
-// pollInTurn offers the free slots to one queue after another. Its claims do not wait, because an idle queue would then
-// keep slots from a busy one.
-func (w *worker) pollInTurn() {
-	for _, s := range w.sources {
-		if s := s; s.empty && !s.polling && w.claiming.Err() == nil {
-			// A rate limit can hold back tasks that are ready, so the pause grows with each claim that gets nothing.
-			pause := min(time.Millisecond<<min(s.emptyClaims, 8), idlePauseMax)
-			s.polling = true
-			go func() {
-				w.awaitBacklog(s.queue, pause)
-				w.post(func() { s.polling, s.empty = false, false })
-			}()
-		}
-	}
-	for i := 0; i < len(w.sources) && w.freeSlots() > 0; i++ {
-		s := w.sources[w.turn]
-		if w.turn = (w.turn + 1) % len(w.sources); !s.polling {
-			s.empty, s.emptyClaims = true, s.emptyClaims+1
-			w.poll(s, 0)
-		}
-	}
-}
-
-// awaitBacklog reads the queue with long polls, and returns when a claim is worth trying.
-// That includes errors, because a worker may have the right to claim but not to read.
-func (w *worker) awaitBacklog(name string, pause time.Duration) {
-	for arguments := (api.QueueGetArgs{Queue: name}); sleep(w.claiming, pause); pause = min(2*pause, idlePauseMax) {
-		queue, err := Call(w.claiming, w.client, arguments)
-		if err != nil && refusal(err).Code != "queue_not_found" || queue.Ready > 0 && !queue.Paused {
-			return
-		}
-		arguments.Since, arguments.Wait = &queue.Revision, api.Duration(pollWait)
+	if slots := w.freeSlots(); slots > 0 && !w.polling && (len(w.reporting) == 0 || !w.claims.withReports()) {
+		w.poll(slots)
 	}
 }
 
@@ -231,43 +182,50 @@ func (w *worker) claimOf(slots int) api.Args {
 	return claim
 }
 
-func (w *worker) poll(s *source, wait time.Duration) {
-	slots := w.freeSlots()
-	arguments := w.claimOf(slots)
-	arguments["wait"], s.polling = wait, true
-	w.exchange(w.claiming, s, "queue.claim", arguments, slots, func(err error) {
-		s.polling = false
-		w.stopIfRejected(err)
+func (w *worker) poll(slots int) {
+	w.polling = true
+	r := w.claims.next(w.claimOf(slots))
+	w.exchange(w.claiming, r, slots, func(d delivery, err error) {
+		w.polling = false
+		w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
 	})
 }
 
-func (w *worker) report(s *source) {
-	count, arguments, alone := 0, api.Args{}, s.reports[0].alone
-	for size := 0; count < min(len(s.reports), batchItems) && size < batchBytes; count++ {
-		r := s.reports[count]
+func (w *worker) addReport(r *report) {
+	queue := r.grant.arguments["queue"].(string)
+	w.reports[queue] = append(w.reports[queue], r)
+}
+
+func (w *worker) report(queue string) {
+	pending := w.reports[queue]
+	count, arguments, alone := 0, api.Args{"queue": queue}, pending[0].alone
+	for size := 0; count < min(len(pending), batchItems) && size < batchBytes; count++ {
+		r := pending[count]
 		if count > 0 && (alone || r.alone) {
 			break
 		}
 		items, _ := arguments[r.field].([]api.Args)
 		arguments[r.field], size = append(items, r.item), size+r.size
 	}
-	batch, slots := s.reports[:count:count], w.freeSlots()
-	if alone || len(w.sources) > 1 {
+	batch, slots := pending[:count], w.freeSlots()
+	if alone || !w.claims.withReports() {
 		slots = 0
 	} else if slots > 0 {
-		arguments["claim"] = w.claimOf(slots)
+		arguments["claim"] = w.claims.fromAll(w.claimOf(slots))
 	}
-	s.reports, s.reporting = s.reports[count:], true
-	w.exchange(w.finishing, s, "queue.next", arguments, slots, func(err error) {
-		s.reporting = false
+	if w.reports[queue], w.reporting[queue] = pending[count:], true; count == len(pending) {
+		delete(w.reports, queue)
+	}
+	w.exchange(w.finishing, newRequest("queue.next", arguments), slots, func(_ delivery, err error) {
+		delete(w.reporting, queue)
 		if status := refusal(err).Status; status == 400 || status == 413 || status == 422 {
-			w.isolate(s, batch, err)
+			w.isolate(batch, err)
 			return
 		}
 		w.stopIfRejected(err)
 		for _, r := range batch {
 			if err != nil && w.claiming.Err() == nil && now() < r.expiresAt {
-				s.reports = append(s.reports, r)
+				w.addReport(r)
 			} else if err != nil {
 				w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", err)
 			}
@@ -276,13 +234,14 @@ func (w *worker) report(s *source) {
 }
 
 // isolate ensures that a report that the node rejects affects only its own task.
-func (w *worker) isolate(s *source, batch []*report, rejection error) {
+func (w *worker) isolate(batch []*report, rejection error) {
 	for _, r := range batch {
 		switch {
 		case !r.alone:
-			r.alone, s.reports = true, append(s.reports, r)
+			r.alone = true
+			w.addReport(r)
 		case r.field == "done":
-			s.reports = append(s.reports, reportOf(r.grant, nil, unstorable(rejection)))
+			w.addReport(reportOf(r.grant, nil, unstorable(rejection)))
 		default:
 			w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", rejection)
 		}
@@ -297,13 +256,11 @@ func (w *worker) stopIfRejected(err error) {
 }
 
 // exchange sends a request that may claim tasks in a new goroutine, starts the handlers, and then calls done.
-func (w *worker) exchange(ctx context.Context, s *source, operation string, arguments api.Args, slots int, done func(error)) {
+func (w *worker) exchange(ctx context.Context, r *request, slots int, done func(delivery, error)) {
 	c := w.client
-	arguments["queue"] = s.queue
 	w.reserved += slots
 	go func() {
-		r := newRequest(operation, arguments).as(finishing)
-		d, err := w.fetch(ctx, s.queue, r)
+		d, err := w.fetch(ctx, r.as(finishing))
 		if refusal(err).Status == 410 {
 			err = nil // An attempt whose response was lost was executed, and its claim has ended since.
 		}
@@ -314,17 +271,17 @@ func (w *worker) exchange(ctx context.Context, s *source, operation string, argu
 			err = errInterrupted
 		}
 		if unreachable(err) {
-			c.log().Warn("coordd: a worker cannot reach the cluster and keeps trying", "queue", s.queue, "error", err)
+			c.log().Warn("coordd: a worker cannot reach the cluster and keeps trying", "queue", strings.Join(w.claims.queues, ", "), "error", err)
 			sleep(w.claiming, 200*time.Millisecond)
 		}
 		w.post(func() {
 			w.reserved -= slots
 			if len(d.grants) > 0 && w.claiming.Err() == nil {
-				w.accept(s, d)
+				w.accept(d)
 			} else if d.lease != "" || slots > 0 && err != nil && r.doubtful() {
 				w.undo(r, d.lease)
 			}
-			done(err)
+			done(d, err)
 		})
 	}()
 }

@@ -5,6 +5,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /** Sends one request of a worker, and holds what it has claimed. */
 final class Delivery {
@@ -20,13 +21,11 @@ final class Delivery {
     CoorddException error;
 
     private final Keeper keeper;
-    private final String queue;
     /** When the timeouts of the tasks began at the earliest. */
     private long claimed = Clock.now();
 
-    Delivery(Keeper keeper, String queue, Request request) {
+    Delivery(Keeper keeper, Request request) {
         this.keeper = keeper;
-        this.queue = queue;
         this.request = request.as(Request.Priority.FINISHING);
     }
 
@@ -43,9 +42,11 @@ final class Delivery {
 
     private void accept(Signal stop, Reply reply) {
         lease = reply.body().text("lease"); // A truncated replay has no tasks, so the worker undoes its claim.
+        Object requested = request.arguments.get("queue");
+        Object queue = Objects.requireNonNullElse(reply.body().get("queue").tree, String.valueOf(requested));
         for (Json each : reply.body().get("finished").elements()) {
             if (each.text("code").equals("claim_lost")) {
-                Log.warn("the result of " + queue + "/" + each.text("id") + " was discarded, because its claim had ended");
+                Log.warn("the result of " + requested + "/" + each.text("id") + " was discarded, because its claim had ended");
             }
         }
         List<Tenure> received = new ArrayList<>();

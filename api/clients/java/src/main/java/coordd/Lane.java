@@ -25,8 +25,8 @@ final class Lane {
     /** How long calls are sent singly after a node or a proxy has rejected a batch. */
     private static final long PAUSE = 10 * Clock.SECOND;
     private static final Route ROUTE = new Route("batch", "POST", "/v1/batch", false, "requests", false, 0);
-    private static final Set<String> BATCHES_ALREADY = Set.of("queue.claim", "queue.next", "queue.enqueue_many", "batch");
-    private static final Set<Integer> NOT_FORWARDED = Set.of(403, 404, 405, 413);
+    private static final Set<String> BATCHES_ALREADY =
+            Set.of("queue.claim", ClaimPlan.CLAIM_ANY, "queue.next", "queue.enqueue_many", "batch");
 
     private final Transport transport;
     private final Deque<Item> queue = new ArrayDeque<>();
@@ -147,7 +147,7 @@ final class Lane {
         Node node = transport.current();
         long sent = Clock.now();
         Outcome whole = exchange(node, items);
-        if (whole.refused() || NOT_FORWARDED.contains(whole.status())) {
+        if (whole.refused() || Outcome.NOT_FORWARDED.contains(whole.status())) {
             synchronized (this) {
                 pausedUntil = Clock.now() + PAUSE;
             }

@@ -14,6 +14,8 @@ import javax.net.ssl.SSLException;
 record Outcome(int status, Json body, String setback, boolean doubtful, long pause) {
     static final int NO_RESPONSE = 0;
     static final int TLS_REJECTED = -1;
+    /** The statuses of a proxy that does not forward a path, or a request of this size. */
+    static final Set<Integer> NOT_FORWARDED = Set.of(403, 404, 405, 413);
 
     /** These errors are retryable, but they describe the object and not the node, so the caller decides what to do. */
     private static final Set<String> OBJECT_STATES =
@@ -36,7 +38,7 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
     static Outcome read(Response response, Route route) throws IOException {
         String text = response.readBody();
         int status = response.status;
-        if (!response.fromNode) {
+        if (!response.fromNode && !(route.name().equals(ClaimPlan.CLAIM_ANY) && NOT_FORWARDED.contains(status))) {
             String cause = "status " + status + " without a Coord-Node header: " + Json.of(excerpt(text));
             return new Outcome(status, Json.NULL, cause, true, response.retryAfter);
         } else if (route.returnsText() && status < 300) {

@@ -24,39 +24,27 @@ final class Worker {
     private static final long SIGNAL_GRACE = Clock.SECOND;
     /** How long after the grace period a stopping worker still reports and releases tasks. */
     private static final long REPORT_GRACE = 3 * Clock.SECOND;
-    private static final long IDLE_PAUSE_MAX = 250 * Clock.MILLISECOND;
+    private static final long OUTAGE_PAUSE = 250 * Clock.MILLISECOND;
 
     private final Keeper keeper;
     private final Threads threads;
     private final WorkOptions options;
     private final TaskHandler<Json, ?> handler;
-    private final List<Source> sources;
+    private final ClaimPlan claims;
+    /** The unsent reports of each queue. */
+    private final Map<Object, Deque<Report>> reports = new LinkedHashMap<>();
+    /** The queues for which a report is in flight. */
+    private final Set<Object> reporting = new HashSet<>();
     private final BlockingQueue<Runnable> events = new LinkedBlockingQueue<>();
     private final Set<Tenure> running = new HashSet<>();
     private final Signal stopping;
     /** It fires when a stopping worker gives up its reports and releases. */
     private final Signal abandoned;
-    /** The source that gets the next free slots. */
-    private int turn;
+    private boolean polling;
     /** The slots for which a claim is in flight. */
     private int reserved;
     private int releasing;
     private CoorddException error;
-
-    /** One queue of the worker. */
-    private static final class Source {
-        final String queue;
-        final Deque<Report> reports = new ArrayDeque<>();
-        boolean polling;
-        boolean reporting;
-        /** The latest claim has found no task, and the queue has shown none since. */
-        boolean empty;
-        int emptyClaims;
-
-        Source(String queue) {
-            this.queue = queue;
-        }
-    }
 
     Worker(Keeper keeper, Signal stopping, List<String> queues, WorkOptions options, TaskHandler<Json, ?> handler) {
         this.keeper = keeper;
@@ -64,7 +52,7 @@ final class Worker {
         this.options = options;
         this.handler = handler;
         threads = keeper.transport.threads;
-        sources = queues.stream().map(Source::new).toList();
+        claims = new ClaimPlan(queues);
         abandoned = Signal.childOf(keeper.jobs.aborted);
     }
 
@@ -94,7 +82,7 @@ final class Worker {
             release(() -> Release.send(abandoned, task));
         }
         running.clear();
-        serveWhile(() -> releasing > 0 || sources.stream().anyMatch(source -> source.polling || source.reporting), Clock.NEVER);
+        serveWhile(() -> releasing > 0 || polling || !reporting.isEmpty(), Clock.NEVER);
     }
 
     private void serveWhile(BooleanSupplier condition, long limit) throws InterruptedException {
@@ -116,60 +104,20 @@ final class Worker {
         });
     }
 
-    /** With a single queue, a report carries a claim that does not wait, and a claim that waits runs concurrently. */
+    /** A report carries a claim that does not wait, and a claim that waits runs concurrently. */
     private void dispatch() {
-        for (Source source : sources) {
-            if (!source.reporting && !source.reports.isEmpty()) {
-                report(source);
+        reports.forEach((queue, pending) -> {
+            if (!pending.isEmpty() && reporting.add(queue)) {
+                report(queue, pending);
             }
-        }
-        Source first = sources.get(0);
-        if (sources.size() > 1) {
-            pollInTurn();
-        } else if (!first.reporting && !first.polling && freeSlots() > 0) {
-            poll(first, Transport.POLL_WAIT);
-        }
-    }
-
-    /** These claims do not wait, because an idle queue would then keep slots from a busy one. */
-    private void pollInTurn() {
-        for (Source source : sources) {
-            if (source.empty && !source.polling && !stopping.fired()) {
-                // A rate limit can hold back tasks that are ready, so the pause grows with each claim that gets nothing.
-                long pause = Clock.MILLISECOND << source.emptyClaims;
-                source.polling = true;
-                source.empty = false;
-                inBackground(() -> awaitBacklog(source.queue, pause), () -> source.polling = false);
-            }
-        }
-        for (int i = 0; i < sources.size() && freeSlots() > 0; i++) {
-            Source source = sources.get(turn);
-            turn = (turn + 1) % sources.size();
-            if (!source.polling) {
-                source.empty = true;
-                source.emptyClaims = Math.min(source.emptyClaims + 1, 8);
-                poll(source, Duration.ZERO);
-            }
-        }
-    }
-
-    /** Returns when a claim is worth trying. That includes errors, because a worker may be allowed to claim but not to read. */
-    private void awaitBacklog(String name, long firstPause) {
-        Map<String, Object> arguments = Map.of("queue", name);
-        for (long pause = firstPause; stopping.sleep(pause); pause = Math.min(2 * pause, IDLE_PAUSE_MAX)) {
-            long revision = 0;
-            try {
-                Json queue = keeper.transport.send(stopping, Request.of("queue.get", arguments)).body();
-                if (queue.isNull() || queue.number("ready") > 0 && !queue.flag("paused")) {
-                    return;
-                }
-                revision = queue.number("revision");
-            } catch (CoorddException e) {
-                if (!e.hasCode("queue_not_found")) {
-                    return;
-                }
-            }
-            arguments = Map.of("queue", name, "since", revision, "wait", Transport.POLL_WAIT);
+        });
+        int slots = freeSlots();
+        if (slots > 0 && !polling && (reporting.isEmpty() || !claims.withReports())) {
+            polling = true;
+            exchange(stopping, claims.next(options.with("max", slots)), slots, delivery -> {
+                polling = false;
+                stopIfRejected(claims.observe(delivery));
+            });
         }
     }
 
@@ -177,55 +125,45 @@ final class Worker {
         return stopping.fired() ? 0 : Math.min(options.concurrency - running.size() - reserved - releasing, BATCH_ITEMS);
     }
 
-    private void poll(Source source, Duration wait) {
-        int slots = freeSlots();
-        Map<String, Object> arguments = options.arguments();
-        arguments.putAll(Map.of("queue", source.queue, "max", slots, "wait", wait));
-        if (slots > 0) {
-            source.polling = true;
-            exchange(stopping, source, Request.of("queue.claim", arguments), slots, failure -> {
-                source.polling = false;
-                stopIfRejected(failure);
-            });
-        }
+    private void addReport(Report report) {
+        reports.computeIfAbsent(report.tenure.arguments.get("queue"), queue -> new ArrayDeque<>()).add(report);
     }
 
-    private void report(Source source) {
-        List<Report> batch = new ArrayList<>(List.of(source.reports.remove()));
+    private void report(Object queue, Deque<Report> pending) {
+        List<Report> batch = new ArrayList<>(List.of(pending.remove()));
         boolean alone = batch.get(0).alone;
         int size = batch.get(0).size;
-        while (!alone && !source.reports.isEmpty() && !source.reports.peek().alone && batch.size() < BATCH_ITEMS
+        while (!alone && !pending.isEmpty() && !pending.peek().alone && batch.size() < BATCH_ITEMS
                 && size < Producer.BATCH_BYTES) {
-            size += source.reports.peek().size;
-            batch.add(source.reports.remove());
+            size += pending.peek().size;
+            batch.add(pending.remove());
         }
         Map<String, Object> arguments = new LinkedHashMap<>(batch.stream().collect(Collectors.groupingBy(
                 report -> report.done ? "done" : "failed", Collectors.mapping(report -> report.item, Collectors.toList()))));
-        arguments.put("queue", source.queue);
-        int slots = alone || sources.size() > 1 ? 0 : freeSlots();
+        arguments.put("queue", queue);
+        int slots = alone || !claims.withReports() ? 0 : freeSlots();
         if (slots > 0) {
-            arguments.put("claim", options.with("max", slots));
+            arguments.put("claim", claims.fromAll(options.with("max", slots)));
         }
-        source.reporting = true;
-        exchange(abandoned, source, Request.of("queue.next", arguments), slots, failure -> {
-            source.reporting = false;
-            if (failure != null) {
-                batch.forEach(report -> reportAgain(source, report, failure));
+        exchange(abandoned, Request.of("queue.next", arguments), slots, delivery -> {
+            reporting.remove(queue);
+            if (delivery.error != null) {
+                batch.forEach(report -> reportAgain(report, delivery.error));
             }
         });
     }
 
     /** A report that the node rejects affects only its own task. */
-    private void reportAgain(Source source, Report report, CoorddException failure) {
+    private void reportAgain(Report report, CoorddException failure) {
         boolean invalid = failure.hasStatus(400, 413, 422);
         if (!invalid) {
             stopIfRejected(failure);
         }
         if (invalid ? !report.alone : !stopping.fired() && Clock.now() < report.tenure.expiresAt) {
             report.alone |= invalid;
-            source.reports.add(report);
+            addReport(report);
         } else if (invalid && report.done) {
-            source.reports.add(Report.unstorable(report.tenure, failure.getMessage()));
+            addReport(Report.unstorable(report.tenure, failure.getMessage()));
         } else {
             Log.warn("could not report the task " + report.tenure.name + ", whose claim expires", failure);
         }
@@ -238,25 +176,23 @@ final class Worker {
         }
     }
 
-    /** Sends a request that may claim tasks, starts their handlers, and then passes the error or null to {@code done}. */
-    private void exchange(Signal stop, Source source, Request request, int slots, Consumer<CoorddException> done) {
-        Delivery delivery = new Delivery(keeper, source.queue, request);
+    /** Sends a request that may claim tasks, starts their handlers, and then calls {@code done}. */
+    private void exchange(Signal stop, Request request, int slots, Consumer<Delivery> done) {
+        Delivery delivery = new Delivery(keeper, request);
         reserved += slots;
         inBackground(() -> {
             delivery.fetch(stop);
-            if (delivery.error != null && delivery.error.isUnreachable() && stopping.sleep(IDLE_PAUSE_MAX)) {
-                Log.warn("a worker of " + source.queue + " cannot reach the cluster and keeps trying", delivery.error);
+            if (delivery.error != null && delivery.error.isUnreachable() && stopping.sleep(OUTAGE_PAUSE)) {
+                Log.warn("a worker of " + claims.queues + " cannot reach the cluster and keeps trying", delivery.error);
             }
         }, () -> {
             reserved -= slots;
             if (!delivery.tasks.isEmpty() && !stopping.fired()) {
-                source.empty = false;
-                source.emptyClaims = 0;
-                delivery.tasks.forEach(task -> start(source, task));
+                delivery.tasks.forEach(this::start);
             } else if (!delivery.lease.isEmpty() || slots > 0 && delivery.error != null && request.doubtful()) {
                 undo(delivery);
             }
-            done.accept(delivery.error);
+            done.accept(delivery);
         });
     }
 
@@ -278,13 +214,13 @@ final class Worker {
         inBackground(send, () -> releasing--);
     }
 
-    private void start(Source source, Tenure task) {
+    private void start(Tenure task) {
         Grant claim = new Grant(task);
         claim.lost.listen(() -> threads.after(HUNG_LIMIT, () -> events.add(() -> checkHung(task))));
         running.add(task);
         threads.forCaller().execute(() -> {
             keeper.keep(task);
-            Runnable sequel = attempt(source, claim);
+            Runnable sequel = attempt(claim);
             events.add(() -> {
                 if (running.remove(task)) { // Otherwise the worker has given up on this handler.
                     sequel.run();
@@ -294,7 +230,7 @@ final class Worker {
     }
 
     /** Runs the handler, and returns what the worker's thread has to do afterwards. */
-    private Runnable attempt(Source source, Grant claim) {
+    private Runnable attempt(Grant claim) {
         Tenure task = claim.tenure();
         Object result = null;
         Throwable failure = null;
@@ -322,7 +258,7 @@ final class Worker {
             return () -> release(() -> putBack(task, choice.delay));
         }
         Report report = failure == null ? Report.success(task, result) : Report.failure(task, failure);
-        return () -> source.reports.add(report);
+        return () -> addReport(report);
     }
 
     private void putBack(Tenure task, Duration delay) {

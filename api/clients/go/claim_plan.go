@@ -1,0 +1,63 @@
+package coordd
+
+import (
+	"time"
+
+	"coordd/api"
+)
+
+const (
+	claimAny       = "queue.claim_any"
+	claimAnyQueues = 100 // The most that a node accepts in one claim.
+	rotationWait   = time.Second
+	rotationPeriod = time.Minute // After this time, a worker checks whether the cluster has been upgraded.
+)
+
+// A claimPlan chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation.
+type claimPlan struct {
+	queues      []string
+	supported   bool // The cluster has accepted a claim over several queues.
+	rotateUntil time.Duration
+	turn        int
+	emptyClaims int
+}
+
+// withReports returns whether a report can carry the next claim.
+func (p *claimPlan) withReports() bool { return len(p.queues) == 1 || p.supported }
+
+func (p *claimPlan) fromAll(claim api.Args) api.Args {
+	if len(p.queues) > 1 {
+		claim["queues"] = p.queues
+	}
+	return claim
+}
+
+func (p *claimPlan) next(claim api.Args) *request {
+	switch claim["wait"] = pollWait; {
+	case len(p.queues) == 1:
+	case len(p.queues) <= claimAnyQueues && now() >= p.rotateUntil:
+		return newRequest(claimAny, p.fromAll(claim))
+	case p.emptyClaims < len(p.queues):
+		claim["wait"] = time.Duration(0)
+	default:
+		claim["wait"] = rotationWait
+	}
+	claim["queue"], p.turn = p.queues[p.turn], (p.turn+1)%len(p.queues)
+	return newRequest("queue.claim", claim)
+}
+
+// observe takes the outcome of a claim, and returns its error unless the rotation avoids that error.
+func (p *claimPlan) observe(r *request, found bool, err error) error {
+	if p.emptyClaims++; found {
+		p.emptyClaims = 0
+	}
+	if r.name != claimAny {
+		return err
+	}
+	p.supported = err == nil
+	if problem := refusal(err); notForwarded(problem.Status) || problem.Code == "cluster_level" {
+		p.rotateUntil, p.emptyClaims = now()+rotationPeriod, 0
+		return nil
+	}
+	return err
+}

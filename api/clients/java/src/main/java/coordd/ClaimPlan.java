@@ -1,0 +1,63 @@
+package coordd;
+
+import java.time.Duration;
+import java.util.List;
+
+/** Chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation. */
+final class ClaimPlan {
+    static final String CLAIM_ANY = "queue.claim_any";
+
+    private static final int CLAIM_ANY_QUEUES = 100; // A node accepts no more in one claim.
+    private static final Duration ROTATION_WAIT = Duration.ofSeconds(1);
+    /** After this time, a worker checks whether the cluster has been upgraded. */
+    private static final long ROTATION_PERIOD = 60 * Clock.SECOND;
+
+    final List<String> queues;
+
+    /** The cluster has accepted a claim over several queues. */
+    private boolean supported;
+    private long rotateUntil = Clock.now();
+    private int turn;
+    private long emptyClaims;
+
+    ClaimPlan(List<String> queues) {
+        this.queues = queues;
+    }
+
+    /** Returns whether a report can carry the next claim. */
+    boolean withReports() {
+        return queues.size() == 1 || supported;
+    }
+
+    WorkOptions fromAll(WorkOptions claim) {
+        return queues.size() == 1 ? claim : claim.with("queues", queues);
+    }
+
+    Request next(WorkOptions claim) {
+        Duration wait = Transport.POLL_WAIT;
+        if (queues.size() > 1) {
+            if (queues.size() <= CLAIM_ANY_QUEUES && Clock.now() >= rotateUntil) {
+                return Request.of(CLAIM_ANY, fromAll(claim).with("wait", wait).arguments());
+            }
+            wait = emptyClaims < queues.size() ? Duration.ZERO : ROTATION_WAIT;
+        }
+        String queue = queues.get(turn);
+        turn = (turn + 1) % queues.size();
+        return Request.of("queue.claim", claim.with("queue", queue).with("wait", wait).arguments());
+    }
+
+    /** Returns the error of a claim, or null if it has none or the rotation avoids it. */
+    CoorddException observe(Delivery claim) {
+        emptyClaims = claim.lease.isEmpty() ? emptyClaims + 1 : 0;
+        if (claim.request.route.name().equals(CLAIM_ANY)) {
+            supported = claim.error == null;
+            if (claim.error instanceof RefusedException refused
+                    && (Outcome.NOT_FORWARDED.contains(refused.status()) || refused.hasCode("cluster_level"))) {
+                rotateUntil = Clock.now() + ROTATION_PERIOD;
+                emptyClaims = 0;
+                return null;
+            }
+        }
+        return claim.error;
+    }
+}
