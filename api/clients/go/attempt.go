@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coordd/api"
+	"coordd/internal/hooks"
 )
 
 const hungLimit = 5 * time.Second // A handler is hung if it still runs this long after its stop signal.
@@ -82,7 +83,7 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 	var end *ending
 	switch {
 	case lost.Reason == reasonTimedOut:
-		r = reportOf(g, nil, lost)
+		r, failure = reportOf(g, nil, lost), lost
 	case lost.Reason == reasonReleased:
 	case lost.Reason != reasonAttemptEnded:
 		// A handler that returns after the stop signal may have skipped part of its work, so its result does not count.
@@ -99,6 +100,9 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 		}
 	default:
 		r = reportOf(g, result, failure)
+	}
+	if observe, ok := g.ctx.Value(hooks.AttemptObserver{}).(func(string, error)); ok && r != nil && !errors.As(failure, &end) {
+		observe(g.Name, failure)
 	}
 	w.post(func() {
 		if _, running := w.running[g]; !running {

@@ -288,10 +288,10 @@ class ClientTest {
             }
         }));
         List<String> ids = job.enqueueManyAsync(traced, List.of("error", "future")).get();
-        node.drain(job.handler(task -> {
+        assertThrows(AssertionError.class, () -> node.drain(job.handler(task -> {
             assertEquals("future", task.payload());
             return task.progressAsync(1).thenApply(stored -> task.headers());
-        }));
+        })));
         assertEquals("dead", assertThrows(TaskFailedException.class, () -> job.result(client, ids.get(0))).state());
         assertEquals(Map.of("same-thread", "true"), job.resultAsync(client, ids.get(1)).get());
     }

@@ -3,14 +3,20 @@ package coorddtest
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"coordd"
 	"coordd/api"
+	"coordd/internal/hooks"
 )
 
 // Drain serves the handlers until their queues have no ready or claimed task. That includes the tasks that the handlers
 // enqueue. It does not wait for tasks that are delayed, such as a retry after a failure.
+//
+// It then fails the test with the first panic or error of a handler, unless a later attempt of that task has succeeded.
+// Retry, Release and Permanent do not count as errors.
 func (n *Node) Drain(handlers ...coordd.Handler) {
 	n.t.Helper()
 	var queues []string
@@ -23,7 +29,8 @@ func (n *Node) Drain(handlers ...coordd.Handler) {
 // DrainWith is like Drain for your own call of Work or Serve. It cancels the worker's context when the queues are empty.
 func (n *Node) DrainWith(worker func(context.Context) error, queues ...string) {
 	n.t.Helper()
-	ctx, stop := context.WithCancel(context.Background())
+	var failed failures
+	ctx, stop := context.WithCancel(context.WithValue(context.Background(), hooks.AttemptObserver{}, failed.observe))
 	defer stop()
 	result := make(chan error, 1)
 	go func() { result <- worker(ctx) }()
@@ -42,6 +49,31 @@ func (n *Node) DrainWith(worker func(context.Context) error, queues ...string) {
 	}
 	stop()
 	n.check(<-result)
+	failed.Lock()
+	defer failed.Unlock()
+	if len(failed.list) > 0 && !n.AllowTaskErrors {
+		n.t.Fatalf("coorddtest: the task %s failed: %v", failed.list[0].task, failed.list[0].err)
+	}
+}
+
+type failure struct {
+	task string
+	err  error
+}
+
+type failures struct {
+	sync.Mutex
+	list []failure
+}
+
+func (f *failures) observe(task string, err error) {
+	f.Lock()
+	defer f.Unlock()
+	if err != nil {
+		f.list = append(f.list, failure{task, err})
+	} else {
+		f.list = slices.DeleteFunc(f.list, func(each failure) bool { return each.task == task })
+	}
 }
 
 const busy = -1

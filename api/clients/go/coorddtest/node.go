@@ -26,6 +26,8 @@ const startLimit = time.Minute
 type Node struct {
 	URL    string
 	Client *coordd.Client
+	// AllowTaskErrors keeps Drain and DrainWith from failing the test when a handler fails.
+	AllowTaskErrors bool
 
 	t       testing.TB
 	clients sync.Map

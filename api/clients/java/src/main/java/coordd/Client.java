@@ -252,8 +252,9 @@ public final class Client implements AutoCloseable {
     }
 
     private Running startWorker(List<String> queues, WorkOptions options, TaskHandler<Json, ?> handler) {
-        return new Running(transport, "the worker of " + String.join(", ", queues),
-                stop -> new Worker(keeper, stop, queues, options, task -> handle(0, task, handler)).run());
+        TaskErrors errors = new TaskErrors();
+        return new Running(transport, "the worker of " + String.join(", ", queues), errors,
+                stop -> new Worker(keeper, stop, queues, options, errors, task -> handle(0, task, handler)).run());
     }
 
     private Object handle(int layer, Task<Json> task, TaskHandler<Json, ?> handler) throws Exception {

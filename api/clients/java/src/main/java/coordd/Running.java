@@ -1,5 +1,6 @@
 package coordd;
 
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
@@ -8,6 +9,7 @@ public final class Running implements AutoCloseable {
     /** In the thread of a handler, this is the signal that stops its worker. A handler must not wait for its own end. */
     static final ThreadLocal<Signal> HANDLING = new ThreadLocal<>();
 
+    private final TaskErrors taskErrors;
     private final Signal stopping;
     private final Signal finished = new Signal();
     private final CompletableFuture<Void> done = new CompletableFuture<>();
@@ -15,6 +17,11 @@ public final class Running implements AutoCloseable {
     private volatile Throwable failure;
 
     Running(Transport transport, String description, Callback<Signal> body) {
+        this(transport, description, new TaskErrors(), body);
+    }
+
+    Running(Transport transport, String description, TaskErrors taskErrors, Callback<Signal> body) {
+        this.taskErrors = taskErrors;
         if (transport.jobs.closed.fired()) {
             throw transport.jobs.cancellation();
         }
@@ -59,6 +66,11 @@ public final class Running implements AutoCloseable {
     /** The asynchronous form of {@link #await}. */
     public CompletableFuture<Void> onEnd() {
         return done.copy();
+    }
+
+    /** For tests: returns a worker's first error, other than an AttemptException, whose task has not succeeded here since. */
+    public Optional<Throwable> firstTaskError() {
+        return taskErrors.first();
     }
 
     /** Starts an orderly stop, and returns {@link #onEnd}. */

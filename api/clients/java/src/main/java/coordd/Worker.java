@@ -30,6 +30,7 @@ final class Worker {
     private final Threads threads;
     private final WorkOptions options;
     private final TaskHandler<Json, ?> handler;
+    private final TaskErrors errors;
     private final ClaimPlan claims;
     /** The unsent reports of each queue. */
     private final Map<Object, Deque<Report>> reports = new LinkedHashMap<>();
@@ -46,10 +47,12 @@ final class Worker {
     private int releasing;
     private CoorddException error;
 
-    Worker(Keeper keeper, Signal stopping, List<String> queues, WorkOptions options, TaskHandler<Json, ?> handler) {
+    Worker(Keeper keeper, Signal stopping, List<String> queues, WorkOptions options, TaskErrors errors,
+            TaskHandler<Json, ?> handler) {
         this.keeper = keeper;
         this.stopping = stopping;
         this.options = options;
+        this.errors = errors;
         this.handler = handler;
         threads = keeper.transport.threads;
         claims = new ClaimPlan(queues);
@@ -254,7 +257,9 @@ final class Worker {
             }
         }
         AttemptException choice = AttemptException.within(failure);
-        if (choice != null && choice.releases) {
+        if (choice == null) {
+            errors.observe(task.name, failure);
+        } else if (choice.releases) {
             return () -> release(() -> putBack(task, choice.delay));
         }
         Report report = failure == null ? Report.success(task, result) : Report.failure(task, failure);

@@ -35,6 +35,7 @@ public final class TestNode implements AutoCloseable {
     private final Thread shutdownHook = new Thread(this::destroy);
     private final Path directory;
     private final Process process;
+    private volatile boolean allowTaskErrors;
 
     private TestNode(String... flags) throws IOException {
         directory = Files.createTempDirectory("coordd-test");
@@ -120,13 +121,21 @@ public final class TestNode implements AutoCloseable {
         }
     }
 
-    /** Serves the handlers until their queues have no ready or claimed task. It does not wait for delayed tasks or retries. */
+    /** Sets whether {@code drain} returns normally although a handler has failed (default: false). */
+    public void allowTaskErrors(boolean allow) {
+        allowTaskErrors = allow;
+    }
+
+    /**
+     * Serves the handlers until their queues have no ready or claimed task. It does not wait for delayed tasks or retries.
+     * It then throws the {@linkplain Running#firstTaskError first error} of a handler, a checked one inside an AssertionError.
+     */
     public void drain(NamedTask.Handler... handlers) throws InterruptedException {
         String[] queues = Stream.of(handlers).map(NamedTask.Handler::queue).toArray(String[]::new);
         drain(client().serve(WorkOptions.concurrency(1), handlers), queues);
     }
 
-    /** Closes your own worker when the queues have no ready or claimed task. */
+    /** Closes your own worker when the queues have no ready or claimed task, and throws the first error of a handler. */
     public void drain(Running worker, String... queues) throws InterruptedException {
         CompletableFuture<Void> end = worker.onEnd();
         try (worker) {
@@ -143,6 +152,12 @@ public final class TestNode implements AutoCloseable {
             }
         }
         worker.await();
+        Throwable failure = allowTaskErrors ? null : worker.firstTaskError().orElse(null);
+        if (failure instanceof RuntimeException unchecked) {
+            throw unchecked;
+        } else if (failure != null) {
+            throw failure instanceof Error error ? error : new AssertionError("a task failed: " + failure, failure);
+        }
     }
 
     /** Returns how many claims the queues have ever had, or BUSY. */
