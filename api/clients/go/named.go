@@ -82,8 +82,8 @@ func (h Handler) Queue() string { return h.queue }
 func (n NamedTask[A, R]) Handler(handle func(context.Context, *Task[A]) (R, error)) Handler {
 	return Handler{n.Name, n.queue(), func(ctx context.Context, task *RawTask, encoded json.RawMessage) (any, error) {
 		var args A
-		if err := decodeExactly(encoded, &args); err != nil {
-			return nil, Permanent(fmt.Errorf("the arguments of %q cannot be decoded: %w", n.Name, err))
+		if err := decodeArguments(encoded, &args); err != nil {
+			return nil, fmt.Errorf("the arguments of %q cannot be decoded: %w", n.Name, err)
 		}
 		result, err := handle(ctx, withPayload(task, args))
 		return &result, err // Types such as big.Int encode themselves only through a pointer.
@@ -91,7 +91,7 @@ func (n NamedTask[A, R]) Handler(handle func(context.Context, *Task[A]) (R, erro
 }
 
 // Serve runs one worker for all the handlers and their queues, which take turns and share Concurrency. It stops like Work.
-// A task with an unknown name fails and is retried, because a newer worker may know it.
+// A task with an unknown name, or with invalid or missing arguments, is retried, because another worker may understand it.
 func (c *Client) Serve(ctx context.Context, options WorkOptions, handlers ...Handler) error {
 	if len(handlers) == 0 {
 		return invalid("Serve needs at least one handler")
@@ -112,7 +112,7 @@ func (c *Client) Serve(ctx context.Context, options WorkOptions, handlers ...Han
 	return c.work(ctx, queues, options, func(ctx context.Context, task *RawTask) (any, error) {
 		var payload Named[json.RawMessage]
 		if json.Unmarshal(task.Payload, &payload) != nil || payload.Task == "" {
-			return nil, Permanent(errors.New(`the payload is not a named task of the form {"task": NAME, "args": ARGUMENTS}`))
+			return nil, errors.New(`the payload is not a named task of the form {"task": NAME, "args": ARGUMENTS}`)
 		}
 		h, known := byName[payload.Task]
 		if !known {

@@ -153,7 +153,8 @@ func TestEnqueueManySplitsBySizeAndCanBeRepeated(t *testing.T) {
 
 func TestManyCallersGetTheErrorOfATask(t *testing.T) {
 	node := coorddtest.Start(t)
-	id, err := node.Client.Enqueue(background, "default", coordd.Named[string]{Task: "n", Args: "not a number"})
+	id, err := node.Client.Enqueue(background, "default", coordd.Named[string]{Task: "n", Args: "not a number"},
+		coordd.WithArgument("max_attempts", 1))
 	expect(t, err)
 	task := coordd.NamedTask[int, int]{Name: "n"}
 	var callers sync.WaitGroup
@@ -167,6 +168,7 @@ func TestManyCallersGetTheErrorOfATask(t *testing.T) {
 			}
 		}()
 	}
+	node.AllowTaskErrors = true
 	node.Drain(task.Handler(echo[int]))
 	callers.Wait()
 }

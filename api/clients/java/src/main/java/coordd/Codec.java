@@ -40,6 +40,10 @@ import java.util.stream.Stream;
 
 /** Converts between Java values and JSON trees, in the format that all libraries use for named tasks. */
 final class Codec {
+    /** It decodes a missing primitive as zero, which suits the responses of older nodes. */
+    static final Codec LENIENT = new Codec(false);
+    static final Codec STRICT = new Codec(true);
+
     private static final int MAX_EXPONENT = 10_000;
     private static final ClassValue<Shape> SHAPES = new ClassValue<>() {
         @Override
@@ -48,11 +52,15 @@ final class Codec {
         }
     };
 
+    private final boolean strict;
+
     private record Field(String name, Type type, Method accessor) {}
 
     private record Shape(List<Field> fields, Constructor<?> constructor) {}
 
-    private Codec() {}
+    private Codec(boolean strict) {
+        this.strict = strict;
+    }
 
     private static Shape shapeOf(Class<?> type) {
         List<Field> fields = new ArrayList<>();
@@ -133,12 +141,14 @@ final class Codec {
                 "cannot convert " + value.getClass().getName() + " to JSON; use a record, a map or Json.parse");
     }
 
-    static Object decode(Object tree, Type type) {
+    Object decode(Object tree, Type type) {
         Class<?> raw = rawType(type);
         if (raw == Json.class) {
             return new Json(tree);
         } else if (raw == Optional.class) {
             return Optional.ofNullable(decode(tree, argument(type, 0)));
+        } else if (tree == null && strict && raw.isPrimitive()) {
+            throw mismatch("a missing or null value", raw);
         } else if (tree == null || raw == Void.class) {
             return raw.isPrimitive() ? Array.get(Array.newInstance(raw, 1), 0) : null;
         } else if (tree instanceof Map<?, ?> fields) {
@@ -177,7 +187,7 @@ final class Codec {
         return new IllegalArgumentException("cannot convert " + found + " to " + type.getTypeName());
     }
 
-    private static Object decodeObject(Map<?, ?> fields, Class<?> raw, Type type) {
+    private Object decodeObject(Map<?, ?> fields, Class<?> raw, Type type) {
         if (raw.isRecord()) {
             Shape shape = SHAPES.get(raw);
             Object[] values = new Object[shape.fields.size()];
@@ -197,19 +207,18 @@ final class Codec {
         return map;
     }
 
-    private static Object decodeField(Map<?, ?> fields, Field field) {
+    private Object decodeField(Map<?, ?> fields, Field field) {
         Object tree = fields.get(field.name);
-        if (field.type == Duration.class && field.name.endsWith("_ms") && tree instanceof Long count) {
-            return Duration.ofMillis(count);
-        }
         try {
-            return decode(tree, field.type);
+            Object value = decode(tree, field.type);
+            boolean inMilliseconds = field.name.endsWith("_ms") && !(tree instanceof String);
+            return inMilliseconds && value instanceof Duration duration ? duration.dividedBy(1000) : value;
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(field.name + ": " + e.getMessage(), e);
         }
     }
 
-    private static Object decodeArray(List<?> items, Class<?> raw, Type type) {
+    private Object decodeArray(List<?> items, Class<?> raw, Type type) {
         if (raw.isArray()) {
             Object array = Array.newInstance(raw.getComponentType(), items.size());
             for (int i = 0; i < items.size(); i++) {
@@ -279,6 +288,8 @@ final class Codec {
             case "byte", "java.lang.Byte" -> number.byteValueExact();
             case "double", "java.lang.Double" -> number.doubleValue();
             case "float", "java.lang.Float" -> number.floatValue();
+            case "java.time.Duration" -> Duration.ofSeconds(number.toBigInteger().longValueExact(),
+                    Math.round(number.remainder(BigDecimal.ONE).doubleValue() * Clock.SECOND));
             case "java.math.BigInteger" -> number.toBigIntegerExact();
             case "java.math.BigDecimal", "java.lang.Number", "java.lang.Object" -> number;
             default -> throw mismatch("a number", type);

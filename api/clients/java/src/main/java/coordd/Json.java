@@ -30,7 +30,7 @@ public final class Json {
     /** Converts this value to a type that {@link #of} accepts. Unknown fields are ignored, and missing ones are null or zero. */
     @SuppressWarnings("unchecked") // Class.cast rejects the classes of primitive types.
     public <T> T as(Class<T> type) {
-        return (T) Codec.decode(tree, type);
+        return (T) Codec.LENIENT.decode(tree, type);
     }
 
     /** Returns a field, or JSON null if there is no such field. */

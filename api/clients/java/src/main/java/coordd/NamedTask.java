@@ -104,11 +104,12 @@ public final class NamedTask<A, R> {
         return new Handler(this, task -> function.handle(new Task<>(task.claim(), decode(task.payload().get("args")))));
     }
 
+    @SuppressWarnings("unchecked") // Class.cast rejects the classes of primitive types.
     private A decode(Json arguments) {
         try {
-            return arguments.as(argumentType);
+            return (A) Codec.STRICT.decode(arguments.tree, argumentType);
         } catch (IllegalArgumentException e) {
-            throw AttemptException.permanent("the arguments of \"" + name + "\" cannot be decoded: " + e.getMessage());
+            throw new CoorddException("the arguments of \"" + name + "\" cannot be decoded: " + e.getMessage());
         }
     }
 
@@ -122,6 +123,7 @@ public final class NamedTask<A, R> {
         return Stream.concat(Stream.of(defaults), Stream.of(options)).toArray(Option[]::new);
     }
 
+    /** A task that this worker cannot decode is retried, because another worker may understand it. */
     static TaskHandler<Json, Object> dispatcher(Handler... handlers) {
         Map<String, Handler> byName = new HashMap<>();
         for (Handler handler : handlers) {
@@ -135,9 +137,8 @@ public final class NamedTask<A, R> {
         return task -> {
             String name = task.payload().text("task");
             if (name.isEmpty()) {
-                throw AttemptException.permanent(
-                        "the payload is not a named task of the form {\"task\": NAME, \"args\": ARGUMENTS}");
-            } else if (!byName.containsKey(name)) { // The task is retried, because a newer worker may know it.
+                throw new CoorddException("the payload is not a named task of the form {\"task\": NAME, \"args\": ARGUMENTS}");
+            } else if (!byName.containsKey(name)) {
                 throw new CoorddException("unknown task \"" + name + '"');
             }
             return byName.get(name).function.handle(task);
