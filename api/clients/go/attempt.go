@@ -62,7 +62,7 @@ func (w *worker) start(task *RawTask) {
 		err := errors.New("the handler called runtime.Goexit")
 		defer func() {
 			if value := recover(); value != nil {
-				err = fmt.Errorf("the handler panicked: %v\n%s", value, debug.Stack())
+				err = fmt.Errorf("the handler panicked: %s\n%s", errorText(fmt.Sprint(value), "\n\t", errorBytes/2), debug.Stack())
 			}
 			stopWatching()
 			w.conclude(g, result, err)

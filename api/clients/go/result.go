@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"coordd/api"
@@ -25,6 +26,10 @@ func (e *TaskError) Error() string {
 func Result[R any](ctx context.Context, c *Client, queue, id string) (result R, err error) {
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		task, waited, err := c.pollTask(ctx, queue, id)
+		if problem := refusal(err); problem.Code == "task_not_found" && !strings.Contains(problem.Detail, "retain_max") {
+			problem.Detail += "; the queue's retain_done and retain_max limit how long a finished task is kept"
+			err = &RefusedError{problem}
+		}
 		if err != nil {
 			return result, err
 		}

@@ -12,7 +12,10 @@ import (
 	"coordd/api"
 )
 
-const resultBytes, errorBytes = 65536, 1024
+const (
+	resultBytes, errorBytes = 65536, 16384
+	shortErrorBytes         = 1024 // The limit below cluster level 7.
+)
 
 // A Task is one attempt to run a task whose payload is a T.
 type Task[T any] struct {
@@ -95,7 +98,8 @@ func reportOf(g *Grant, result any, failure error) *report {
 		}
 		failure = unstorable(err)
 	}
-	r.field, r.size, r.item["error"] = "failed", 2*errorBytes, errorText(failure)
+	text := errorText(fmt.Sprint(failure), "\n\t", errorBytes)
+	r.field, r.size, r.item["error"] = "failed", 2*len(text), text
 	end := &ending{}
 	if errors.As(failure, &end); end.permanent {
 		r.item["permanent"] = true
@@ -112,12 +116,20 @@ func unstorable(cause error) error {
 	return Permanent(fmt.Errorf("the handler's result cannot be stored: %w", cause))
 }
 
-func errorText(err error) string {
-	text := strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
+// shorten gives the error the form that every cluster accepts, and returns whether that has changed it.
+func (r *report) shorten() bool {
+	text := r.item["error"].(string)
+	r.item["error"] = errorText(text, "", shortErrorBytes)
+	return r.item["error"] != text
+}
+
+// errorText replaces the unprintable characters that are not in keep, and cuts the text to limit bytes.
+func errorText(text, keep string, limit int) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) || strings.ContainsRune(keep, r) {
 			return r
 		}
 		return ' '
-	}, fmt.Sprint(err))
-	return strings.ToValidUTF8(text[:min(len(text), errorBytes)], "")
+	}, text)
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }

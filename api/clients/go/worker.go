@@ -218,7 +218,7 @@ func (w *worker) report(queue string) {
 	}
 	w.exchange(w.finishing, newRequest("queue.next", arguments), slots, func(_ delivery, err error) {
 		delete(w.reporting, queue)
-		if status := refusal(err).Status; status == 400 || status == 413 || status == 422 {
+		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == "cluster_level" {
 			w.isolate(batch, err)
 			return
 		}
@@ -242,6 +242,8 @@ func (w *worker) isolate(batch []*report, rejection error) {
 			w.addReport(r)
 		case r.field == "done":
 			w.addReport(reportOf(r.grant, nil, unstorable(rejection)))
+		case r.shorten():
+			w.addReport(r)
 		default:
 			w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", rejection)
 		}

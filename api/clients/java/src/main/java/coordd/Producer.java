@@ -104,6 +104,12 @@ final class Producer {
         try {
             Step step = waits ? read.maxWait(Transport.POLL_WAIT) : read;
             return transport.send(stop, Request.of(step.operationName(), step.arguments())).body();
+        } catch (RefusedException e) {
+            if (e.hasCode("task_not_found") && !e.getMessage().contains("retain_max")) {
+                throw new RefusedException(e.status(), e.body(),
+                        "; the queue's retain_done and retain_max limit how long a finished task is kept");
+            }
+            throw e;
         } finally {
             if (waits) {
                 resultWaits.leave();

@@ -9,7 +9,11 @@ public class RefusedException extends CoorddException {
     private final String body;
 
     RefusedException(int status, Json body) {
-        super(describe(status, body));
+        this(status, body, "");
+    }
+
+    RefusedException(int status, Json body, String advice) {
+        super(describe(status, body) + advice);
         this.status = status;
         this.code = body.text("code");
         this.body = body.toString();

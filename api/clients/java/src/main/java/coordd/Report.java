@@ -2,12 +2,20 @@ package coordd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** The end of an attempt, as an item of "done" or "failed" in a queue.next request. */
 final class Report {
     private static final int RESULT_BYTES = 65536;
-    private static final int ERROR_BYTES = 1024;
+    private static final int ERROR_BYTES = 16384;
+    private static final int SHORT_ERROR_BYTES = 1024; // This is the limit below cluster level 7.
+    private static final int CAUSES = 16;
 
     final Tenure tenure;
     final boolean done;
@@ -27,7 +35,7 @@ final class Report {
     static Report success(Tenure tenure, Object result) {
         try {
             Json encoded = Json.of(result);
-            int size = encoded.toString().getBytes(UTF_8).length;
+            int size = length(encoded.toString());
             return size <= RESULT_BYTES ? new Report(tenure, true, size, Map.of("result", encoded))
                     : unstorable(tenure, "it has " + size + " bytes, and the limit is " + RESULT_BYTES);
         } catch (RuntimeException e) {
@@ -41,8 +49,9 @@ final class Report {
 
     static Report failure(Tenure tenure, Throwable failure) {
         AttemptException choice = AttemptException.within(failure);
-        String text = choice == null ? failure.toString() : String.valueOf(choice.getMessage());
-        Report report = new Report(tenure, false, 2 * ERROR_BYTES, Map.of("error", shorten(text)));
+        String text = choice == null ? trace(failure) : String.valueOf(choice.getMessage());
+        String error = cut(text.replaceAll("[\\p{C}\\p{Zl}\\p{Zp}&&[^\n\t]]", " "), ERROR_BYTES);
+        Report report = new Report(tenure, false, 2 * length(error), Map.of("error", error));
         if (choice == null) {
             Log.warn("the task " + tenure.name + " failed", failure);
         } else if (choice.delay == null) {
@@ -54,8 +63,36 @@ final class Report {
         return report;
     }
 
-    private static String shorten(String text) {
-        byte[] bytes = Log.oneLine(text).getBytes(UTF_8);
-        return new String(bytes, 0, Math.min(bytes.length, ERROR_BYTES), UTF_8).replace("\ufffd", "");
+    /** Gives the error the form that every cluster accepts, and returns whether that has changed it. */
+    boolean shorten() {
+        String shorter = cut(Log.oneLine((String) item.get("error")), SHORT_ERROR_BYTES);
+        return !shorter.equals(item.put("error", shorter));
+    }
+
+    /** If the stack trace is too long, each cause gets an equal share for its message and its innermost frames. */
+    private static String trace(Throwable failure) {
+        StringWriter whole = new StringWriter();
+        failure.printStackTrace(new PrintWriter(whole));
+        if (length(whole.toString()) <= ERROR_BYTES) {
+            return whole.toString().stripTrailing();
+        }
+        List<Throwable> causes = Stream.iterate(failure, Objects::nonNull, Throwable::getCause).limit(CAUSES).toList();
+        int share = ERROR_BYTES / causes.size();
+        StringBuilder text = new StringBuilder();
+        for (Throwable cause : causes) {
+            String frames = Stream.of(cause.getStackTrace()).map(frame -> "\n\tat " + frame).collect(Collectors.joining());
+            String summary = (text.isEmpty() ? "" : "\nCaused by: ") + cause;
+            text.append(cut(cut(summary, Math.max(share / 2, share - length(frames))) + frames, share));
+        }
+        return text.toString();
+    }
+
+    private static int length(String text) {
+        return text.getBytes(UTF_8).length;
+    }
+
+    private static String cut(String text, int limit) {
+        byte[] bytes = text.getBytes(UTF_8);
+        return new String(bytes, 0, Math.min(bytes.length, limit), UTF_8).replace("\ufffd", "");
     }
 }

@@ -158,7 +158,7 @@ final class Worker {
 
     /** A report that the node rejects affects only its own task. */
     private void reportAgain(Report report, CoorddException failure) {
-        boolean invalid = failure.hasStatus(400, 413, 422);
+        boolean invalid = failure.hasStatus(400, 413, 422) || failure.hasCode("cluster_level");
         if (!invalid) {
             stopIfRejected(failure);
         }
@@ -167,6 +167,8 @@ final class Worker {
             addReport(report);
         } else if (invalid && report.done) {
             addReport(Report.unstorable(report.tenure, failure.getMessage()));
+        } else if (invalid && report.shorten()) {
+            addReport(report);
         } else {
             Log.warn("could not report the task " + report.tenure.name + ", whose claim expires", failure);
         }
