@@ -44,7 +44,7 @@ func newEndpoint(h *host, ip string) *endpoint {
 }
 
 func (e *endpoint) newTransport(lookupWait time.Duration) *http.Transport {
-	dial := func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+	connect := func(ctx context.Context, network, address string) (_ net.Conn, err error) {
 		dialer := &net.Dialer{Timeout: responseLimit}
 		if e.socket != "" {
 			return dialer.DialContext(ctx, "unix", e.socket)
@@ -58,10 +58,39 @@ func (e *endpoint) newTransport(lookupWait time.Duration) *http.Transport {
 		secure := tls.Dialer{NetDialer: dialer, Config: e.client.credentials.tlsConfig(e.base.Hostname())}
 		return secure.DialContext(ctx, network, address)
 	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := connect(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		open, markClosed := context.WithCancel(context.Background())
+		return &connection{conn, open, markClosed}, nil
+	}
 	return &http.Transport{
 		DialContext: dial, DialTLSContext: dial, DisableCompression: true,
 		MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleLimit,
 	}
+}
+
+// A connection delays a write error until the transport has finished reading. A server may reject a large request
+// and disconnect before all of it is written, and net/http would then discard the response.
+type connection struct {
+	net.Conn
+	open       context.Context
+	markClosed context.CancelFunc
+}
+
+func (c *connection) Write(data []byte) (int, error) {
+	count, err := c.Conn.Write(data)
+	if err != nil {
+		sleep(c.open, time.Second)
+	}
+	return count, err
+}
+
+func (c *connection) Close() error {
+	c.markClosed()
+	return c.Conn.Close()
 }
 
 func (e *endpoint) closeIdle() {

@@ -61,8 +61,8 @@ func (c *Client) Enqueue(ctx context.Context, queue string, payload any, options
 }
 
 // EnqueueMany adds one task for each payload, and returns their IDs in the same order. The options apply to each task.
-// It sends batches of up to 1,000 tasks and 1 MB, each of which is atomic. With an error, it returns the IDs of the
-// batches that have succeeded. With WithIdempotencyKey, the whole call is safe to repeat.
+// It sends batches of up to 1,000 tasks and 1 MB, each of which is atomic, and halves a batch that is too large for a proxy.
+// With an error, it returns the IDs of the batches that have succeeded. With WithIdempotencyKey, the whole call is safe to repeat.
 func EnqueueMany[T any](ctx context.Context, c *Client, queue string, payloads []T, options ...Option) (ids []string, err error) {
 	o := optionsOf(nil, options)
 	for len(ids) < len(payloads) && err == nil {
@@ -74,12 +74,12 @@ func EnqueueMany[T any](ctx context.Context, c *Client, queue string, payloads [
 		err = c.aroundEnqueue(ctx, tasks, func(ctx context.Context) error {
 			for len(unsent) > 0 {
 				enqueued, err := c.enqueueBatch(ctx, queue, unsent, o, len(ids))
-				if err != nil {
-					return err
-				}
 				for _, each := range enqueued {
 					unsent[0].ID, ids = each.ID, append(ids, each.ID)
 					unsent = unsent[1:]
+				}
+				if err != nil {
+					return err
 				}
 			}
 			return nil
@@ -108,15 +108,36 @@ func (c *Client) enqueueBatch(ctx context.Context, queue string, tasks []*NewTas
 		}
 		items = append(items, item)
 	}
-	if o.key != nil && position > 0 {
-		key := fmt.Sprintf("%s#%d", *o.key, position)
+	if position > 0 {
+		o = o.withKeySuffix(fmt.Sprint("#", position))
+	}
+	return c.sendTasks(ctx, queue, items, o)
+}
+
+func (o callOptions) withKeySuffix(suffix string) callOptions {
+	if o.key != nil {
+		key := *o.key + suffix
 		o.key = &key
 	}
+	return o
+}
+
+// sendTasks halves a request that is too large. With an error, it returns the tasks that were enqueued before.
+func (c *Client) sendTasks(ctx context.Context, queue string, items []json.RawMessage, o callOptions) ([]api.TaskEnqueued, error) {
 	o.arguments = api.Args{"queue": queue, "tasks": document{items}}
 	var result struct{ Tasks []api.TaskEnqueued }
-	err := c.call(ctx, "queue.enqueue_many", o, &result)
-	if err == nil && len(result.Tasks) != len(items) {
-		err = fmt.Errorf("coordd: the node reported %d of the %d tasks that were sent", len(result.Tasks), len(items))
+	switch err := c.call(ctx, "queue.enqueue_many", o, &result); {
+	case refusal(err).Code == "body_too_large" && len(items) > 1:
+		first, err := c.sendTasks(ctx, queue, items[:len(items)/2], o.withKeySuffix("-a"))
+		if err != nil {
+			return first, err
+		}
+		second, err := c.sendTasks(ctx, queue, items[len(items)/2:], o.withKeySuffix("-b"))
+		return append(first, second...), err
+	case err != nil:
+		return nil, err
+	case len(result.Tasks) != len(items):
+		return nil, fmt.Errorf("coordd: the node reported %d of the %d tasks that were sent", len(result.Tasks), len(items))
 	}
-	return result.Tasks, err
+	return result.Tasks, nil
 }

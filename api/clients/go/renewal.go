@@ -196,6 +196,11 @@ func (c *Client) renewLeases(group []*Grant) {
 	r := repeatableRequest("lease.renew_many", api.Args{"ids": ids}).as(renewing)
 	var result struct{ Renewed []terms }
 	response, err := c.send(c.open, r, 0, limit)
+	if refusal(err).Status == 413 && len(group) > 1 {
+		c.renewLeases(group[:len(group)/2])
+		c.renewLeases(group[len(group)/2:])
+		return
+	}
 	if err == nil {
 		err = response.decode(&result)
 	}

@@ -69,6 +69,9 @@ func interpret(r *request, o outcome) (*setback, error) {
 	}
 	seconds, _ := strconv.ParseUint(o.header.Get("Retry-After"), 10, 30)
 	pause, excerpt := time.Duration(seconds)*time.Second, string(o.body[:min(len(o.body), 120)])
+	if !fromNode && o.status == 413 {
+		return nil, &RefusedError{Problem{Status: 413, Code: "body_too_large", Detail: "the request exceeds the size limit of a proxy"}}
+	}
 	if !fromNode && !(r.name == claimAny && notForwarded(o.status)) {
 		cause := fmt.Sprintf("status %d without a Coord-Node header: %q", o.status, excerpt)
 		return &setback{cause: cause, doubtful: true, pause: pause}, nil
@@ -193,7 +196,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		}()
 		if failed == nil {
 			// These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-			if (result.status == 401 || result.status == 403 || result.status == 507) && r.doubtful() && r.method != "GET" {
+			if slices.Contains([]int{401, 403, 413, 507}, result.status) && r.doubtful() && r.method != "GET" {
 				err = &UnknownError{r.key, fmt.Sprintf("%s may have been executed; its retry failed: %v", r.name, err), nil}
 			}
 			return reply{result, sent}, err

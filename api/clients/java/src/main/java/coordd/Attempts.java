@@ -163,7 +163,7 @@ final class Attempts {
         }
         RefusedException refusal = outcome.refusal();
         // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-        boolean inconclusive = refusal.hasStatus(401, 403, 507) && mayHaveWritten();
+        boolean inconclusive = refusal.hasStatus(401, 403, 413, 507) && mayHaveWritten();
         throw inconclusive ? unknown("its retry failed: " + refusal.getMessage()) : refusal;
     }
 

@@ -214,7 +214,7 @@ public final class Client implements AutoCloseable {
 
     /**
      * Adds one task for each payload, and returns their IDs in order. It sends atomic batches of up to 1,000 tasks and 1 MB.
-     * With {@link Option#idempotencyKey}, the whole call is safe to repeat.
+     * It halves a batch that is too large for a proxy. With {@link Option#idempotencyKey}, the whole call is safe to repeat.
      *
      * @throws PartialEnqueueException if a batch other than the first one fails
      */

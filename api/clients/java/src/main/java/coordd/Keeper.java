@@ -167,7 +167,17 @@ final class Keeper {
     private void renewLeases(List<Tenure> group, long limit) {
         Map<String, Object> ids = Map.of("ids", group.stream().map(tenure -> tenure.lease).toList());
         Request request = Request.repeatable("lease.renew_many", ids, Request.Priority.RENEWING);
-        Reply reply = transport.send(jobs.closed, request, 0, limit);
+        Reply reply;
+        try {
+            reply = transport.send(jobs.closed, request, 0, limit);
+        } catch (RefusedException e) {
+            if (!e.hasStatus(413) || group.size() == 1) {
+                throw e;
+            }
+            renewLeases(group.subList(0, group.size() / 2), limit);
+            renewLeases(group.subList(group.size() / 2, group.size()), limit);
+            return;
+        }
         Map<String, Json> leases = new HashMap<>();
         reply.body().get("renewed").elements().forEach(terms -> leases.put(terms.text("lease"), terms));
         synchronized (this) {

@@ -36,8 +36,13 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
     }
 
     static Outcome read(Response response, Route route) throws IOException {
-        String text = response.readBody();
         int status = response.status;
+        if (!response.fromNode && status == 413) { // The proxy may reset the connection before its body has arrived.
+            response.reusable = false;
+            String detail = "the request exceeds the size limit of a proxy";
+            return of(status, Json.of(Map.of("code", "body_too_large", "detail", detail)), 0);
+        }
+        String text = response.readBody();
         if (!response.fromNode && !(route.name().equals(ClaimPlan.CLAIM_ANY) && NOT_FORWARDED.contains(status))) {
             String cause = "status " + status + " without a Coord-Node header: " + Json.of(excerpt(text));
             return new Outcome(status, Json.NULL, cause, true, response.retryAfter);

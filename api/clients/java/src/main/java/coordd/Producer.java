@@ -51,7 +51,7 @@ final class Producer {
             try {
                 while (ids.size() < tasks.size()) {
                     call.key = key == null || ids.isEmpty() ? key : key + "#" + ids.size();
-                    ids.addAll(sendBatch(stop, call, queue, tasks.subList(ids.size(), tasks.size())));
+                    send(stop, call, queue, nextBatch(tasks.subList(ids.size(), tasks.size())), ids);
                 }
             } catch (CoorddException e) {
                 throw ids.isEmpty() ? e : new PartialEnqueueException(ids, e);
@@ -60,8 +60,8 @@ final class Producer {
         };
     }
 
-    /** Sends as many of the tasks as fit into one request. */
-    private static List<String> sendBatch(Signal stop, Call call, String queue, List<Json> tasks) {
+    /** Encodes as many of the tasks as fit into one request. */
+    private static List<String> nextBatch(List<Json> tasks) {
         List<String> items = new ArrayList<>();
         int size = 0;
         int dependencies = 0;
@@ -74,13 +74,30 @@ final class Producer {
             }
             items.add(item);
         }
-        String body = "[" + String.join(",", items) + "]";
-        Reply reply = call.job("queue.enqueue_many", Map.of("queue", queue, "tasks", body)).run(stop);
-        List<String> ids = reply.complete().get("tasks").elements().stream().map(task -> task.text("id")).toList();
-        if (ids.size() != items.size()) {
-            throw new CoorddException("the node reported " + ids.size() + " of the " + items.size() + " tasks that were sent");
+        return items;
+    }
+
+    /** Halves a request that is too large, and adds the IDs of the enqueued tasks to the list. */
+    private static void send(Signal stop, Call call, String queue, List<String> items, List<String> ids) {
+        try {
+            String body = "[" + String.join(",", items) + "]";
+            Reply reply = call.job("queue.enqueue_many", Map.of("queue", queue, "tasks", body)).run(stop);
+            List<Json> tasks = reply.complete().get("tasks").elements();
+            if (tasks.size() != items.size()) {
+                throw new CoorddException(
+                        "the node reported " + tasks.size() + " of the " + items.size() + " tasks that were sent");
+            }
+            tasks.forEach(task -> ids.add(task.text("id")));
+        } catch (RefusedException e) {
+            if (!e.hasCode("body_too_large") || items.size() == 1) {
+                throw e;
+            }
+            String key = call.key;
+            call.key = key == null ? null : key + "-a";
+            send(stop, call, queue, items.subList(0, items.size() / 2), ids);
+            call.key = key == null ? null : key + "-b";
+            send(stop, call, queue, items.subList(items.size() / 2, items.size()), ids);
         }
-        return ids;
     }
 
     <R> Job<R> result(String queue, String id, Class<R> type) {
