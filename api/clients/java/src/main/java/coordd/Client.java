@@ -207,9 +207,9 @@ public final class Client implements AutoCloseable {
         return jobs.block(producer.enqueue(queue, payload, options));
     }
 
-    /** The asynchronous form of {@link #enqueue}. */
+    /** The asynchronous form of {@link #enqueue}. Tasks with the same queue and {@code group} keep the order of the calls. */
     public CompletableFuture<String> enqueueAsync(String queue, Object payload, Option... options) {
-        return jobs.start(producer.enqueue(queue, payload, options));
+        return jobs.start(producer.enqueueInOrder(queue, payload, options));
     }
 
     /**

@@ -17,12 +17,14 @@ final class Producer {
 
     private final Transport transport;
     private final List<Middleware> middleware;
+    private final GroupOrder order;
     /** Each wait for a result needs a connection, so further callers poll. */
     private final Gate resultWaits = new Gate(32);
 
     Producer(Transport transport, List<Middleware> middleware) {
         this.transport = transport;
         this.middleware = middleware;
+        order = new GroupOrder(transport);
     }
 
     private Map<String, Object> describe(Call call, String queue, Object payload) {
@@ -40,6 +42,12 @@ final class Producer {
     Job<String> enqueue(String queue, Object payload, Option... options) {
         Call call = new Call(transport, Map.of("queue", queue), options);
         return call.job("queue.enqueue", describe(call, queue, payload)).map(reply -> reply.complete().text("id"));
+    }
+
+    Job<String> enqueueInOrder(String queue, Object payload, Option... options) {
+        Job<String> job = enqueue(queue, payload, options);
+        Object group = new Call(transport, Map.of("group", ""), options).arguments.get("group");
+        return group.equals("") ? job : order.append(List.of(queue, group), job);
     }
 
     Job<List<String>> enqueueMany(String queue, List<?> payloads, Option... options) {
