@@ -74,7 +74,7 @@ type Grant struct {
 	renewedAt, renewAt, stopAt, expiresAt time.Duration
 	limit                                 time.Duration // An end that no renewal postpones.
 	limitReason                           string
-	heartbeat                             api.Args // What a member reports with its next heartbeat.
+	vitals                                *vitals // What a member reports with its heartbeats, or nil.
 	renewing, askedToYield                bool
 	lastError                             string
 	lost                                  *LostError

@@ -21,6 +21,10 @@ type MemberOptions struct {
 	NoRejoin               bool           // End the work when the membership may expire, instead of joining again.
 	Load                   func() float64 // Its result is sent with the heartbeats. It is called from another goroutine.
 	Health                 func() string  // Like Load, but also called before each join. It returns "pass", "warn" or "fail".
+
+	// MaxStall is how long heartbeats continue, with the health "fail", while Load or Health blocks (default: 3 TTLs).
+	// NoWait sends no such heartbeat, and math.MaxInt64 sets no limit.
+	MaxStall time.Duration
 }
 
 // A Member is a place in a group. It outlasts a single membership, because the library joins again after one has expired.
@@ -28,6 +32,7 @@ type Member struct {
 	current atomic.Pointer[Grant]
 	yield   chan struct{}
 	drain   func()
+	vitals  *vitals
 }
 
 // Current returns the grant of the current membership. Its context ends before that membership can expire.
@@ -42,7 +47,7 @@ func (m *Member) Yield() <-chan struct{} { return m.yield }
 func (m *Member) adopt(g *Grant) {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	if g.onYield = m.drain; g.askedToYield {
+	if g.onYield, g.vitals = m.drain, m.vitals; g.askedToYield {
 		m.drain()
 	}
 	m.current.Store(g)
@@ -60,7 +65,7 @@ func (c *Client) Member(ctx context.Context, group, id string, options MemberOpt
 	if err != nil {
 		return err
 	}
-	m := &Member{yield: make(chan struct{})}
+	m := &Member{yield: make(chan struct{}), vitals: &vitals{name: first.Name, options: options, log: c.log()}}
 	m.drain = sync.OnceFunc(func() { close(m.yield) })
 	m.adopt(first)
 	serving, stopServing := context.WithCancelCause(ctx)
@@ -82,6 +87,9 @@ func (c *Client) Member(ctx context.Context, group, id string, options MemberOpt
 		if options.NoRejoin {
 			lost = released
 		}
+		lastCall, cancel := context.WithTimeout(context.Background(), signalGrace)
+		defer cancel()
+		m.vitals.await(lastCall)
 		err = scopeError(err, lost)
 	}()
 	return serve(serving, m)
@@ -91,7 +99,7 @@ func (c *Client) Member(ctx context.Context, group, id string, options MemberOpt
 func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 	for {
 		g := m.Current()
-		g.sample(ctx, options)
+		g.sample(ctx)
 		if g.client.closed() {
 			return g.lose(reasonClosed, "")
 		}
@@ -106,7 +114,7 @@ func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 			return nil
 		}
 		g.client.log().Warn("coordd: joining again", "error", lost)
-		next, err := g.rejoin(ctx, lost, options.Health)
+		next, err := g.rejoin(ctx, lost)
 		switch problem := refusal(err); {
 		case err == nil:
 			m.adopt(next)
@@ -120,14 +128,12 @@ func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 }
 
 // sample supplies the heartbeats with fresh values until ctx or the membership ends.
-func (g *Grant) sample(parent context.Context, options MemberOptions) {
+func (g *Grant) sample(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
-	for {
-		values := g.heartbeatValues(options)
+	for g.vitals.refresh(ctx) {
 		g.client.mu.Lock()
-		g.heartbeat = values
 		interval := g.heartbeatInterval
 		g.client.mu.Unlock()
 		if !sleep(ctx, interval/2) {
@@ -136,29 +142,12 @@ func (g *Grant) sample(parent context.Context, options MemberOptions) {
 	}
 }
 
-// heartbeatValues leaves out invalid values. A node would reject the whole heartbeat, which would end the membership.
-func (g *Grant) heartbeatValues(options MemberOptions) api.Args {
-	values := api.Args{}
-	if options.Load != nil {
-		if load := options.Load(); load >= 0 && load <= 1e9 {
-			values["load"] = load
-		} else {
-			g.client.log().Warn("coordd: Load must return a number from 0 to 1000000000", "name", g.Name, "load", load)
-		}
-	}
-	if options.Health != nil {
-		if health := options.Health(); health == "pass" || health == "warn" || health == "fail" {
-			values["health"] = health
-		} else {
-			g.client.log().Warn("coordd: Health must return pass, warn or fail", "name", g.Name, "health", health)
-		}
-	}
-	return values
-}
-
 // rejoin returns the next membership. If the node still has the previous one, it continues with the same token.
-func (g *Grant) rejoin(ctx context.Context, lost *LostError, health func() string) (*Grant, error) {
+func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
 	c := g.client
+	if !g.vitals.refresh(ctx) { // A stalled member stays out of the group.
+		return nil, ctx.Err()
+	}
 	if lost.code != "member_gone" && lost.code != "member_unknown" && lost.code != "group_not_found" {
 		r, limit := g.renewal(g.Name)
 		response, err := c.send(ctx, r, c.config.Timeout, limit)
@@ -180,7 +169,7 @@ func (g *Grant) rejoin(ctx context.Context, lost *LostError, health func() strin
 	arguments := maps.Clone(g.arguments)
 	arguments["on_conflict"] = "reject"
 	delete(arguments, "initial_health")
-	return c.join(ctx, health, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
+	return c.join(ctx, g.vitals.health, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
 }
 
 // join starts a membership with the current health, so that an unhealthy member is not eligible even briefly.

@@ -146,9 +146,11 @@ func renewalLimit(ttl time.Duration) time.Duration {
 func (g *Grant) renewal(name string) (*request, time.Duration) {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	arguments := g.identityLocked(name)
-	maps.Copy(arguments, g.heartbeat)
-	return repeatableRequest(g.kind.renew, arguments).as(renewing), renewalLimit(g.ttl)
+	r := repeatableRequest(g.kind.renew, g.identityLocked(name)).as(renewing)
+	if g.vitals != nil {
+		r.err = g.vitals.addTo(r.arguments, g.ttl)
+	}
+	return r, renewalLimit(g.ttl)
 }
 
 // renew renews each lock of a set, because each can be broken separately.

@@ -1,9 +1,6 @@
 package coordd;
 
-import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 
 /**
@@ -12,21 +9,22 @@ import java.util.Set;
  */
 public final class Member extends Grant {
     private static final Set<String> EXPIRED = Set.of("member_gone", "member_unknown", "group_not_found");
-    private static final double MAX_LOAD = 1e9;
 
     private final String name;
     private final MemberOptions options;
+    private final Vitals vitals;
 
     Member(Keeper keeper, String group, String id, MemberOptions options) {
         super(keeper);
         this.name = group + "/" + id;
         this.options = options.with("group", group).with("id", id);
+        vitals = new Vitals(name, options, keeper.transport.threads.forCaller());
     }
 
     Member start(Signal stop) {
-        follow(join(stop, options, keeper.transport.timeout));
+        follow(join(stop, options, vitals.health(), keeper.transport.timeout));
         if (options.load != null || options.health != null) {
-            keeper.transport.threads.execute(this::sample);
+            sample();
         }
         return this;
     }
@@ -37,6 +35,7 @@ public final class Member extends Grant {
                 new Grant(next).closeAsync();
                 return;
             }
+            next.vitals = vitals;
             adopt(next);
             next.ended.listen(() -> {
                 boolean replaced = next.loss.code().equals("member_fenced");
@@ -70,8 +69,7 @@ public final class Member extends Grant {
     }
 
     /** Joins with the current health, so that an unhealthy member is not eligible even briefly. */
-    private Tenure join(Signal stop, MemberOptions settings, long patience) {
-        String health = health();
+    private Tenure join(Signal stop, MemberOptions settings, String health, long patience) {
         if (health != null && !health.equals("pass")) {
             try {
                 return acquire(stop, settings.with("initial_health", health), patience);
@@ -93,7 +91,7 @@ public final class Member extends Grant {
     private void recover(Tenure previous) {
         Log.warn("joining again", previous.lost());
         Signal stop = Signal.childOf(ended, keeper.jobs.closed);
-        while (!stop.cancelled()) {
+        while (!stop.cancelled() && stop.await(vitals.refresh(), Clock.NEVER)) { // A stalled member stays out of the group.
             try {
                 follow(rejoin(stop, previous));
                 stop.fire();
@@ -130,48 +128,17 @@ public final class Member extends Grant {
             }
         }
         // With a takeover, two processes that use the same ID would keep displacing each other.
-        return join(stop, options.rejectIfAlive(), Transport.KEY_RETENTION);
+        return join(stop, options.rejectIfAlive(), vitals.lastHealth, Transport.KEY_RETENTION);
     }
 
     /** Runs apart from the heartbeats, so that a slow function does not delay them. */
     private void sample() {
         if (!ended.fired()) {
-            Map<String, Object> values = new HashMap<>();
-            values.put("load", load());
-            values.put("health", health());
-            values.values().removeIf(Objects::isNull); // A node would reject the whole heartbeat for an invalid value.
-            tenure().heartbeat = values;
-            Threads threads = keeper.transport.threads;
-            Signal due = Signal.childOf(ended);
-            due.listen(threads.after(tenure().interval / 2, due::fire));
-            due.listen(() -> threads.execute(this::sample));
-        }
-    }
-
-    private Double load() {
-        try {
-            Double load = options.load == null ? null : options.load.getAsDouble();
-            if (load == null || load >= 0 && load <= MAX_LOAD) {
-                return load;
-            }
-            Log.warn("the load of " + name + " must be a number from 0 to 1000000000, but it is " + load);
-        } catch (RuntimeException e) {
-            Log.warn("the load function of " + name + " failed", e);
-        }
-        return null;
-    }
-
-    private String health() {
-        try {
-            String health = options.health == null ? null : String.valueOf(options.health.get());
-            if (health == null || List.of("pass", "warn", "fail").contains(health)) {
-                return health;
-            }
-            Log.warn("the health of " + name + " must be pass, warn or fail, but it is " + health);
-            return null;
-        } catch (RuntimeException e) {
-            Log.warn("the health function of " + name + " failed", e);
-            return "fail";
+            vitals.refresh().listen(() -> {
+                Signal due = Signal.childOf(ended);
+                due.listen(keeper.transport.threads.after(tenure().interval / 2, due::fire));
+                due.listen(this::sample);
+            });
         }
     }
 }

@@ -9,6 +9,7 @@ import java.util.function.Supplier;
 public final class MemberOptions extends Arguments<MemberOptions> {
     DoubleSupplier load;
     Supplier<String> health;
+    Long maxStall;
     boolean rejoin = true;
 
     private MemberOptions() {}
@@ -62,6 +63,13 @@ public final class MemberOptions extends Arguments<MemberOptions> {
     public MemberOptions noRejoin() {
         MemberOptions copy = copy();
         copy.rejoin = false;
+        return copy;
+    }
+
+    /** Sets how long heartbeats continue, with the health "fail", while the load or health function blocks (default: 3 TTLs). */
+    public MemberOptions maxStall(Duration limit) {
+        MemberOptions copy = copy();
+        copy.maxStall = Clock.nanos(limit);
         return copy;
     }
 

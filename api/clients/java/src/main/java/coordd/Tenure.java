@@ -28,8 +28,8 @@ final class Tenure {
     volatile long ttl;
     volatile long interval;
     volatile long expiresAt;
-    /** What a member reports with its next heartbeat. */
-    volatile Map<String, Object> heartbeat = Map.of();
+    /** What a member reports with its heartbeats, or null. */
+    volatile Vitals vitals;
     /** An upgrade or downgrade that may have replaced the token. */
     volatile Request doubtfulChange;
     /** The session whose lease a lock uses, or null. */
@@ -148,6 +148,7 @@ final class Tenure {
     }
 
     Reply sendRenewal(Signal stop, String lock, long patience) {
+        Map<String, Object> heartbeat = vitals == null ? Map.of() : vitals.heartbeat(ttl);
         Map<String, Object> identity = identity(kind == Kind.LOCK_SET ? Map.of("name", lock) : heartbeat);
         Request request = Request.repeatable(kind.renew, identity, Request.Priority.RENEWING);
         return keeper.transport.send(stop, request, patience, renewalLimit());
