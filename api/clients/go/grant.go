@@ -28,6 +28,7 @@ var (
 	taskKind     = &kind{"queue.claim", "queue.extend", "queue.release"}
 	memberKind   = &kind{"group.join", "group.heartbeat", "group.leave"}
 	sessionKind  = &kind{"lease.create", "lease.renew", "lease.revoke"}
+	onceKind     = &kind{"once.begin", "lease.renew", "once.fail"}
 )
 
 // terms has the fields that the library needs from a response that grants or renews.
@@ -45,8 +46,8 @@ type terms struct {
 	OnlyToken       int64 `json:"only_token"`
 }
 
-// A Grant is a lock, a set of locks, a leadership term, a task claim, a membership or a session. The library renews it
-// until it is released or lost. Its methods are safe for concurrent use.
+// A Grant is a lock, a set of locks, a leadership term, a task claim, a membership, a session or a run of Once.
+// The library renews it until it is released or lost. Its methods are safe for concurrent use.
 type Grant struct {
 	Name string
 	// Token is the fencing token, which is larger than that of every earlier grant.
@@ -62,9 +63,10 @@ type Grant struct {
 	yield     chan struct{}
 	session   *Session // The session whose lease a lock uses, or nil.
 
-	releaseOnce sync.Once
-	releaseErr  error
-	changing    sync.RWMutex // Upgrades and downgrades share it. The release waits for them, because they replace the token.
+	unrepeatable bool // The work of Once has started with AtMostOnce, so the release must not reopen it.
+	releaseOnce  sync.Once
+	releaseErr   error
+	changing     sync.RWMutex // Upgrades and downgrades share it. The release waits for them, because they replace the token.
 
 	// The client's mutex guards the remaining fields.
 	token                                 int64
@@ -124,12 +126,12 @@ func (g *Grant) Check() error {
 func (g *Grant) Names() []string { return slices.Clone(g.names) }
 
 // Fence returns the value for a Coord-Fence header, which for a set of locks is that of the first lock.
-// It is empty for tasks, memberships and sessions.
+// Only locks and leadership terms have one.
 func (g *Grant) Fence() string { return g.FenceFor(g.names[0]) }
 
 // FenceFor returns the fence of one lock of a set. It is empty if the grant does not include that lock.
 func (g *Grant) FenceFor(name string) string {
-	if g.kind == taskKind || g.kind == memberKind || g.kind == sessionKind || !slices.Contains(g.names, name) {
+	if g.kind != lockKind && g.kind != lockSetKind && g.kind != electionKind || !slices.Contains(g.names, name) {
 		return ""
 	}
 	g.client.mu.Lock()
@@ -193,7 +195,11 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 	if g.kind == lockSetKind {
 		arguments = api.Args{"lease": g.lease, "token": arguments["token"]}
 	}
-	r := repeatableRequest(g.kind.release, arguments).as(finishing)
+	operation := g.kind.release
+	if g.unrepeatable {
+		operation, arguments = "lease.revoke", api.Args{"id": g.lease}
+	}
+	r := repeatableRequest(operation, arguments).as(finishing)
 	response, err := c.send(ctx, r, min(max(left, 0), c.config.Timeout), min(max(ttl/6, time.Second/2), responseLimit))
 	confirmed = err == nil || grantEnded(err)
 	var released struct{ Names []string }

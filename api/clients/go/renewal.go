@@ -147,6 +147,9 @@ func (g *Grant) renewal(name string) (*request, time.Duration) {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
 	r := repeatableRequest(g.kind.renew, g.identityLocked(name)).as(renewing)
+	if g.kind == onceKind {
+		r.arguments = api.Args{"id": g.lease}
+	}
 	if g.vitals != nil {
 		r.err = g.vitals.addTo(r.arguments, g.ttl)
 	}
@@ -168,7 +171,7 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
-			if problem := refusal(err); grantEnded(err) && (g.kind == sessionKind || r.arguments["token"] == g.token) {
+			if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
 				return g.loseLocked(problem.describe(), problem.Code)
 			}
 			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+between(limit/10, limit*3/10)

@@ -80,6 +80,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 		Problem
 		Retryable      bool
 		Holder, Leader Holder
+		Owner          string // The host that runs the work of Once.
 	}
 	_ = json.Unmarshal(o.body, &body) // Fields that are missing or have another type stay empty.
 	problem := Problem{Status: o.status, Code: body.Code, Detail: either(body.Detail, excerpt), Body: o.body}
@@ -88,7 +89,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 		return &setback{problem.describe(), mayHaveRun || problem.Code == "duplicate_in_flight", pause, o.status == 429}, nil
 	}
 	if o.status == 423 && strings.HasSuffix(problem.Code, "_held") {
-		return nil, &HeldError{problem, either(body.Holder, body.Leader)}
+		return nil, &HeldError{problem, either(body.Holder, body.Leader, Holder{Owner: body.Owner})}
 	}
 	return nil, &RefusedError{problem}
 }

@@ -5,6 +5,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -129,6 +131,22 @@ public final class Client implements AutoCloseable {
      */
     public Running leadAsync(String name, LeadOptions options, LeaderFunction work) {
         return lead(name, options, term -> Deferred.await(work.apply(term), term));
+    }
+
+    /**
+     * Runs the work in this thread unless it is already done, and returns whether it ran. While another host runs it, this
+     * method waits, and takes over if that run fails. The thread is interrupted when the grant may be lost. The work counts as
+     * done when it returns without an interruption, so use {@link #onceAsync} for work that returns a future.
+     *
+     * @throws Exception what the work has thrown, or an InterruptedException
+     */
+    public boolean once(String name, OnceOptions options, Callback<Grant> work) throws Exception {
+        return new Once(keeper, name, options, work).run();
+    }
+
+    /** Like {@link #once}, but the work lasts until its future has completed. Cancelling the call asks the work to yield. */
+    public CompletableFuture<Boolean> onceAsync(String name, OnceOptions options, Function<Grant, CompletionStage<?>> work) {
+        return new Once(keeper, name, options, grant -> Deferred.await(work.apply(grant), grant)).start();
     }
 
     /** Joins a group, and sends heartbeats until the member is closed. */

@@ -7,6 +7,7 @@ enum Kind {
     TERM("election.campaign", "election.renew", "election.resign"),
     TASK("queue.claim", "queue.extend", "queue.release"),
     MEMBER("group.join", "group.heartbeat", "group.leave"),
+    ONCE("once.begin", "lease.renew", "once.fail"),
     SESSION("lease.create", "lease.renew", "lease.revoke");
 
     final String acquire;

@@ -28,6 +28,9 @@ final class Release {
     }
 
     static Request request(Tenure tenure) {
+        if (tenure.unrepeatable) {
+            return Request.repeatable("lease.revoke", Map.of("id", tenure.lease), Request.Priority.FINISHING);
+        }
         boolean isSet = tenure.kind == Kind.LOCK_SET;
         Map<String, Object> arguments = isSet ? Map.of("lease", tenure.lease, "token", tenure.token) : tenure.identity(Map.of());
         return Request.repeatable(tenure.kind.release, arguments, Request.Priority.FINISHING);
@@ -50,7 +53,7 @@ final class Release {
         }
     }
 
-    private static Json insist(Signal stop, Tenure tenure, Request request) {
+    static Json insist(Signal stop, Tenure tenure, Request request) {
         Transport transport = tenure.keeper.transport;
         long limit = Math.min(Math.max(tenure.ttl / 6, Clock.SECOND / 2), Transport.RESPONSE_LIMIT);
         long end = Math.min(tenure.expiresAt, Clock.now() + transport.timeout);

@@ -32,6 +32,8 @@ final class Tenure {
     volatile Vitals vitals;
     /** An upgrade or downgrade that may have replaced the token. */
     volatile Request doubtfulChange;
+    /** At-most-once work has started, so the release must not reopen it. */
+    volatile boolean unrepeatable;
     /** The session whose lease a lock uses, or null. */
     Session session;
     /** Nothing else keeps the lease alive, so its renewal proves that the grant exists. */
@@ -150,7 +152,8 @@ final class Tenure {
     Reply sendRenewal(Signal stop, String lock, long patience) {
         Map<String, Object> heartbeat = vitals == null ? Map.of() : vitals.heartbeat(ttl);
         Map<String, Object> identity = identity(kind == Kind.LOCK_SET ? Map.of("name", lock) : heartbeat);
-        Request request = Request.repeatable(kind.renew, identity, Request.Priority.RENEWING);
+        Request request = Request.repeatable(kind.renew, kind == Kind.ONCE ? Map.of("id", lease) : identity,
+                Request.Priority.RENEWING);
         return keeper.transport.send(stop, request, patience, renewalLimit());
     }
 
