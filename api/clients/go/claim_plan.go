@@ -10,7 +10,8 @@ const (
 	claimAny       = "queue.claim_any"
 	claimAnyQueues = 100 // The most that a node accepts in one claim.
 	rotationWait   = time.Second
-	rotationPeriod = time.Minute // After this time, a worker checks whether the cluster has been upgraded.
+	rotationRound  = 5 * time.Second // The most that the waits at all queues add up to.
+	rotationPeriod = time.Minute     // After this time, a worker checks whether the cluster has been upgraded.
 )
 
 // A claimPlan chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation.
@@ -40,7 +41,7 @@ func (p *claimPlan) next(claim api.Args) *request {
 	case p.emptyClaims < len(p.queues):
 		claim["wait"] = time.Duration(0)
 	default:
-		claim["wait"] = rotationWait
+		claim["wait"] = min(rotationWait, rotationRound/time.Duration(len(p.queues)))
 	}
 	claim["queue"], p.turn = p.queues[p.turn], (p.turn+1)%len(p.queues)
 	return newRequest("queue.claim", claim)

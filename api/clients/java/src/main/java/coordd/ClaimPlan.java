@@ -8,7 +8,7 @@ final class ClaimPlan {
     static final String CLAIM_ANY = "queue.claim_any";
 
     private static final int CLAIM_ANY_QUEUES = 100; // A node accepts no more in one claim.
-    private static final Duration ROTATION_WAIT = Duration.ofSeconds(1);
+    private static final Duration ROTATION_ROUND = Duration.ofSeconds(5); // Each queue gets a fifth of it at most.
     /** After this time, a worker checks whether the cluster has been upgraded. */
     private static final long ROTATION_PERIOD = 60 * Clock.SECOND;
 
@@ -39,7 +39,7 @@ final class ClaimPlan {
             if (queues.size() <= CLAIM_ANY_QUEUES && Clock.now() >= rotateUntil) {
                 return Request.of(CLAIM_ANY, fromAll(claim).with("wait", wait).arguments());
             }
-            wait = emptyClaims < queues.size() ? Duration.ZERO : ROTATION_WAIT;
+            wait = emptyClaims < queues.size() ? Duration.ZERO : ROTATION_ROUND.dividedBy(Math.max(queues.size(), 5));
         }
         String queue = queues.get(turn);
         turn = (turn + 1) % queues.size();
