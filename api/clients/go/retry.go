@@ -57,10 +57,13 @@ func notForwarded(status int) bool {
 
 // interpret returns a setback, the error with which the node has decided the request, or neither for a success.
 func interpret(r *request, o outcome) (*setback, error) {
+	fromNode := o.header["Coord-Node"] != nil
+	if !fromNode && o.status == 413 { // The proxy may reset the connection before its body has arrived.
+		return nil, &RefusedError{Problem{Status: 413, Code: "body_too_large", Detail: "the request exceeds the size limit of a proxy"}}
+	}
 	if o.err != nil {
 		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected()}, nil
 	}
-	fromNode := o.header["Coord-Node"] != nil
 	if fromNode && (o.status < 300 || o.status == 304) {
 		if r.returnsText || len(o.body) == 0 || o.validated || json.Valid(o.body) {
 			return nil, nil
@@ -69,9 +72,6 @@ func interpret(r *request, o outcome) (*setback, error) {
 	}
 	seconds, _ := strconv.ParseUint(o.header.Get("Retry-After"), 10, 30)
 	pause, excerpt := time.Duration(seconds)*time.Second, string(o.body[:min(len(o.body), 120)])
-	if !fromNode && o.status == 413 {
-		return nil, &RefusedError{Problem{Status: 413, Code: "body_too_large", Detail: "the request exceeds the size limit of a proxy"}}
-	}
 	if !fromNode && !(r.name == claimAny && notForwarded(o.status)) {
 		cause := fmt.Sprintf("status %d without a Coord-Node header: %q", o.status, excerpt)
 		return &setback{cause: cause, doubtful: true, pause: pause}, nil

@@ -26,11 +26,13 @@ import java.util.Random;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
@@ -353,6 +355,102 @@ class ClientTest {
                 }
             }
         }
+    }
+
+    @Test
+    void callbacksGetTheClassLoaderOfTheirCaller() throws Exception {
+        ClassLoader original = Thread.currentThread().getContextClassLoader();
+        ClassLoader application = new ClassLoader(original) {};
+        Map<String, ClassLoader> seen = new ConcurrentHashMap<>();
+        Function<String, String> note = name -> {
+            seen.put(name, Thread.currentThread().getContextClassLoader());
+            return name;
+        };
+        HeldLock held = client.lockAsync("loader", LOCK).get();
+        Thread.currentThread().setContextClassLoader(application);
+        held.onLoss().thenRun(() -> note.apply("loss"));
+        client.lockAsync("loader", LOCK).thenAccept(HeldLock::close).thenRun(() -> note.apply("future"));
+        List<AutoCloseable> started = List.of(
+                client.work("loader", int.class, WorkOptions.concurrency(1), task -> note.apply("task")),
+                client.lead("loader", LeadOptions.defaults(), term -> note.apply("term")),
+                client.watch(WatchOptions.path("/kv/loader").initial(), changes -> note.apply("watch")),
+                client.join("loader", "m", MemberOptions.defaults().load(() -> note.apply("load").length())));
+        Thread.currentThread().setContextClassLoader(original);
+        client.enqueue("loader", 1);
+        node.loseLock("loader");
+        until(() -> seen.size() == 6);
+        seen.forEach((name, loader) -> assertEquals(application, loader, name));
+        for (AutoCloseable each : started) {
+            each.close();
+        }
+        until(() -> Thread.getAllStackTraces().keySet().stream().noneMatch(each -> each.getContextClassLoader() == application));
+    }
+
+    @Test
+    void aWatchSeesTheNextWriteOrReportsAReset() throws Exception {
+        for (int i = 0; i < 40; i++) {
+            boolean interrupted = i % 4 == 0;
+            CompletableFuture<Changes> first = new CompletableFuture<>();
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+            Running watch = client.watch(WatchOptions.path("/kv/next"), first::complete);
+            assertEquals(interrupted, Thread.interrupted());
+            long revision = client.put("next", "a");
+            client.put("next", "b");
+            assertTrue(first.get().reset() ? interrupted : first.get().revision() == revision);
+            watch.close();
+        }
+    }
+
+    @Test
+    void aDrainIgnoresExpectedErrorsAndALongTraceKeepsItsCause() throws Exception {
+        client.call(Api.queuePut("errors").maxAttempts(2).backoff(Duration.ZERO));
+        NamedTask<String, Long> job = NamedTask.of("job", String.class, Long.class).inQueue("errors");
+        NamedTask.Handler handler = job.handler(task -> switch (task.payload()) {
+            case "permanent" -> throw AttemptException.permanent("on purpose");
+            case "flaky" -> 1 / (task.attempt() - 1);
+            default -> throw new IOException("ä".repeat(20_000), new IllegalStateException("root"));
+        });
+        job.enqueueMany(client, List.of("permanent", "flaky"));
+        node.drain(handler);
+        String id = job.enqueue(client, "long");
+        assertInstanceOf(IOException.class, assertThrows(AssertionError.class, () -> node.drain(handler)).getCause());
+        assertTrue(client.call(Api.queueGetTask("errors", id)).error().contains("IllegalStateException: root\n\tat "));
+        job.enqueue(client, "long");
+        node.allowTaskErrors(true);
+        node.drain(handler);
+        node.allowTaskErrors(false);
+    }
+
+    @Test
+    void cancelledEnqueuesKeepTheOrderOfTheirGroup() throws Exception {
+        List<CompletableFuture<String>> calls =
+                IntStream.range(0, 60).mapToObj(i -> client.enqueueAsync("ordered", i, Option.argument("group", "g"))).toList();
+        calls.subList(40, 50).forEach(call -> call.cancel(true));
+        List<Long> ids = calls.stream().map(call -> call.exceptionally(error -> "").join()).filter(id -> !id.isEmpty())
+                .map(Long::valueOf).toList();
+        assertEquals(ids.stream().sorted().toList(), ids);
+        assertTrue(ids.size() >= 40);
+    }
+
+    @Test
+    void aCancelledOnceLastsUntilItsFutureEndsAndIsThenRepeated() throws Exception {
+        OnceOptions options = OnceOptions.defaults().ttl(LONG).owner("first");
+        CompletableFuture<Grant> started = new CompletableFuture<>();
+        CompletableFuture<Void> work = new CompletableFuture<>();
+        Future<Boolean> ran = client.onceAsync("cancelled", options, grant -> {
+            started.complete(grant);
+            return work;
+        });
+        Future<Void> yielded = started.get().onYield();
+        ran.cancel(true);
+        yielded.get();
+        assertEquals("first", assertThrows(HeldException.class,
+                () -> client.once("cancelled", options.maxWait(Duration.ZERO), Grant::check)).holder());
+        work.complete(null);
+        assertTrue(client.once("cancelled", options, Grant::check));
+        assertFalse(client.onceAsync("cancelled", options, grant -> work).get());
     }
 
     @Test

@@ -57,10 +57,15 @@ type command struct {
 	Value, Payload                               any
 	Arguments                                    json.RawMessage
 	Task, Schedule                               string
-	Tasks                                        []namedTask
+	Tasks                                        []declaredTask
 	Headers                                      map[string]string
 	Every                                        seconds
 	OnHung                                       coordd.HungPolicy `json:"on_hung"`
+	Period, Window                               seconds
+	AtMostOnce                                   bool `json:"at_most_once"`
+	Fail                                         bool
+	MaxStall                                     *seconds `json:"max_stall"`
+	StallFile                                    string   `json:"stall_file"`
 	If, Then, Else                               []api.Args
 
 	ctx                      context.Context
@@ -188,6 +193,27 @@ func (c *command) lockMany(client *coordd.Client) error {
 	return c.hold(c.ctx, nil)
 }
 
+func (c *command) once(client *coordd.Client) (bool, error) {
+	options := coordd.OnceOptions{Period: c.Period.duration(), Window: c.Window.duration(), AtMostOnce: c.AtMostOnce,
+		TTL: c.TTL.duration(), Wait: waitOf(c.Wait)}
+	return client.Once(c.ctx, c.Name, options, func(ctx context.Context, g *coordd.Grant) error {
+		if err := c.granted(ctx, g); err != nil || !c.Fail {
+			return err
+		}
+		return errors.New("failed on purpose")
+	})
+}
+
+func (c *command) health() string {
+	for _, err := os.Stat(c.StallFile); err == nil; _, err = os.Stat(c.StallFile) {
+		time.Sleep(5 * time.Millisecond)
+	}
+	if c.Health == "" {
+		return "pass"
+	}
+	return c.Health
+}
+
 func (c *command) emitBatch(batch coordd.Batch) error {
 	events := []fields{}
 	for _, event := range batch.Events {
@@ -216,6 +242,9 @@ func (c *command) options() (options []coordd.Option) {
 	}
 	if c.IdempotencyKey != "" {
 		options = append(options, coordd.WithIdempotencyKey(c.IdempotencyKey))
+	}
+	if c.Group != "" {
+		options = append(options, coordd.WithArgument("group", c.Group))
 	}
 	for name, value := range c.Headers {
 		options = append(options, coordd.WithHeader(name, value))
@@ -262,11 +291,13 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 		options := coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl, Priority: c.Priority,
 			AskToYield: c.AskToYield, Preempt: c.Preempt}
 		return nil, client.Lead(c.ctx, c.Name, options, c.granted)
+	case "once":
+		return c.once(client)
 	case "member":
 		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, NoRejoin: c.Rejoin != nil && !*c.Rejoin,
-			Load: func() float64 { return c.Load }}
-		if c.Health != "" {
-			options.Health = func() string { return c.Health }
+			Load: func() float64 { return c.Load }, MaxStall: waitOf(c.MaxStall)}
+		if c.Health != "" || c.StallFile != "" {
+			options.Health = c.health
 		}
 		return nil, client.Member(c.ctx, c.Group, c.Member, options, func(ctx context.Context, me *coordd.Member) error {
 			c.grant.Store(me.Current())

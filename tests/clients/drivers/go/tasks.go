@@ -51,7 +51,27 @@ func announce(ctx context.Context, task *coordd.RawTask, next func(context.Conte
 	return next(ctx)
 }
 
-func handlerOf(named namedTask) coordd.Handler {
+type declaredTask struct{ Name, Queue, Type string }
+
+type boxed[T any] struct {
+	Value T `json:"value"`
+}
+
+func echo[T any](declared declaredTask) coordd.Handler {
+	named := coordd.NamedTask[boxed[T], boxed[T]]{Name: declared.Name, Queue: declared.Queue}
+	return named.Handler(func(_ context.Context, task *coordd.Task[boxed[T]]) (boxed[T], error) { return task.Payload, nil })
+}
+
+var echoes = map[string]func(declaredTask) coordd.Handler{
+	"integer": echo[int64], "float": echo[float64], "boolean": echo[bool], "string": echo[string], "time": echo[time.Time],
+	"duration": echo[coordd.Duration], "bytes": echo[[]byte], "list": echo[[]int64], "optional": echo[*int64],
+}
+
+func handlerOf(declared declaredTask) coordd.Handler {
+	if declared.Type != "" {
+		return echoes[declared.Type](declared)
+	}
+	named := namedTask{Name: declared.Name, Queue: declared.Queue}
 	return named.Handler(func(_ context.Context, task *coordd.Task[sample]) (sample, error) {
 		s := task.Payload
 		if s.Text == "fail" {
@@ -64,12 +84,15 @@ func handlerOf(named namedTask) coordd.Handler {
 func (c *command) burst(client *coordd.Client) (int, error) {
 	ids, failures := make([]string, c.Count), make([]error, c.Count)
 	var calls sync.WaitGroup
-	calls.Add(c.Count)
 	for i := range ids {
+		calls.Add(1)
 		go func(i int) {
 			defer calls.Done()
-			ids[i], failures[i] = client.Enqueue(c.ctx, c.Queue, i)
+			ids[i], failures[i] = client.Enqueue(c.ctx, c.Queue, i, c.options()...)
 		}(i)
+		if c.Group != "" {
+			calls.Wait()
+		}
 	}
 	calls.Wait()
 	slices.Sort(ids)

@@ -16,6 +16,7 @@ import coordd.LostException;
 import coordd.MemberOptions;
 import coordd.Middleware;
 import coordd.NamedTask;
+import coordd.OnceOptions;
 import coordd.Operation;
 import coordd.Option;
 import coordd.RefusedException;
@@ -51,6 +52,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -184,7 +186,7 @@ final class Driver {
     }
 
     private Object execute() throws Exception {
-        switch (has("deferred") ? "defer" : text("do")) {
+        switch (has("deferred") && !text("do").equals("once") ? "defer" : text("do")) {
             case "defer" -> await(defer());
             case "client" -> client = connect();
             case "close" -> client.close();
@@ -218,7 +220,8 @@ final class Driver {
             case "txn" -> client.call(Api.txn().when(steps("if")).then(steps("then")).otherwise(steps("else")), options);
             case "call" -> client.call(Operation.of(text("operation"), fields(arguments)), options);
             case "enqueue" -> client.enqueue(text("queue"), command.get("payload"), options);
-            case "burst" -> burst();
+            case "once" -> once();
+            case "burst" -> burst(options);
             case "submit" -> submit(Stream.of(arguments.as(Written[].class)).map(Written::parse).toList(), options);
             case "schedule" -> named(command).schedule(client, text("schedule"), arguments.as(Written.class).parse(), options);
             case "result" -> result();
@@ -247,6 +250,7 @@ final class Driver {
         options.add(flag("reverse") ? Option.descending() : null);
         options.add(has("if_match") ? Option.ifMatch(number("if_match")) : null);
         options.add(has("idempotency_key") ? Option.idempotencyKey(text("idempotency_key")) : null);
+        options.add(has("group") ? Option.argument("group", text("group")) : null);
         options.add(has("every") ? Option.every(duration("every")) : null);
         fields(command.get("headers")).forEach((name, value) -> options.add(Option.header(name, (String) value)));
         return options.stream().filter(Objects::nonNull).toArray(Option[]::new);
@@ -286,8 +290,33 @@ final class Driver {
     private MemberOptions memberOptions() {
         MemberOptions options = MemberOptions.defaults().ttl(duration("ttl")).load(() -> command.get("load").as(double.class));
         options = has("address") ? options.address(text("address")) : options;
-        options = has("health") ? options.health(() -> text("health")) : options;
+        options = has("health") || has("stall_file") ? options.health(this::health) : options;
+        options = has("max_stall") ? options.maxStall(duration("max_stall")) : options;
         return has("rejoin") && !flag("rejoin") ? options.noRejoin() : options;
+    }
+
+    private String health() {
+        while (has("stall_file") && Files.exists(Path.of(text("stall_file")))) {
+            LockSupport.parkNanos(5_000_000);
+        }
+        return has("health") ? text("health") : "pass";
+    }
+
+    private boolean once() throws Exception {
+        OnceOptions options = has("period") ? OnceOptions.period(duration("period")) : OnceOptions.defaults();
+        options = has("window") ? OnceOptions.window(duration("window")) : options;
+        options = has("ttl") ? options.ttl(duration("ttl")) : options;
+        options = has("wait") ? options.maxWait(duration("wait")) : options;
+        options = flag("at_most_once") ? options.atMostOnce() : options;
+        if (has("deferred")) {
+            return client.onceAsync(text("name"), options, held -> later()).get();
+        }
+        return client.once(text("name"), options, held -> {
+            granted(held);
+            if (flag("fail")) {
+                throw new IOException("failed on purpose");
+            }
+        });
     }
 
     private WorkOptions workOptions() {
@@ -372,10 +401,10 @@ final class Driver {
         return text("deferred").equals("async") ? work : work.minimalCompletionStage();
     }
 
-    private int burst() throws Exception {
+    private int burst(Option... options) throws Exception {
         Set<String> ids = new HashSet<>();
         IntStream payloads = IntStream.range(0, number("count"));
-        for (Future<String> id : payloads.mapToObj(i -> client.enqueueAsync(text("queue"), i)).toList()) {
+        for (Future<String> id : payloads.mapToObj(i -> client.enqueueAsync(text("queue"), i, options)).toList()) {
             ids.add(id.get());
         }
         return ids.size();
@@ -413,6 +442,9 @@ final class Driver {
     }
 
     private NamedTask.Handler handler(Json declared) {
+        if (!declared.get("type").isNull()) {
+            return Echoes.handler(declared);
+        }
         return named(declared).handler(task -> {
             emit("task", Map.of("task", task.id(), "headers", HEADERS.get()));
             Values given = task.payload();

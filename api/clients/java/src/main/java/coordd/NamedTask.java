@@ -107,6 +107,10 @@ public final class NamedTask<A, R> {
     @SuppressWarnings("unchecked") // Class.cast rejects the classes of primitive types.
     private A decode(Json arguments) {
         try {
+            if (arguments.isNull() && argumentType.isRecord() && Stream.of(argumentType.getRecordComponents())
+                    .anyMatch(component -> component.getType().isPrimitive())) {
+                throw new IllegalArgumentException("args is missing or null");
+            }
             return (A) Codec.STRICT.decode(arguments.tree, argumentType);
         } catch (IllegalArgumentException e) {
             throw new CoorddException("the arguments of \"" + name + "\" cannot be decoded: " + e.getMessage());
