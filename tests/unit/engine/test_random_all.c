@@ -567,7 +567,8 @@ static void live(uint64_t seed)
     world->time_ms = 1700000000000;
     for (int i = 0; i < 2; i++) world->replicas[i].rows = rows_memory_new();
     for (int i = 0; i < 2; i++) level_begin(world->replicas[i].rows, first);
-    for (int i = 0; i < 2 && first >= HISTORY_OPS_LEVEL; i++) shorten_history(world->replicas[i].rows);
+    for (int i = 0; i < 2 && first >= HISTORY_OPS_LEVEL && !entries_file(); i++)
+        shorten_history(world->replicas[i].rows);
     entry_kept(0, first, kept_bytes, slice_of(NULL, 0), 0);
     bool guests = first == LEVEL_NEWEST && !entries_file() && draw(2);
     for (int i = 0; i < 2 && guests; i++) guests_let_in(world->replicas[i].rows, &world->arena);
