@@ -14,7 +14,6 @@
  *   - For code that runs outside an entry, add a *_LEVEL constant below, and compare the level with it.
  *   - For a wider range of values, set `.max_first` and `.max_level` in the field's table, or extend
  *     cron_level or zone_level.
- *   - For a different default of an argument, use FIELD_NEW_DEFAULT.
  *   - For an operation or a field of any record, set `.level` in its table. Below that level, requests that
  *     need it fail with 409 cluster_level, and the field never appears in rows, events or the log.
  *
@@ -188,7 +187,7 @@ enum {
     X(KEYS_COUNTED, 6, "an index counts the keys of a large store")                                          \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest") \
     X(TASKS_NAME_QUEUE, 7, "each claimed task names its queue")                                              \
-    X(MORE_RESULTS_KEPT, 7, "a new queue keeps 200,000 done tasks by default, not 10,000")
+    X(MORE_RESULTS_KEPT, 7, "a small queue without a quota or an explicit retain_max keeps more results")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

@@ -3,7 +3,7 @@
 import pytest
 
 KINDS = {
-    "queues": ("max_attempts=3&rate=5&dead_letter=graveyard", {"retain_max": 7}, {"retain_max": 200000}),
+    "queues": ("max_attempts=3&rate=5&dead_letter=graveyard", {"retain_max": 7}, {"retain_max": 10000}),
     "groups": ("ttl=20s&leader=true&suspect=11s&eject_max=40&guard_max=3m", {"rise": 3}, {"rise": 2}),
     "schedules": ("queue=q&cron=0+9+*+*+*&time_zone=Europe/Berlin&ttl=1h&overlap=allow&payload=x&jitter=0",
                   {"misfire_max": 7}, {"misfire_max": 100}),

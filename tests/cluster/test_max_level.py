@@ -86,8 +86,6 @@ def test_queues_at_level_6(tmp_path):
         until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == 6, "the level has risen to the limit")
         for path in ("claims?queues=a,b", "queues/a/next?claim.queues=a,b", "queues/a/tasks/1/fail?token=1&error=" + "x" * 1025):
             assert node.request("POST", f"/v1/{path}")[2]["code"] == "cluster_level"
-        for settings, kept in (({}, 10000), ({"retain_max": 200000}, 200000)):
-            assert node.request("PUT", "/v1/queues/a", settings)[2]["config"]["retain_max"] == kept
         task = node.request("POST", "/v1/queues/a/tasks")[2]["id"]
         subprocess.run([SHIPPED, "work", "a", "--endpoints", f"127.0.0.1:{node.port}", "--tasks", "1", "--", "sh", "-c", "seq 9999; exit 1"],
                        check=True, timeout=60)

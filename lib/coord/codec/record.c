@@ -134,17 +134,6 @@ __attribute__((noinline)) static void encode_sized_field(const struct field *fie
     }
 }
 
-/* For FIELD_FRACTION and FIELD_NEW_DEFAULT. Returns 0 if the field is omitted. */
-__attribute__((noinline)) static uint64_t
-number_at_level(const struct record *record, const struct field *field, const void *data, uint64_t level)
-{
-    if (field->type == FIELD_BOOL) return level != RECORD_CANONICAL;
-    if (field->flags & FIELD_FRACTION) return fraction_at_level(number_at(field, data), level);
-    const struct field *marker = record_default_marker(record);
-    bool former = marker && bool_at(marker, data) && (level < marker->level || level == RECORD_CANONICAL);
-    return former ? field->initial_first : number_at(field, data);
-}
-
 void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out)
 {
     const struct field *field = record->fields;
@@ -155,11 +144,10 @@ void record_encode_at(const struct record *record, const void *data, uint64_t le
             encode_sized_field(field, data, level, out);
             continue;
         }
-        if (level == RECORD_CANONICAL && field->level >= CANONICAL_DEFAULTS_LEVEL && number == field->initial)
+        if (level == RECORD_CANONICAL && field->level >= CANONICAL_DEFAULTS_LEVEL &&
+            (number == field->initial || (field->flags & FIELD_DEFAULTED)))
             continue;
-        if (field->flags & (FIELD_FRACTION | FIELD_NEW_DEFAULT))
-            number = number_at_level(record, field, data, level);
-        if (!number) continue;
+        if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
         tag(field, false, out);
         buffer_add_varint(out, number);
     }

@@ -105,10 +105,9 @@ enum field_flag {
     FIELD_DROPPABLE = 65536,
     /* JSON: the value is an object of strings (string_map.h). A result omits the field if it is empty. */
     FIELD_STRING_MAP = 131072,
-    /* On a UINT argument whose default has changed, and on a hidden, droppable BOOL that records whether the
-     * request used that default. Below the BOOL's level and in RECORD_CANONICAL, the default is encoded as
-     * `initial_first`, so that a retry is the same request in every version. */
-    FIELD_NEW_DEFAULT = 262144,
+    /* On a UINT argument, and on a hidden, droppable BOOL that becomes true if the request leaves that argument
+     * at its default. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
+    FIELD_DEFAULTED = 262144,
     FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
     FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512       /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
@@ -138,7 +137,6 @@ struct field { // NOLINT(clang-analyzer-optin.performance.Padding): ordered for 
     uint64_t min, max;
     uint64_t max_first;         /* the maximum below max_level; 0 if it was never raised */
     uint64_t initial;           /* numbers, choices: the default value */
-    uint64_t initial_first;     /* FIELD_NEW_DEFAULT: the former default */
     const char *const *choices; /* NULL-terminated */
     const struct record *record;
     const struct primitive *const *among; /* OPERATIONS, RESULTS: the primitives that are allowed */
@@ -185,13 +183,6 @@ static inline const struct field *record_changes(const struct record *record)
 {
     const struct field *last = record->field_count ? &record->fields[record->field_count - 1] : NULL;
     return last && (last->flags & FIELD_CHANGES) ? last : NULL;
-}
-/* Returns the BOOL with FIELD_NEW_DEFAULT, or NULL. */
-static inline const struct field *record_default_marker(const struct record *record)
-{
-    for (const struct field *field = record->fields; field < record->fields + record->field_count; field++)
-        if (field->type == FIELD_BOOL && (field->flags & FIELD_NEW_DEFAULT)) return field;
-    return NULL;
 }
 static inline bool record_requires(const struct record *record, const struct field *field)
 {

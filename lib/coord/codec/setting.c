@@ -407,8 +407,11 @@ void *setting_record(struct setting *setting, const struct field *field)
 static void put_default(struct setting *setting, const struct field *field)
 {
     memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
-    if (field->flags & FIELD_NEW_DEFAULT)
-        *(bool *)place_of(setting, record_default_marker(setting->record)) = true;
+    for (size_t i = 0; (field->flags & FIELD_DEFAULTED) && i < setting->record->field_count; i++) {
+        const struct field *marker = &setting->record->fields[i];
+        if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED))
+            *(bool *)place_of(setting, marker) = true;
+    }
 }
 
 bool setting_null(struct setting *setting, const struct field *field)

@@ -50,7 +50,7 @@ static void the_defaults_are_those_of_the_api(void **state)
     assert_int_equal(config->retain_done_ms, 3600000);
     assert_int_equal(config->retain_cancelled_ms, 86400000);
     assert_int_equal(config->retain_dead_ms, 14 * 86400000ull);
-    assert_int_equal(config->retain_max, 200000);
+    assert_int_equal(config->retain_max, 10000);
     assert_int_equal(config->group_concurrency, 1);
     assert_int_equal(config->rate_per_ms, 1000);
     assert_int_equal(config->rate_burst, 1);

@@ -45,16 +45,49 @@ static void a_short_error_follows_a_long_one(void **state)
     SAYS(json_of(LONG_ERROR, 1));
 }
 
-static void an_upgrade_does_not_make_existing_queues_keep_more(void **state)
+/* Returns how many tasks one completion would delete from a queue with these totals. Real queues of that size
+ * would make the test slow. */
+static uint64_t surplus(struct coord_world *world, uint64_t done, uint64_t bytes)
 {
+    struct rows *copy = rows_memory_clone(world->rows);
+    struct apply apply;
+    struct queue queue;
+    apply_begin(&apply, copy, &world->arena, world->index + 1, 1, world->time_ms);
+    queue_load(&queue, &apply, SLICE("q"));
+    queue.row.counts[TASK_DONE] = done;
+    queue.row.bytes += bytes;
+    queue_forget_surplus(&queue, TASK_DONE, 1);
+    rows_memory_free(copy);
+    return done - queue.row.counts[TASK_DONE];
+}
+
+static void more_results_are_kept_only_where_that_is_harmless(void **state)
+{
+    static const struct {
+        const char *operation, *settings;
+        uint64_t deleted;
+    } steps[] = {{"queue.patch", "'rate':9", 0},         {"queue.patch", "'retain_max':10000", 1},
+                 {"queue.patch", "'rate':8", 1},         {"queue.patch", "'retain_max':null", 0},
+                 {"queue.put", "'retain_max':10000", 1}, {"queue.put", "'rate':9", 0}};
     struct coord_world *world = *state;
+    enqueue_alike(world, 30, "");
+    for (int id = 1; id <= 30; id++)
+        DO("queue.complete", "{" Q ",'id':'%d','token':%llu}", id, N(claim(world)));
+    assert_int_equal(surplus(world, 200000, 0), 0);
+    assert_int_equal(surplus(world, 200001, 0), 1);
+    assert_int_equal(surplus(world, 100000, QUEUE_RESULTS_BYTES), 20);
+    assert_int_equal(surplus(world, 10001, QUEUE_RESULTS_BYTES), 1);
     level_begin(world->rows, 6);
-    enqueue_alike(world, 1, "");
+    assert_int_equal(surplus(world, 10001, 0), 1);
     level_begin(world->rows, 7);
-    enqueue_alike(world, 1, "");
-    DO("queue.enqueue", "{'queue':'new'}");
-    assert_int_equal(queue_of(world, "q").config.retain_max, 10000);
-    assert_int_equal(queue_of(world, "new").config.retain_max, 200000);
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        DO(steps[i].operation, "{" Q ",%s}", steps[i].settings);
+        assert_int_equal(surplus(world, 10001, 0), steps[i].deleted);
+    }
+    assert_int_equal(DO("quota.put", "{'name':'n','paths':['/queues/q*'],'max_bytes':1000000}"),
+                     OUTCOME_CREATED);
+    settle(world);
+    assert_int_equal(surplus(world, 10001, 0), 1);
 }
 
 int main(void)
@@ -62,7 +95,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         COORD_TEST(the_history_and_the_dead_letter_keep_whole_errors),
         COORD_TEST(a_short_error_follows_a_long_one),
-        COORD_TEST(an_upgrade_does_not_make_existing_queues_keep_more),
+        COORD_TEST(more_results_are_kept_only_where_that_is_harmless),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

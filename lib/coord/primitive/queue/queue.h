@@ -67,8 +67,10 @@ enum {
     QUEUE_GRACE_MS = 30 * 1000, /* The default time a worker gets to stop a cancelled task. */
     QUEUE_PROGRESS_MAX = 4096,
     QUEUE_ERROR_MAX = 16 * 1024,
-    QUEUE_SHORT_ERROR_MAX = 1024,   /* The longest error in a task's row, and the limit below level 7. */
-    QUEUE_FIRST_RETAIN_MAX = 10000, /* The default retain_max of a queue that was created below level 7. */
+    QUEUE_SHORT_ERROR_MAX = 1024, /* The longest error in a task's row, and the limit below level 7. */
+    /* Without an explicit retain_max, a queue keeps this many done tasks while it is below this size. */
+    QUEUE_RESULTS_KEPT = 200000,
+    QUEUE_RESULTS_BYTES = 128 * 1024 * 1024,
     QUEUE_ATTEMPTS_KEPT = 8,
     QUEUE_DOUBTS_MAX = 50, /* A task dies after this many unexplained losses. */
     QUEUE_FEW = 3,         /* If at most this many tasks remain, all of them may be poison tasks. */
@@ -173,7 +175,7 @@ struct queue_row {
     uint64_t bytes;                    /* The size of its tasks (task_usage.h). */
     uint64_t waiters;                  /* The claims that wait in this queue alone; see queue_waiting. */
     bool had_claim_any;                /* A claim on several queues has waited here. */
-    bool keeps_more;                   /* It was created under RULE_MORE_RESULTS_KEPT. */
+    bool default_retain_max;           /* The request that stored `config` left retain_max unset. */
     uint64_t served_any;               /* The last entry that gave tasks to a claim on several queues. */
     uint64_t created_ms, revision;     /* The revision is the index of the last change. */
     uint64_t set_revision;             /* The index of the last settings change, or 0 below level 3. */

@@ -41,11 +41,12 @@ enum {
       "How long cancelled and expired tasks are kept.")                                                      \
     X(11, DURATION, retain_dead_ms, "retain_dead", 0, QUEUE_DURATION_MAX_MS, 14 * DAY,                       \
       "How long dead tasks are kept.")                                                                       \
-    X(12, UINT, retain_max, "retain_max", 1, 10000000, 200000,                                               \
+    X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000,                                                \
       "Maximum number of tasks kept in each of the states done, cancelled and expired. Dead tasks are "      \
       "kept up to `max_len` if that is higher. Lowering this setting deletes the excess gradually, as more " \
-      "tasks finish.",                                                                                       \
-      .flags = FIELD_NEW_DEFAULT, .initial_first = QUEUE_FIRST_RETAIN_MAX)                                   \
+      "tasks finish. If it is not set, a queue below 128 MiB that has no storage quota keeps up to "         \
+      "200,000 done tasks.",                                                                                 \
+      .flags = FIELD_DEFAULTED)                                                                              \
     X(13, UINT, concurrency, "concurrency", 0, 10000000, 0,                                                  \
       "Maximum number of claimed tasks in the queue. 0 means no limit.")                                     \
     X(14, UINT, group_concurrency, "group_concurrency", 0, 1000000, 1,                                       \
@@ -120,7 +121,7 @@ static const struct field put_fields[] = {
           .about = DEDUP),
     FIELD(27, TEXT, put_args, config.dead_letter, "dead_letter", .max = 255, .about = DEAD_LETTER),
     FIELD(28, BOOL, put_args, default_retain_max, "default_retain_max", .level = 7,
-          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_NEW_DEFAULT),
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
     FIELD(60, CHOICE, put_args, paused, "paused", .shown = "paused", .level = 3, .choices = false_or_true,
           .about = "Pause or resume the dispatch of tasks. If omitted, the current value is kept."),
     FIELD(61, CHOICE, put_args, draining, "draining", .shown = "draining", .level = 3,
@@ -166,6 +167,7 @@ static void set(struct queue *queue, const struct put_args *args)
     *config = *wanted;
     queue->config = *wanted;
     queue->row.config = config;
+    queue->row.default_retain_max = args->default_retain_max;
     queue->row.set_revision = queue->apply->index;
     if (args->paused) queue->row.paused = args->paused == 2;
     if (args->draining) queue->row.draining = args->draining == 2;
@@ -239,7 +241,11 @@ void queue_patch(struct apply *apply, const void *arguments)
     if (!queue_require(&queue, apply, args.queue)) return;
     bool names_dead_letter =
         args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
-    record_complete(&queue_patch_record, &args, &(struct put_args){args.queue, .config = queue.config});
+    bool names_retain_max = args.given >> record_field(&queue_patch_record, SLICE("retain_max"))->number & 1;
+    bool unset =
+        names_retain_max ? args.default_retain_max : !queue.row.config || queue.row.default_retain_max;
+    record_complete(&queue_patch_record, &args,
+                    &(struct put_args){args.queue, .config = queue.config, .default_retain_max = unset});
     put(apply, &args, names_dead_letter);
 }
 

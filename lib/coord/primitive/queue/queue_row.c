@@ -62,7 +62,7 @@ static const struct field queue_fields[] = {
     FIELD(70, UINT, queue_row, bytes, "bytes", .level = 6),
     FIELD(71, BOOL, queue_row, had_claim_any, "had_claim_any", .level = 7),
     FIELD(72, UINT, queue_row, served_any, "served_any", .level = 7),
-    FIELD(73, BOOL, queue_row, keeps_more, "keeps_more", .level = 7),
+    FIELD(73, BOOL, queue_row, default_retain_max, "default_retain_max", .level = 7),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 
@@ -251,8 +251,6 @@ void queue_load(struct queue *queue, struct apply *apply, struct slice name)
     queue->exists = queue->row.created_ms > 0;
     queue->saved_bytes = queue->row.bytes;
     queue->config = queue->row.config ? *queue->row.config : queue_config_default;
-    if (!queue->exists) queue->row.keeps_more = rule_holds(apply, RULE_MORE_RESULTS_KEPT);
-    if (!queue->row.config && !queue->row.keeps_more) queue->config.retain_max = QUEUE_FIRST_RETAIN_MAX;
 }
 
 void queue_save(struct queue *queue)

@@ -5,7 +5,7 @@
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/task_usage.h"
 
-enum { STRICT_BITS = 48, SURPLUS_LOOKS = 2 };
+enum { STRICT_BITS = 48, SURPLUS_LOOKS = 2, SHRINKING_LOOKS = 20 };
 
 uint64_t task_rank(const struct queue *queue, const struct task *task, uint64_t at_ms)
 {
@@ -113,6 +113,14 @@ static uint64_t kept_max(const struct queue *queue, enum task_state state)
     return config->max_len > config->retain_max ? config->max_len : config->retain_max;
 }
 
+/* Whether the queue may keep done tasks above retain_max. They would count against a quota. */
+static bool keeps_more_results(struct queue *queue)
+{
+    return queue->row.counts[TASK_DONE] > queue->config.retain_max &&
+           (!queue->row.config || queue->row.default_retain_max) &&
+           rule_holds(queue->apply, RULE_MORE_RESULTS_KEPT) && !task_usage_has_quota(queue);
+}
+
 /* Of those that are over, more than the queue keeps. */
 void queue_forget_surplus(struct queue *queue, enum task_state state, uint64_t added)
 {
@@ -120,11 +128,16 @@ void queue_forget_surplus(struct queue *queue, enum task_state state, uint64_t a
     key_byte(&from, (uint8_t)state);
     const size_t head = from.size;
     uint64_t id;
-    for (uint64_t look = 0;
-         look < added * SURPLUS_LOOKS && queue->row.counts[state] > kept_max(queue, state) &&
-         queue_next_id(queue->apply, &from, head, &id);
-         look++)
+    bool more = state == TASK_DONE && keeps_more_results(queue);
+    /* A queue that has become too large sheds its additional tasks within retain_max completions. That work
+     * could exceed the budget of a transaction. */
+    bool shrinks = more && queue->row.bytes >= QUEUE_RESULTS_BYTES && !queue->apply->in_txn;
+    for (uint64_t looks = added * (shrinks ? SHRINKING_LOOKS : SURPLUS_LOOKS); looks; looks--) {
+        uint64_t most =
+            more && queue->row.bytes < QUEUE_RESULTS_BYTES ? QUEUE_RESULTS_KEPT : kept_max(queue, state);
+        if (queue->row.counts[state] <= most || !queue_next_id(queue->apply, &from, head, &id)) return;
         task_forget_or_keep(queue, id);
+    }
 }
 
 static void count(struct queue *queue, const struct task *task)

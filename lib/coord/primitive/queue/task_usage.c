@@ -46,6 +46,11 @@ void task_usage_save(struct queue *queue)
     queue->quota_known = false;
 }
 
+bool task_usage_has_quota(struct queue *queue)
+{
+    return quota_of(queue)->use.name.size > 0;
+}
+
 bool task_usage_exceeds_quota(struct queue *queue)
 {
     const struct storage_quota_use *use = &quota_of(queue)->use;

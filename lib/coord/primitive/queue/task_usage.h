@@ -8,6 +8,7 @@
 /* Returns false and sets `detail` if the task would exceed a quota. `replaced` is NULL for a new task. */
 bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const struct task *replaced,
                        struct slice *detail);
+bool task_usage_has_quota(struct queue *queue);
 bool task_usage_exceeds_quota(struct queue *queue);
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body);
 void task_usage_add_result(struct queue *queue, struct task *task, struct slice result);

@@ -1,7 +1,6 @@
 /* Storage usage and quotas: the table of operations, and the hooks. */
 #include "coord/primitive/usage/usage.h"
 
-#include "coord/level.h"
 #include "coord/primitive/queue/task_usage.h"
 
 static const struct operation operations[] = {
@@ -87,7 +86,7 @@ static void deferred(struct apply *apply, struct slice tag)
 
 static void check(struct rows *rows, struct arena *arena)
 {
-    struct apply apply = {.rows = rows, .arena = arena, .level = level_of(rows)};
+    struct apply apply = {.rows = rows, .arena = arena};
     task_usage_check(&apply);
     quota_check(&apply);
 }
