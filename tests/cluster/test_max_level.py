@@ -87,6 +87,6 @@ def test_queues_at_level_6(tmp_path):
         for path in ("claims?queues=a,b", "queues/a/next?claim.queues=a,b", "queues/a/tasks/1/fail?token=1&error=" + "x" * 1025):
             assert node.request("POST", f"/v1/{path}")[2]["code"] == "cluster_level"
         task = node.request("POST", "/v1/queues/a/tasks")[2]["id"]
-        subprocess.run([SHIPPED, "work", "a", "--endpoints", f"127.0.0.1:{node.port}", "--tasks", "1", "--", "sh", "-c", "seq 9999; exit 1"],
-                       check=True, timeout=60)
+        subprocess.run([SHIPPED, "work", "a", "--endpoints", f"127.0.0.1:{node.port}", "--tasks", "1", "--",
+                        "sh", "-c", "seq 9999; exit 1"], check=True, timeout=60)
         assert node.request("GET", f"/v1/queues/a/tasks/{task}")[2]["error"].endswith("9998\n9999")
