@@ -174,7 +174,7 @@ def many_workers(trial):
 
 @case("queue.claim_any queue.enqueue_many queue.delete queue.next")
 def workers_of_many_queues(trial):
-    queues = [name(i + 1) for i in range(limit("QUEUE_ANY_MAX"))]
+    queues = [name(i + 1) for i in range(trial.bound("queue.claim_any", "queues"))]
     with_dead_letters(trial)
     with trial.step("queue.claim_any", "many claims wait in the most queues"):
         workers = trial.park_in_batches([trial.request("queue.claim_any", queues=queues, wait="10m")] * BATCH,
