@@ -219,7 +219,9 @@ class Tenure:
     def _notify(self) -> None:
         while self.on_lost:
             with Tenure._guard:
-                listener: Callable[[], object] = self.on_lost.pop(0) if self.on_lost else _ignore
+                if not self.on_lost:
+                    return
+                listener = self.on_lost.pop(0)
             listener()
 
     def listen(self, listener: Callable[[], object]) -> None:
