@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from tests.clients.driver import eventually
+from tests.clients.relay import PASS
 
 pytestmark = pytest.mark.timing
 TTL = 2
@@ -14,6 +15,27 @@ TTL = 2
 
 def member(t: Any, id: str) -> Any:
     return t.api("GET", "groups/{}/members/" + id)
+
+
+def test_a_slow_health_function_is_not_a_failure(everyone: Any, tmp_path: Path) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        def delay_the_function(request: Any) -> str:
+            """A call that starts after one heartbeat returns only after the next one."""
+            if file.exists():
+                file.unlink(missing_ok=True)
+            elif "heartbeat" in request.target:
+                file.touch()
+            return PASS
+
+        file, relay = tmp_path / t.name, t.relay(delay_the_function)
+        t.client([relay.url]).hold("member", group=t.name, member="m", ttl=TTL, stall_file=file)
+        try:
+            eventually(lambda: len(relay.matching("heartbeat")) >= 6, "the heartbeats arrive")
+        finally:
+            relay.rule = lambda _: PASS
+            file.unlink(missing_ok=True)
+        assert not [each for each in relay.matching("heartbeat") if b"fail" in each.body], t.name
 
 
 def test_a_stalled_member_loses_its_traffic_and_then_its_place(everyone: Any, tmp_path: Path) -> None:

@@ -243,6 +243,9 @@ func (g *Grant) countFrom(sent time.Duration, t terms) {
 	lifetime := milliseconds(t.ExpiresInMs)
 	g.ttl, g.heartbeatInterval = max(g.ttl, lifetime), min(lifetime/3, either(milliseconds(t.HeartbeatInMs), never))
 	g.renewedAt, g.renewAt, g.stopAt, g.expiresAt = sent, sent+g.heartbeatInterval, sent+lifetime*3/4, sent+lifetime
+	if g.vitals != nil {
+		g.renewAt = sent + g.vitals.interval(g.heartbeatInterval, g.ttl)
+	}
 	if t.MaxHoldLeftMs != nil {
 		g.limit = sent + milliseconds(*t.MaxHoldLeftMs)/100*99 - g.ttl/4 // Clocks may differ by 1%.
 		g.limitReason = "its MaxHold is about to end"

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	stallShare = 12 // A call of Load and Health is stalled after this fraction of the TTL.
+	stallShare = 2  // A call of Load and Health is stalled after this fraction of the TTL.
+	hurryShare = 12 // While a call is slow, heartbeats are this fraction of the TTL apart.
 	stallTTLs  = 3  // The default of MaxStall. The membership expires one TTL later.
 )
 
@@ -85,6 +86,16 @@ func (v *vitals) health() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.lastHealth
+}
+
+// interval shortens the time between heartbeats while a call is slow, so that the node sees a stall twice within one TTL.
+func (v *vitals) interval(usual, ttl time.Duration) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.call != nil && now()-v.calledAt > ttl/stallShare/2 {
+		return min(usual, ttl/hurryShare)
+	}
+	return usual
 }
 
 // addTo adds the values to a heartbeat, or returns an error if the heartbeat must not be sent.

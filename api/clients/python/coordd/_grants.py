@@ -15,6 +15,7 @@ from .errors import Lost
 
 RENEW_AT, OVERDUE_AT, STOP_AT = 1 / 3, 5 / 12, 3 / 4  # Fractions of the TTL.
 PROGRESS_AGE = 1 / 6  # The fraction of the TTL for which a program that has responded counts as running.
+FAIL_AGE = 2 / 3  # A member reports "fail" if its values are older. That leaves its functions half of the TTL.
 STALL_WARNING, STALL_LIMIT = 2.5, 3  # In TTLs. The limit is the default of terms and members, which expire one TTL later.
 ABANDONED = "abandoned"  # The code of a grant whose holder was interrupted.
 TURNED_OFF = "the standby is turned off"
@@ -84,7 +85,7 @@ class Tenure:
         if "heartbeat_in_ms" in response:
             self.renew_at = min(self.renew_at, sent + response["heartbeat_in_ms"] / 1000)
             if self._stalled(sent):  # The node must receive two reports of the failure within one TTL.
-                self.renew_at = min(self.renew_at, sent + lifetime * RENEW_AT / 2)
+                self.renew_at = min(self.renew_at, sent + lifetime * RENEW_AT / 4)
         if (left := response.get("max_hold_left_ms")) is not None:
             self.limit = sent + 0.99 * left / 1000 - self.ttl * (1 - STOP_AT)  # Clocks may differ by 1%.
             self.limit_reason = "its max_hold is about to end"
@@ -253,7 +254,8 @@ class Tenure:
         if self.kind in ("session", "once"):
             return [Request("lease.renew", {"id": self.lease}, repeatable=True)]
         operation = {"election": "election.renew", "task": "queue.extend", "member": "group.heartbeat"}
-        values = self.heartbeat | {"health": "fail"} if self.kind == "member" and self._stalled(now()) else self.heartbeat
+        failing = self.kind == "member" and now() - self.ran_at > self.ttl * FAIL_AGE
+        values = self.heartbeat | {"health": "fail"} if failing else self.heartbeat
         return [self._request(operation.get(self.kind, "lock.renew"), name, **values) for name in self.names]
 
     def release(self) -> Request:

@@ -66,7 +66,7 @@ final class Tenure {
         countFrom(reply.sentAt(), terms.number("expires_in_ms") * Clock.MILLISECOND);
         if (terms.number("heartbeat_in_ms") > 0) {
             interval = Math.min(interval, terms.number("heartbeat_in_ms") * Clock.MILLISECOND);
-            renewAt = renewedAt + interval;
+            renewAt = renewedAt + (vitals == null ? interval : vitals.interval(interval, ttl));
         }
         if (!terms.get("max_hold_left_ms").isNull()) { // Clocks may differ by 1%.
             limit = renewedAt + terms.number("max_hold_left_ms") * Clock.MILLISECOND / 100 * 99 - ttl / 4;

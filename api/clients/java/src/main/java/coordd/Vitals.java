@@ -10,7 +10,9 @@ import java.util.concurrent.Executor;
 final class Vitals {
     private static final double MAX_LOAD = 1e9;
     /** A call is stalled after this fraction of the TTL. */
-    private static final int STALL_SHARE = 12;
+    private static final int STALL_SHARE = 2;
+    /** While a call is slow, heartbeats are this fraction of the TTL apart. */
+    private static final int HURRY_SHARE = 12;
     /** The default of maxStall. The membership expires one TTL later. */
     private static final int STALL_TTLS = 3;
 
@@ -51,6 +53,11 @@ final class Vitals {
         Signal ended = call;
         call = null;
         return ended;
+    }
+
+    /** Shortens the time between heartbeats while a call is slow, so that the node sees a stall twice within one TTL. */
+    synchronized long interval(long usual, long ttl) {
+        return call != null && Clock.now() - calledAt > ttl / STALL_SHARE / 2 ? Math.min(usual, ttl / HURRY_SHARE) : usual;
     }
 
     /** Returns the values for a heartbeat, or throws if the heartbeat must not be sent. */
