@@ -248,6 +248,20 @@ def test_a_program_that_adopts_orphans_sees_only_its_own_children(start):
     """)) == "no children"
 
 
+def test_a_program_that_adopts_orphans_keeps_the_standby_for_itself_and_its_pool(start):
+    assert output(start("""
+        import ctypes, multiprocessing
+        ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # PR_SET_CHILD_SUBREAPER
+
+        def is_covered():
+            with coordd.Client() as c, c.lock("a", ttl=600) as lock:
+                return bool(lock._tenure.slot)
+
+        with multiprocessing.get_context("fork").Pool(1) as pool:
+            print(pool.apply(is_covered), is_covered())
+    """)) == "True True"
+
+
 def test_annotations_may_be_imported_only_for_type_checkers(start):
     assert output(start("""
         from typing import TYPE_CHECKING

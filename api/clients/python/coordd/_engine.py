@@ -17,7 +17,7 @@ from . import _flows as flows
 from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
 from ._retry import Flow, Nodes
 from ._standby import Slot, standby
-from ._standby_launch import would_be_adopted
+from ._standby_launch import would_disturb
 from ._streams import Streams
 from ._switching import switching
 from ._threads import Post, log, post_to
@@ -25,6 +25,7 @@ from ._time import now
 from ._wire import Json
 from .errors import Error, Lost
 
+ADOPTED = "there is no standby, because this program would adopt it as a child; use an init process, or pass standby=True"
 CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
 TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
 LAG_LIMIT = 0.01  # A tick that is later than this suggests competition for the interpreter lock.
@@ -61,8 +62,6 @@ class Engine:
         self._settings: list[Slot] = []  # Threads that get their first grants concurrently may each add a slot.
         self._settings_reference = 0
         self._no_standby = TURNED_OFF if nodes.config.standby is False else ""
-        if nodes.config.standby is None and would_be_adopted():
-            self._no_standby = "there is no standby, because this program would adopt it as a child; standby=True allows that"
         self.closed = False
         Engine.instances.add(self)
 
@@ -86,6 +85,10 @@ class Engine:
             self.renewal_loop.call_soon_threadsafe(self._tick)
 
     def _publish_settings(self, first: Tenure) -> bool:
+        if self.nodes.config.standby is None and would_disturb():
+            first.no_standby = self._no_standby = ADOPTED
+            log.warning("grants are not renewed while the interpreter is blocked: %s", ADOPTED)
+            return False
         settings = self.nodes.config.for_standby()
         standby.start(first.ttl)
         if slot := standby.add((settings, self.nodes.position), math.inf):

@@ -18,8 +18,9 @@ PROGRAM = ("import sys; sys.modules['coordd'] = package = type(sys)('coordd'); p
 PACKAGE = [os.path.abspath(path) for path in sys.modules[__name__.rpartition(".")[0]].__path__]
 PR_GET_CHILD_SUBREAPER = 37
 FORK_DELAY = 1.0  # A process that was forked for one short job has ended by then, and never pays for a second interpreter.
+WAIT_BY_ID = ("multiprocessing", "billiard", "subprocess")  # These packages wait only for their own children.
 _importer = os.getpid()
-_parent_adopts = False
+_would_disturb = False
 
 
 def _adopts_orphans() -> bool:
@@ -33,13 +34,15 @@ def _adopts_orphans() -> bool:
 
 def _before_fork() -> None:
     """A parent that handles SIGCHLD, as gunicorn does, reaps the children that it does not know."""
-    global _parent_adopts
-    _parent_adopts |= signal.getsignal(signal.SIGCHLD) == signal.SIG_DFL and _adopts_orphans()
+    global _would_disturb
+    caller = sys._getframe().f_back
+    if caller and caller.f_globals.get("__name__", "").partition(".")[0] not in WAIT_BY_ID:
+        _would_disturb |= signal.getsignal(signal.SIGCHLD) == signal.SIG_DFL and _adopts_orphans()
 
 
-def would_be_adopted() -> bool:
-    """Whether the standby would become a child of this process, or a zombie of the process that forked it."""
-    return sys.platform == "linux" and (_parent_adopts or _adopts_orphans())
+def would_disturb() -> bool:
+    """Whether the standby would be adopted by a program that calls os.fork, and that expects only its own children."""
+    return _would_disturb
 
 
 def _anonymous_file() -> int:
