@@ -14,6 +14,8 @@ import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -400,6 +402,17 @@ class ClientTest {
             client.put("next", "b");
             assertTrue(first.get().reset() ? interrupted : first.get().revision() == revision);
             watch.close();
+        }
+    }
+
+    @Test
+    @Timeout(20)
+    void aWatchDoesNotWaitForTheEndOfAnOutage() throws Exception {
+        try (Socket unused = new Socket()) {
+            unused.bind(new InetSocketAddress("127.0.0.1", 0));
+            try (Client alone = Client.builder().endpoints("http://127.0.0.1:" + unused.getLocalPort()).timeout(LONG).build()) {
+                alone.watch(WatchOptions.path("/kv/a"), changes -> {}).close();
+            }
         }
     }
 

@@ -164,7 +164,7 @@ public final class Client implements AutoCloseable {
      * Closing the watch interrupts the callback.
      *
      * <p>Without {@code since} or {@code initial}, this method waits until a node has fixed the starting revision, so the watch
-     * sees every later write. If the client's timeout or an interruption ends that wait, the first delivery is a reset.
+     * sees every later write. If each node fails or the thread is interrupted, the first delivery is a reset.
      */
     public Running watch(WatchOptions options, Callback<Changes> apply) {
         return new Watch(transport, options, apply).start();

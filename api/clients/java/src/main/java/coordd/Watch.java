@@ -20,6 +20,8 @@ final class Watch {
     private final Callback<Changes> apply;
     private final List<Changes.Event> events = new ArrayList<>();
     private final Signal positioned = new Signal();
+    /** It fires when each node has failed, so that an outage does not block the caller. */
+    private final Signal unreachable = new Signal();
     /** The caller stopped waiting for the starting revision, so the watch may miss its writes. */
     private volatile boolean late;
     private boolean reset;
@@ -35,7 +37,7 @@ final class Watch {
     Running start() {
         boolean startsNow = !reset && !hasPosition();
         Running running = new Running(transport, "the watch " + arguments, this::run);
-        late = startsNow && !transport.jobs.closed.await(positioned, transport.timeout);
+        late = startsNow && !unreachable.await(positioned, transport.timeout);
         return running;
     }
 
@@ -79,6 +81,9 @@ final class Watch {
             } else if (!stop.cancelled()) {
                 if (++failures == 3 * transport.nodes().size()) {
                     Log.warn("a watch cannot reach any node and keeps trying: " + node.host.address + ": " + outcome.setback());
+                }
+                if (failures >= transport.nodes().size()) {
+                    unreachable.fire();
                 }
                 stop.sleep(transport.failOver(node, outcome, failures));
             }
