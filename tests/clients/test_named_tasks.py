@@ -93,6 +93,20 @@ def test_concurrent_enqueues_into_one_group_keep_their_order(everyone):
         assert [t.task(id)["payload"] for id in ids] == list(range(20)), t.name
 
 
+def test_a_flood_of_enqueues_into_one_group_is_batched(everyone):
+    @everyone
+    def _(t):
+        if t.driver.name.startswith(("typescript", "java")) or "asyncio" in t.driver.name:  # These have asynchronous calls.
+            def hold_the_first(request):
+                if request is relay.requests[0]:
+                    eventually(lambda: len(relay.requests) > 1, "another request arrives")
+                return PASS
+
+            relay = t.relay(hold_the_first)
+            assert t.client([relay.url]).do("burst", queue=t.name, count=300, group="g") == 300
+            assert relay.matching("/v1/batch"), t.name
+
+
 def test_many_tasks_are_enqueued_in_order_with_few_requests(everyone):
     def case(count, size):
         def run(t):
@@ -150,6 +164,16 @@ def test_queues_take_turns_without_the_claim_for_several(everyone, rejection):
         worker.next("task")
         worker.tell("stop").result()
         worker.result()
+
+
+def test_empty_queues_do_not_multiply_the_claims_of_a_rotation(everyone):
+    @everyone
+    def _(t):
+        relay = t.relay(lambda request: response(404, "route_not_found") if b'"queues"' in request.body else PASS)
+        t.c.do("submit", **named(t, "0"), arguments=[ARGS] * 10)
+        t.client([relay.url]).send("serve", tasks=[named(t, str(number)) for number in range(40)], concurrency=1)
+        eventually(lambda: t.api("GET", "queues/{}0")["done"] == 10, "the tasks are done")
+        assert len(relay.matching("/claim")) < 300, t.name
 
 
 def test_a_schedule_enqueues_a_named_task(everyone):

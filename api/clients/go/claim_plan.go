@@ -12,6 +12,9 @@ const (
 	rotationWait   = time.Second
 	rotationRound  = 5 * time.Second // The most that the waits at all queues add up to.
 	rotationPeriod = time.Minute     // After this time, a worker checks whether the cluster has been upgraded.
+
+	// While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
+	skipTime = 50 * time.Millisecond
 )
 
 // A claimPlan chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation.
@@ -21,6 +24,7 @@ type claimPlan struct {
 	rotateUntil time.Duration
 	turn        int
 	emptyClaims int
+	skipUntil   map[string]time.Duration
 }
 
 // withReports returns whether a report can carry the next claim.
@@ -43,14 +47,19 @@ func (p *claimPlan) next(claim api.Args) *request {
 	default:
 		claim["wait"] = min(rotationWait, rotationRound/time.Duration(len(p.queues)))
 	}
+	for left := len(p.queues); left > 0 && p.emptyClaims == 0 && now() < p.skipUntil[p.queues[p.turn]]; left-- {
+		p.turn = (p.turn + 1) % len(p.queues)
+	}
 	claim["queue"], p.turn = p.queues[p.turn], (p.turn+1)%len(p.queues)
 	return newRequest("queue.claim", claim)
 }
 
 // observe takes the outcome of a claim, and returns its error unless the rotation avoids that error.
 func (p *claimPlan) observe(r *request, found bool, err error) error {
+	queue, _ := r.arguments["queue"].(string)
+	p.skipUntil[queue] = now() + skipTime*time.Duration(len(p.queues))
 	if p.emptyClaims++; found {
-		p.emptyClaims = 0
+		p.emptyClaims, p.skipUntil[queue] = 0, 0
 	}
 	if r.name != claimAny {
 		return err

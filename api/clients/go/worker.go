@@ -62,7 +62,8 @@ func (c *Client) work(ctx context.Context, queues []string, options WorkOptions,
 		claim:   withoutZeros(api.Args{"worker": either(options.Worker, hostName()), "ttl": options.TTL}),
 		running: map[*Grant]struct{}{}, events: make(chan func()), finished: make(chan struct{}),
 		handle: c.aroundHandler(handle), onHung: options.OnHung,
-		claims: claimPlan{queues: queues}, reports: map[string][]*report{}, reporting: map[string]bool{},
+		claims:  claimPlan{queues: queues, skipUntil: map[string]time.Duration{}},
+		reports: map[string][]*report{}, reporting: map[string]bool{},
 	}
 	c.addBusy(1)
 	defer c.addBusy(-1)

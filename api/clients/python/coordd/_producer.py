@@ -17,6 +17,7 @@ from ._wire import Json, batch_item
 from .errors import Closed, Error, Refused, TaskFailed, Unavailable, Unknown
 
 BATCH_ITEMS, BATCH_BYTES, BATCH_DEPENDENCIES = 1000, 1_400_000, 10_000
+ORDERED_CALLS = 64  # Ordered enqueues take one round trip each, so further ones bypass them and are batched.
 RESULT_CONNECTIONS = 32  # Further callers that wait for a result poll for it,
 RESULT_POLLS = 1000  # together at most about this often per second.
 
@@ -77,7 +78,7 @@ def enqueue(nodes: Nodes, each: Message, key: str | None, fence: Fence) -> Flow[
 
 
 class _Group(asyncio.Lock):
-    failures = 0
+    calls = failures = 0
 
 
 _groups: "weakref.WeakValueDictionary[object, _Group]" = weakref.WeakValueDictionary()
@@ -88,15 +89,20 @@ async def in_order(run: Callable[[Flow[None]], Awaitable[None]], each: Message, 
     if not (name := each.options.get("group")):
         return await run(flow)
     group = _groups.setdefault((run, asyncio.get_running_loop(), each.queue, str(name)), _Group())
+    if group.calls >= ORDERED_CALLS:
+        return await run(flow)
     failures = group.failures
-    async with group:
-        if group.failures > failures:
-            raise Unavailable(f"the task was not enqueued, because an earlier task of the group {name!r} got no response")
-        try:
-            await run(flow)
-        except (Unavailable, Unknown):
-            group.failures += 1
-            raise
+    group.calls += 1
+    try:
+        async with group:
+            if group.failures == failures:
+                return await run(flow)
+    except (Unavailable, Unknown):
+        group.failures += 1
+        raise
+    finally:
+        group.calls -= 1
+    raise Unavailable(f"the task was not enqueued, because an earlier task of the group {name!r} got no response")
 
 
 def _dependency(name: str, messages: Sequence[Message], start: int) -> str:

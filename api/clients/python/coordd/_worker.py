@@ -29,6 +29,7 @@ REPORT_GRACE = 2.0  # How long a stopping worker tries to reach the cluster afte
 HUNG_LIMIT = 5.0  # A handler is hung if it is still running this long after its stop signal.
 QUEUES_MAX = 100  # In one claim.
 ROTATION_WAIT, ROUND_WAIT = 1.0, 5.0  # How long an idle rotation waits at one queue, and at all queues together.
+SKIP_TIME = 0.05  # While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
 ROTATION_TIME = 60.0  # After this time, the cluster may have been upgraded.
 TIMED_OUT = "the task's timeout is about to end"
 UNREPORTED = "could not report task %s, which runs again when its lease has expired: %s"
@@ -155,6 +156,7 @@ class Worker:
         self.claims_any = False  # Whether a claim over several queues has succeeded.
         self.rotate_until = math.inf if len(self.queues) > QUEUES_MAX else 0.0
         self.empty_claims = 0  # Since the last claim that returned tasks.
+        self.skip_until: dict[str, float] = {}
         self.grace_end = 0.0
         self.handling: dict[Tenure, float] = {}  # When each running handler counts as hung, or 0 before its stop signal.
         self.finished = False
@@ -257,7 +259,10 @@ class Worker:
             return "queue.claim", {"queue": self.queues[0], "wait": POLL_WAIT}
         if now() >= self.rotate_until:
             return "queue.claim_any", {"queues": self.queues, "wait": POLL_WAIT}
-        self.queues = [*self.queues[1:], self.queues[0]]
+        for _ in range(count):
+            self.queues = [*self.queues[1:], self.queues[0]]
+            if self.empty_claims or now() >= self.skip_until.get(self.queues[-1], 0):
+                break
         wait = min(ROTATION_WAIT, ROUND_WAIT / count) if self.empty_claims >= count else None
         return "queue.claim", {"queue": self.queues[-1], "wait": wait}
 
@@ -326,6 +331,7 @@ class Worker:
             self.claims_any |= operation == "queue.claim_any"
             if slots:
                 self.empty_claims = 0 if tenures else self.empty_claims + 1
+                self.skip_until[source] = 0 if tenures else now() + SKIP_TIME * len(self.queues)
             if not tenures:
                 return True
             claimed = await self.engine.streams.run(claim_time(self.nodes, tenures, start))

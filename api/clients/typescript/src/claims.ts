@@ -8,13 +8,15 @@ const QUEUES_MAX = 100; // The limit of queue.claim_any.
 const POLL_WAIT = 30_000;
 const TURN_WAIT = 1000;
 const ROUND_WAIT = 5000;
+const SKIP_TIME = 50; // While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
 const FALLBACK_PERIOD = 60_000;
 
 /** One claim waits at all queues. If the cluster is too old for that, the queues take turns. */
 export class Claims {
   #supported = false;
   #fallbackUntil = 0;
-  #turn = 0;
+  #turn = -1;
+  readonly #skipUntil = new Map<number, number>();
   #emptyTurns = 0;
 
   constructor(private readonly queues: string[], private readonly args: Fields) {}
@@ -24,8 +26,11 @@ export class Claims {
     const args = { ...this.args, max, wait: POLL_WAIT };
     if (queues.length === 1) return ["queue.claim", { ...args, queue: queues[0] }];
     if (queues.length <= QUEUES_MAX && now() >= this.#fallbackUntil) return ["queue.claim_any", { ...args, queues }];
+    do this.#turn = (this.#turn + 1) % queues.length;
+    while (!this.#emptyTurns && now() < (this.#skipUntil.get(this.#turn) ?? 0));
+    this.#skipUntil.set(this.#turn, now() + SKIP_TIME * queues.length);
     const wait = this.#emptyTurns++ < queues.length ? undefined : Math.min(TURN_WAIT, ROUND_WAIT / queues.length);
-    return ["queue.claim", { ...args, queue: queues[this.#turn++ % queues.length], wait }];
+    return ["queue.claim", { ...args, queue: queues[this.#turn], wait }];
   }
 
   /** Returns the `claim` of a report, unless it would starve the other queues. */
@@ -37,6 +42,7 @@ export class Claims {
   gotTasks(operation: string): void {
     this.#supported ||= operation === "queue.claim_any";
     this.#emptyTurns = 0;
+    this.#skipUntil.delete(this.#turn);
   }
 
   /** Returns whether the error only means that the queues must take turns. */

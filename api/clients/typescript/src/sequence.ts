@@ -3,12 +3,18 @@
 import { Unavailable, Unknown } from "./errors.js";
 import { onAbort } from "./signals.js";
 
+const LENGTH_MAX = 64; // A sequence takes one round trip for each request, so further requests bypass it and are batched.
+
 export class Sequences {
   /** Each promise resolves when the last request of its sequence has ended, with the outage that ended it, if any. */
   readonly #tails = new Map<string, Promise<Error | undefined>>();
+  readonly #lengths = new Map<string, number>();
 
   /** An outage also fails the requests that are waiting. They could otherwise overtake one whose outcome is unknown. */
   run<T>(name: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
+    const length = this.#lengths.get(name) ?? 0;
+    if (length >= LENGTH_MAX) return send();
+    this.#lengths.set(name, length + 1);
     return new Promise((resolve, reject) => {
       const previous = this.#tails.get(name);
       const forget = onAbort(signal, () => reject(signal?.reason));
@@ -22,11 +28,17 @@ export class Sequences {
           reject(error);
           if (error instanceof Unavailable || error instanceof Unknown) outage ??= error;
         }
-        if (this.#tails.get(name) === tail) this.#tails.delete(name);
+        this.#leave(name);
         return outage;
       };
-      const tail: Promise<Error | undefined> = Promise.resolve(previous).then(takeTurn);
-      this.#tails.set(name, tail);
+      this.#tails.set(name, Promise.resolve(previous).then(takeTurn));
     });
+  }
+
+  #leave(name: string): void {
+    const length = (this.#lengths.get(name) ?? 0) - 1;
+    if (length > 0) return void this.#lengths.set(name, length);
+    this.#lengths.delete(name);
+    this.#tails.delete(name);
   }
 }

@@ -1,7 +1,9 @@
 package coordd;
 
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /** Chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation. */
 final class ClaimPlan {
@@ -11,9 +13,12 @@ final class ClaimPlan {
     private static final Duration ROTATION_ROUND = Duration.ofSeconds(5); // Each queue gets a fifth of it at most.
     /** After this time, a worker checks whether the cluster has been upgraded. */
     private static final long ROTATION_PERIOD = 60 * Clock.SECOND;
+    /** While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues. */
+    private static final long SKIP_TIME = 50 * Clock.MILLISECOND;
 
     final List<String> queues;
 
+    private final Map<Object, Long> skipUntil = new HashMap<>();
     /** The cluster has accepted a claim over several queues. */
     private boolean supported;
     private long rotateUntil = Clock.now();
@@ -41,14 +46,22 @@ final class ClaimPlan {
             }
             wait = emptyClaims < queues.size() ? Duration.ZERO : ROTATION_ROUND.dividedBy(Math.max(queues.size(), 5));
         }
+        for (int left = queues.size(); left > 0 && skips(queues.get(turn)); left--) {
+            turn = (turn + 1) % queues.size();
+        }
         String queue = queues.get(turn);
         turn = (turn + 1) % queues.size();
         return Request.of("queue.claim", claim.with("queue", queue).with("wait", wait).arguments());
     }
 
+    private boolean skips(String queue) {
+        return emptyClaims == 0 && Clock.now() < skipUntil.getOrDefault(queue, Long.MIN_VALUE);
+    }
+
     /** Returns the error of a claim, or null if it has none or the rotation avoids it. */
     CoorddException observe(Delivery claim) {
         emptyClaims = claim.lease.isEmpty() ? emptyClaims + 1 : 0;
+        skipUntil.put(claim.request.arguments.get("queue"), Clock.now() + (emptyClaims == 0 ? 0 : SKIP_TIME * queues.size()));
         if (claim.request.route.name().equals(CLAIM_ANY)) {
             supported = claim.error == null;
             if (claim.error instanceof RefusedException refused

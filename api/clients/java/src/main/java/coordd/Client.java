@@ -225,7 +225,7 @@ public final class Client implements AutoCloseable {
         return jobs.block(producer.enqueue(queue, payload, options));
     }
 
-    /** The asynchronous form of {@link #enqueue}. Tasks with the same queue and {@code group} keep the order of the calls. */
+    /** The asynchronous form of {@link #enqueue}. Up to 64 pending calls for one task group keep their order. */
     public CompletableFuture<String> enqueueAsync(String queue, Object payload, Option... options) {
         return jobs.start(producer.enqueueInOrder(queue, payload, options));
     }

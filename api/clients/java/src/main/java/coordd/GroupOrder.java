@@ -5,12 +5,16 @@ import java.util.Map;
 
 /** Sends the asynchronous enqueues of each task group one after another, in the order of their calls. */
 final class GroupOrder {
+    /** A line takes one round trip for each call, so further calls bypass it and are batched. */
+    private static final int LENGTH_MAX = 64;
+
     private final Transport transport;
     private final Map<Object, Line> lines = new HashMap<>();
 
     private static final class Line {
         /** The end of the latest call, or null. */
         Signal last;
+        int length;
         /** A call has ended without a decision, so the calls that wait for it must not overtake it. */
         volatile boolean broken;
     }
@@ -22,10 +26,14 @@ final class GroupOrder {
     /** The caller must start the job that this method returns, because later calls wait for it. */
     synchronized <T> Job<T> append(Object group, Job<T> job) {
         Line line = lines.compute(group, (key, current) -> current == null || current.broken ? new Line() : current);
+        if (line.length >= LENGTH_MAX) {
+            return job;
+        }
+        line.length++;
         Signal previous = line.last;
         Signal ended = new Signal();
         line.last = ended;
-        ended.listen(() -> forget(group, ended));
+        ended.listen(() -> leave(group, line));
         return stop -> {
             if (previous == null || previous.fired()) {
                 return run(stop, line, job, ended);
@@ -51,7 +59,9 @@ final class GroupOrder {
         }
     }
 
-    private synchronized void forget(Object group, Signal ended) {
-        lines.computeIfPresent(group, (key, line) -> line.last == ended ? null : line);
+    private synchronized void leave(Object group, Line line) {
+        if (--line.length == 0) {
+            lines.remove(group, line);
+        }
     }
 }
