@@ -35,7 +35,8 @@ def test_a_slow_health_function_is_not_a_failure(everyone: Any, tmp_path: Path) 
         finally:
             relay.rule = lambda _: PASS
             file.unlink(missing_ok=True)
-        assert not [each for each in relay.matching("heartbeat") if b"fail" in each.body], t.name
+        heartbeats = [(round(each.at - relay.requests[0].at, 2), each.body) for each in relay.matching("heartbeat")]
+        assert not any(b"fail" in body for _, body in heartbeats), f"{t.name}: {heartbeats}"
 
 
 def test_a_stalled_member_loses_its_traffic_and_then_its_place(everyone: Any, tmp_path: Path) -> None:

@@ -179,9 +179,11 @@ export class Keeper {
   }
 
   async #renewOne(tenure: Tenure, options: SendOptions): Promise<void> {
+    // A slow health function must not make this renewal look older than one that the standby sends meanwhile.
+    const requests = tenure.names.map((name) => tenure.renewal(name));
     const start = now();
     const responses = [];
-    for (const name of tenure.names) responses.push((await this.nodes.send<Renewal>(tenure.renewal(name), options)).value);
+    for (const request of requests) responses.push((await this.nodes.send<Renewal>(request, options)).value);
     for (const response of responses) tenure.renewed(start, response);
   }
 
