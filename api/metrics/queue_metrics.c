@@ -57,9 +57,10 @@ static void look_at(struct figures_kept *kept, struct rows *rows, struct queue_c
     const struct queue_row *row = &queue.row;
     const uint64_t ever[EVER] = {row->enqueued, row->deduplicated, row->claimed,  row->done,
                                  row->failed,   row->lost,         row->released, row->dead};
+    uint64_t waiters = queue_waiting(&queue);
     pthread_mutex_lock(&kept->mutex);
     counts->name.exists = queue.exists;
-    counts->waiters = row->waiters;
+    counts->waiters = waiters;
     counts->paused = row->paused;
     memcpy(counts->tasks, row->counts + 1, sizeof counts->tasks);
     memcpy(counts->ever, ever, sizeof ever);

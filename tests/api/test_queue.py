@@ -348,3 +348,10 @@ def test_a_claim_on_several_queues(client, q):
     claimed = client.request("POST", f"/v1/claims?queues={name}-empty,{name}&order=strict&max=2")[2]
     assert claimed["queue"] == name and [(task["queue"], task["id"]) for task in claimed["tasks"]] == [(name, made)]
     assert client.request("POST", "/v1/claims", {"queues": [name, f"{name}-empty"], "wait": 1})[2]["tasks"] == []
+
+
+def test_the_metric_counts_a_claim_on_several_queues(own_node):
+    node = own_node()
+    with node.client() as waiting:
+        waiting.send("POST", "/v1/claims?queues=a,b&wait=10m")
+        until(lambda: 'coordd_queue_claims_waiting{queue="b"} 1\n' in node.request("GET", "/metrics")[2], "it counts", 30, 0.1)
