@@ -6,6 +6,7 @@ import signal
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 import pytest
@@ -305,3 +306,11 @@ def test_split_requests_keep_their_dependencies_and_can_be_repeated(node, c):
     for id in ids:
         [task] = c.call("queue.claim", {"queue": "split", "max": 9, "ttl": 600})["tasks"]
         c.call("queue.complete", {"queue": "split", "id": id, "token": task["token"]})
+
+
+def test_closing_ends_a_blocking_loop_that_continues_after_a_loss(node, c):
+    with c.lock("loop", ttl=600), ThreadPoolExecutor(1) as pool:
+        with coordd.Client(node.url) as client:
+            waiter = pool.submit(client.lock("loop", ttl=600).acquire)
+            until(lambda: c.call("lock.get", {"name": "loop"})["waiters"], "it waits")
+        assert isinstance(waiter.exception(), coordd.Unavailable) and not isinstance(waiter.exception(), coordd.Lost)

@@ -28,7 +28,7 @@ from ._time import Duration, stall_limit
 from ._watch import Batch, Position
 from ._wire import Json
 from ._worker import OnHung, Worker
-from .errors import Lost, Unavailable, Unknown
+from .errors import Closed, ClosedBeforeGrant, Lost, Unavailable, Unknown
 
 if TYPE_CHECKING:
     from . import types
@@ -139,8 +139,10 @@ class _Holding(Generic[G]):
             grant._begin(engine)
             if grant._tenure.valid():
                 return self._acquired.add(holder, grant) if holder else grant
-        except BaseException:
+        except BaseException as error:
             engine.undo(acquisition)
+            if isinstance(error, Closed):
+                raise ClosedBeforeGrant("a wait", str(error)) from None
             raise
         await _end(grant, None)
         raise tenure.error()

@@ -63,14 +63,15 @@ class Stopped(Error):
     """The `stop` event was set while the blocking client was waiting for a lock or a leadership term."""
 
 
-class Closed(Stopped, Unavailable, Lost):
+class Closed(Stopped, Unavailable):
     """The client was closed during a wait."""
-
-    def __init__(self, name: str = "a wait", reason: str = "the client was closed") -> None:
-        super().__init__(name, reason)
 
     def __str__(self) -> str:
         return "the client was closed"
+
+
+class ClosedBeforeGrant(Closed, Lost):
+    """An asyncio client was closed while it waited for a grant. Programs catch this as either Unavailable or Lost."""
 
 
 class TaskFailed(Error):
