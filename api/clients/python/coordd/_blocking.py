@@ -24,7 +24,7 @@ from ._flows import Mode, OnConflict
 from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
 from ._members import Membership
 from ._retry import Flow, Nodes, T
-from ._signals import reraise_signal, tracked_exit
+from ._signals import guarded, reraise_signal, tracked_exit
 from ._sockets import Sockets
 from ._threads import log
 from ._time import Duration, stall_limit
@@ -220,28 +220,34 @@ class Client(BlockingCalls):
     def close(self) -> None:
         """Ends all waits, signals the grants that are still held, waits briefly for cleanup, and closes all connections."""
         self._nodes.closings += 1
-        with self._guard:
-            engine, self._started = self._started, None
-            running = engine and self._finalizer.detach()
+        engine = self._detach_engine()
         self._sockets.end_waits()
-        if engine and running:
+        if engine:
             closed = threads.event()
             background.stop_engine(engine, os.getpid(), closed.set)
             closed.wait()
         self._sockets.close()
+
+    @guarded
+    def _detach_engine(self) -> Engine | None:
+        engine, self._started = self._started, None
+        return engine if engine and self._finalizer.detach() else None
 
     @property
     def _engine(self) -> Engine:
         if engine := self._started:
             return engine
         threads.poster()  # Its first call can switch greenlets, which must not happen under a native lock.
-        with self._guard:
-            if self._started is None:
-                engine = Engine(self._nodes, background.start_loop("coordd"))
-                self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, engine, os.getpid())
-                self._finalizer.atexit = False  # The application's exit handlers may still need the engine.
-                self._started = engine
-            return self._started
+        return self._start_engine()
+
+    @guarded
+    def _start_engine(self) -> Engine:
+        if self._started is None:
+            engine = Engine(self._nodes, background.start_loop("coordd"))
+            self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, engine, os.getpid())
+            self._finalizer.atexit = False  # The application's exit handlers may still need the engine.
+            self._started = engine
+        return self._started
 
     def _run(self, flow: Flow[T]) -> T:
         return self._sockets.run(flow)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 from urllib.parse import quote
 
+from ._signals import guarded
 from ._standby import Slot, standby
 from ._switching import switching
 from ._threads import Polled, Post, log, reentrant_lock
@@ -205,32 +206,32 @@ class Tenure:
 
     def lose(self, reason: str, code: str = "") -> None:
         """A further call completes one that was interrupted."""
-        with Tenure._guard:
-            if self.reason is None:
-                self.reason, self.code, self.interruption = reason, code, reason
+        self._record_loss(reason, code)
         standby.remove(self.slot)
         self._notify()
 
+    @guarded
+    def _record_loss(self, reason: str, code: str) -> None:
+        if self.reason is None:
+            self.reason, self.code, self.interruption = reason, code, reason
+
     def interrupt(self, reason: str) -> None:
         """Fires the stop signal. By itself, this ends neither the renewals nor the fence."""
-        with Tenure._guard:
-            self.interruption = reason
+        self.interruption = reason
         self._notify()
 
+    def listen(self, listener: Callable[[], object]) -> None:
+        self.on_lost.append(listener)
+        if self.interruption is not None:  # An interruption after this check finds the listener in the list.
+            self._notify()
+
     def _notify(self) -> None:
-        while self.on_lost:
-            with Tenure._guard:
-                if not self.on_lost:
-                    return
-                listener = self.on_lost.pop(0)
+        while self.on_lost and (listener := self._next_listener()):
             listener()
 
-    def listen(self, listener: Callable[[], object]) -> None:
-        with Tenure._guard:
-            if self.interruption is None:
-                self.on_lost.append(listener)
-                return
-        listener()
+    @guarded
+    def _next_listener(self) -> Callable[[], object] | None:
+        return self.on_lost.pop(0) if self.on_lost else None
 
     def fence(self, name: str) -> str:
         if self.kind == "session":

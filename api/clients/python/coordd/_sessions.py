@@ -6,7 +6,7 @@ from typing import Any
 from . import _flows as flows
 from ._grants import BaseSession, Tenure
 from ._retry import Flow, Nodes, Reply
-from ._signals import suppress
+from ._signals import guarded, suppress
 from ._time import Duration, now
 from .errors import Error, Held, Refused
 
@@ -21,26 +21,28 @@ def create(nodes: Nodes, ttl: Duration, owner: str | None, meta: Any) -> flows.A
 class _Attached(flows.Acquisition):
     """A node treats one lease as one holder, so the users of one session must exclude each other here."""
 
+    _guard = Tenure._guard
+
     def __init__(self, plain: flows.Acquisition, session: BaseSession[Any]) -> None:
         super().__init__(plain.nodes, plain.kind, plain.name, plain.arguments | {"lease": session.lease, "ttl": None}, None)
         self.wait, self.session, self.taken = plain.wait, session._tenure, session._taken
         self.mine: set[str] = set()
 
+    @guarded
     def _reserve(self, names: list[str]) -> bool:
-        with Tenure._guard:
-            free = [name for name in names if name not in self.taken]
-            if free != names and not (free and self.arguments.get("any")):
-                return False
-            self.mine = set(free)
-            self.taken.update(free)
+        free = [name for name in names if name not in self.taken]
+        if free != names and not (free and self.arguments.get("any")):
+            return False
+        self.mine = set(free)
+        self.taken.update(free)
         if self.kind == "locks":
             self.arguments["names"] = free
         return True
 
+    @guarded
     def _keep_only(self, names: list[str]) -> None:
-        with Tenure._guard:
-            self.taken.difference_update(self.mine.difference(names))
-            self.mine.intersection_update(names)
+        self.taken.difference_update(self.mine.difference(names))
+        self.mine.intersection_update(names)
 
     def acquire(self, patience: float | None = None) -> Flow[Tenure]:
         end = now() + self.wait

@@ -47,6 +47,22 @@ class suppress(contextlib.suppress):
         return error is not None and super().__exit__(kind, error, trace) and not _from_handler(error)
 
 
+def guarded(method: F) -> F:
+    """Runs a method under its object's `_guard`. In Python 3.14, an interrupted `with` statement can leave a lock locked."""
+    @functools.wraps(method)
+    def run(self: Any, *args: Any) -> Any:
+        guard = self._guard
+        taken: list[bool] = []
+        try:
+            taken.extend(map(guard.acquire, (True,)))  # No handler can run between acquiring the lock and recording that.
+            return method(self, *args)
+        finally:
+            if taken:
+                guard.release()
+
+    return cast(F, run)
+
+
 class _TrackedExit:
     def __init__(self, method: Callable[..., Any]) -> None:
         self._method = method

@@ -7,7 +7,7 @@ import os
 from collections import defaultdict
 from typing import Any
 
-from ._signals import reraise_signal, suppress
+from ._signals import guarded, reraise_signal, suppress
 from ._standby_launch import launch, relaunch
 from ._standby_table import CELL, CELLS, PROBLEM, PULSE, USED, Table
 from ._threads import reentrant_lock
@@ -54,14 +54,17 @@ class _Standby:
         """`ttl` is that of the first grant."""
         if self._process != os.getpid():
             self.after_fork()
-        with self._guard:
-            if not (self._file or self._failure):
-                try:
-                    self._table, descriptor = launch(ttl)
-                    self._file = descriptor, os.fstat(descriptor)
-                except Exception as error:  # An audit hook can raise anything.
-                    reraise_signal()
-                    self._failure = f"the standby could not start: {error}"
+        self._launch(ttl)
+
+    @guarded
+    def _launch(self, ttl: float) -> None:
+        if not (self._file or self._failure):
+            try:
+                self._table, descriptor = launch(ttl)
+                self._file = descriptor, os.fstat(descriptor)
+            except Exception as error:  # An audit hook can raise anything.
+                reraise_signal()
+                self._failure = f"the standby could not start: {error}"
 
     def revive(self) -> None:
         """Replaces a standby that has run and then ended, for example because it was killed."""
@@ -73,16 +76,16 @@ class _Standby:
                 if os.path.samestat(os.fstat(self._file[0]), self._file[1]) and not relaunch(self._file[0]):
                     self._restart_at = 0.0
 
+    @guarded
     def _allocate(self, cells: int) -> Place | None:
-        with self._guard:
-            if not self._file:
-                return None
-            if self._used + cells > CELLS:
-                self._failure = "the standby had no capacity for more grants"
-                return None
-            first, self._used = self._used, self._used + cells
-            self._table.numbers[USED] = self._used
-            return first, cells
+        if not self._file:
+            return None
+        if self._used + cells > CELLS:
+            self._failure = "the standby had no capacity for more grants"
+            return None
+        first, self._used = self._used, self._used + cells
+        self._table.numbers[USED] = self._used
+        return first, cells
 
     def add(self, record: Any, overdue_at: float, cells: int = 1) -> Slot | None:
         """Every grant passes through here, so the common case takes no lock."""
@@ -107,20 +110,20 @@ class _Standby:
         """Returns a number with which one record can refer to another."""
         return slot * CELLS + self._live[slot][0]
 
+    @guarded
     def update(self, slot: Slot, record: Any, overdue_at: float) -> None:
-        with self._guard:
-            if place := self._live.get(slot):
-                body = _encode(slot, place[1], record)
-                if slot in self._live and self._process == os.getpid():  # A signal handler may have removed it.
-                    self._table.put_record(place[0], body, overdue_at)
+        if place := self._live.get(slot):
+            body = _encode(slot, place[1], record)
+            if slot in self._live and self._process == os.getpid():  # A signal handler may have removed it.
+                self._table.put_record(place[0], body, overdue_at)
 
+    @guarded
     def remove(self, slot: Slot | None) -> None:
-        with self._guard:
-            if slot in self._live:
-                place = self._live[slot]
-                self._table.numbers[place[0]] = 0.0
-                del self._live[slot]
-                self._free[place[1]].append(place)
+        if slot in self._live:
+            place = self._live[slot]
+            self._table.numbers[place[0]] = 0.0
+            del self._live[slot]
+            self._free[place[1]].append(place)
 
     def report(self, slot: Slot) -> Any:
         report = self._table.report(place[0]) if (place := self._live.get(slot)) else None
