@@ -82,6 +82,7 @@ def times_handed_over(cluster):
     return sum(node.log_text().count("transferring leadership") for node in cluster.nodes.values())
 
 
+@pytest.mark.expects("storage_full")
 def test_where_all_disks_are_full_what_frees_room_does_not_wait(tmp_path):
     """Nobody could lead better, so leadership stays where it is: handing it over would hold all requests."""
     cluster = Cluster(tmp_path, 3)

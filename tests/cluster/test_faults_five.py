@@ -38,10 +38,12 @@ def partition_pause_and_kill(cluster, load):
 SCHEDULE = [kill_leader_and_follower, leave_leader_in_minority, bridge_two_halves, partition_pause_and_kill, kill_all]
 
 
+@pytest.mark.expects("outcome_unknown")
 def test_five_nodes(tmp_path):
     run_schedule(tmp_path, 5, SCHEDULE)
 
 
 @pytest.mark.campaign
+@pytest.mark.expects("outcome_unknown")
 def test_long_schedule_with_more_clients(tmp_path):
     run_schedule(tmp_path, 5, SCHEDULE + LONG_SCHEDULE, scale=2)

@@ -176,6 +176,7 @@ def three_nodes(tmp_path, sizes):
 
 
 @pytest.mark.parametrize("sizes", [["64m"] * 3, pytest.param(["400m", "64m", "64m"], marks=campaign)], ids=["all", "followers"])
+@pytest.mark.expects("storage_full", "outcome_unknown")
 def test_three_nodes_with_full_disks(tmp_path, sizes):
     with three_nodes(tmp_path, sizes) as nodes:
         fill(nodes[0], small_keys())
@@ -184,6 +185,7 @@ def test_three_nodes_with_full_disks(tmp_path, sizes):
 
 
 @campaign
+@pytest.mark.expects("storage_full", "outcome_unknown")
 def test_one_full_follower(tmp_path):
     with three_nodes(tmp_path, ["400m", "400m", "64m"]) as nodes, nodes[0].client() as client:
         request, numbers = small_keys(), iter(range(10**6))

@@ -13,6 +13,7 @@ from tests.support.small_member import VALUE
 from tests.support.watch_clients import first_index
 
 
+@pytest.mark.expects("outcome_unknown")  # A node cannot know the result of a write that reaches it inside a snapshot.
 def test_a_change_that_a_snapshot_brought_is_not_reported_as_failed(tmp_path):
     with Cluster(tmp_path, 3, *QUICK, "--log-keep-mb", "0", proxied=True) as cluster:
         old, *others = cluster.roles()

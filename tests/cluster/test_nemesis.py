@@ -207,6 +207,7 @@ class Nemesis:
 
 
 @pytest.mark.parametrize("count", [3, 5])
+@pytest.mark.expects("outcome_unknown")
 def test_nemesis(tmp_path, count):
     with Cluster(tmp_path, count, *PACE, proxied=True) as cluster, Load(cluster, seed=SEED, think_s=0.02) as load:
         nemesis = Nemesis(cluster, load, f"{SEED}/{count}")

@@ -48,6 +48,7 @@ def test_the_map_grows_on_every_member_and_in_offline_commands(tmp_path):
         assert cluster["n3"].request("GET", "/v1/kv/k79")[2] == VALUE.decode("utf-8", "replace")
 
 
+@pytest.mark.expects("storage_full")
 def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
     (tmp_path / "no address space").touch()
     with Cluster(tmp_path, 1, environment=small_map(tmp_path, 24)) as cluster:
@@ -68,6 +69,7 @@ def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
 
 
 @pytest.mark.campaign
+@pytest.mark.expects("storage_full")
 def test_task_results_cannot_exhaust_a_full_map(tmp_path):
     """Completions are accepted in a full map, and the results of this backlog would not fit into the rest of it."""
     (tmp_path / "no address space").touch()
@@ -86,6 +88,7 @@ def test_task_results_cannot_exhaust_a_full_map(tmp_path):
 
 
 @pytest.mark.campaign
+@pytest.mark.expects("storage_full")
 def test_writes_resume_after_deletes(tmp_path):
     """The map is larger here, because the history for watches keeps the newest 64 MiB of deleted values."""
     (tmp_path / "no address space").touch()
@@ -100,6 +103,7 @@ def test_writes_resume_after_deletes(tmp_path):
 
 
 @pytest.mark.campaign
+@pytest.mark.expects("storage_full")
 def test_a_redrive_cannot_exhaust_a_full_map(tmp_path):
     """The originals are purged, so the redrive writes each payload again. Two copies of them all would not fit."""
     (tmp_path / "no address space").touch()

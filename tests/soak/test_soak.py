@@ -83,6 +83,7 @@ def upgrade_and_set_limits(cluster, load):
     faults.diagnosed(cluster, load, "quota_full", "/quotas/team")
 
 
+@pytest.mark.expects("storage_full", "outcome_unknown")
 def test_everything_together(cluster, clients, kubernetes, tmp_path, request):
     print(f"\n{DURATION_S / 60:g} minutes, seed {SEED}")
     steps = [(upgrade_and_set_limits,), *((faults.kill_leader, name) for name in cluster.nodes), (faults.kill_all,),
