@@ -111,17 +111,12 @@ nodes() {
     run nodes build -L full -L nodes -FA released
 }
 
-build_and_lint() {
+build_and_check() {
     step build-tsan build build-tsan
     step build-asan build build-asan
     step build-fuzz build build-fuzz
     run lint build -L full -R '^tidy\.'
-}
-
-# Both mostly wait or use one core, so they run while the compute tests do.
-sanitized_nodes_and_deploy() {
-    nodes_with_sanitizers
-    idle deploy
+    run compute build -L full -L compute -LE long -E '^(cluster\.released\.|tidy\.|sim\.seeds$)' -FA released
 }
 
 # TSan runs the files that exercise the threads most. The campaign runs the others.
@@ -133,10 +128,6 @@ nodes_with_sanitizers() {
 
 # The campaign runs these slow tests under ASan.
 slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
-
-compute() {
-    run compute build -L full -L compute -LE long -E '^(cluster\.released\.|tidy\.|sim\.seeds$)' -FA released
-}
 
 timing() {
     run timing build -L full -L timing -FA released
@@ -153,8 +144,8 @@ pure_computation() {
 full() {
     step toolchains use_oldest_toolchains || return
     run released build -R '^cluster\.released\.'
-    together nodes build_and_lint
-    together sanitized_nodes_and_deploy compute
+    together nodes build_and_check
+    together nodes_with_sanitizers deploy
     run fuzz build-fuzz -L full -R '^fuzz\.' # Fuzzing ends after a fixed time, so it must not wait for the processor.
     together timing pure_computation
 }

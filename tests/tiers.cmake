@@ -10,7 +10,7 @@ set(pytest ${expect_summary} /usr/bin/python3 -B -m pytest -q)
 
 # add_tier_test(NAME TIER KIND [CORES count] COMMAND...) adds a test with two labels: its tier (quick, full or campaign)
 # and its kind (compute, nodes or timing). run.sh gives ctest two slots for each core. A compute test takes both, a
-# test that mostly waits for its nodes takes one, and a timing test runs alone.
+# test that mostly waits for its nodes takes one, and timing tests run one at a time.
 function(add_tier_test name tier kind)
   cmake_parse_arguments(PARSE_ARGV 3 TEST "" CORES "")
   add_test(NAME ${name} COMMAND ${TEST_UNPARSED_ARGUMENTS})
