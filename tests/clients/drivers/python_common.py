@@ -18,7 +18,7 @@ import coordd
 
 KINDS = {coordd.Held: "held", coordd.Lost: "lost", coordd.Refused: "refused", coordd.Unavailable: "unavailable",
          coordd.Unknown: "unknown", coordd.Stopped: "cancelled", ValueError: "invalid", TypeError: "invalid",
-         coordd.errors.Closed: "unavailable"}
+         coordd.errors.Closed: "unavailable", coordd.errors.ClosedBeforeGrant: "unavailable"}
 TYPES = {"integer": int, "float": float, "boolean": bool, "string": str, "time": datetime, "duration": timedelta, "bytes": bytes,
          "list": list[int]}
 output = threading.Lock()
