@@ -38,17 +38,30 @@ def original(module: str, name: str) -> Any:
 
 native_lock: Callable[[], "threading.Lock"] = original("_thread", "allocate_lock")
 reentrant_lock: Callable[[], "threading.RLock"] = original("_thread", "RLock")  # A signal handler may use a grant.
+_start_raw_thread = original("_thread", "start_new_thread")
 _local = original("_thread", "_local")()
 
 
 def start(name: str, run: Callable[[], object]) -> None:
-    try:
-        threading.Thread(target=run, name=name, daemon=True).start()
-    except (RuntimeError, KeyError) as error:
-        # The cleanup in `start` can fail after a signal handler has raised an exception, which would hide that exception.
-        if error.__context__ and (isinstance(error, KeyError) or "unlocked lock" in str(error)):
-            raise error.__context__ from None
-        raise
+    """An interrupted Thread.start can block all later threads, so the main thread, which runs signal handlers, delegates it."""
+    def launch() -> None:
+        try:
+            thread.start()
+        except Exception as error:
+            errors.append(error)
+        launched.release()
+
+    thread = threading.Thread(target=run, name=name, daemon=True)
+    if _patched() or threading.get_ident() != threading.main_thread().ident:
+        thread.start()
+        return
+    errors: list[Exception] = []
+    launched = native_lock()
+    launched.acquire()
+    _start_raw_thread(launch, ())
+    launched.acquire()
+    if errors:
+        raise errors[0]
 
 
 class _Mailbox:
@@ -104,7 +117,7 @@ def start_native(name: str, run: Callable[[], object]) -> None:
 
     if _patched():
         post = poster()
-        original("_thread", "start_new_thread")(main, ())
+        _start_raw_thread(main, ())
     else:
         start(name, run)
 
