@@ -147,10 +147,11 @@ def standby_of(process):
 @pytest.mark.timing
 def test_a_blocked_interpreter_keeps_its_grants(node, start, tmp_path):
     archive = shutil.make_archive(tmp_path / "library", "zip", LIBRARY, "coordd")
-    programs = [start(EVERY_KIND), start(ASYNCIO), start(UNREPORTED), start(FORK),
+    programs = [start(EVERY_KIND), start(ASYNCIO), start(UNREPORTED),
+                start(FORK, "import warnings; warnings.filterwarnings('ignore', '.* is multi-threaded, use of fork')"),
                 start(LOCK, "from gevent import monkey; monkey.patch_all()"),
                 start(LOCK, f"import sys; sys.path.insert(0, {archive!r})"),
-                start(LOCK, "import os, coordd; coordd._standby_launch.SHELL = ''; del os.memfd_create")]
+                start(LOCK, "import os, coordd; coordd._standby_launch.SHELL = ''; vars(os).pop('memfd_create', None)")]
     for number in (signal.SIGINT, signal.SIGTERM):
         os.kill(standby_of(programs[0]), number)
     assert node.request("POST", "/v1/locks/unrenewed/acquire", {"ttl": "5s"})[0] < 300
