@@ -6,7 +6,11 @@
 #include "coord/codec/record_bounds.h"
 #include "coord/primitive/backup.h"
 
-enum { SHED_INTERVAL_MS = 10 };
+enum {
+    SHED_INTERVAL_MS = 10,
+    /* clientv3 waits 5 s for the first renewal of a lease. This leaves it time to try another node. */
+    GO_RENEWAL_TIMEOUT_MS = 3000
+};
 
 /* Chunks that wait for capacity. They stay valid because the stream's write is still in flight. */
 struct held_chunks {
@@ -289,6 +293,8 @@ static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call
         if (rpc->account->streams > RPC_FEW_STREAMS) call->request.covered_bytes = POOL_TINY_BYTES;
     }
     call_submit(exchange, call);
+    if (rpc->library == RPC_LIBRARY_GO && call->request.operation->kind == OPERATION_RENEWAL)
+        call_shorten_deadline(exchange, call->request.arrived_ms + GO_RENEWAL_TIMEOUT_MS);
     return true;
 }
 
