@@ -281,16 +281,18 @@ static bool is_overdue(const struct node *node, const struct cluster_request *re
            (node->leader.unknown_since_ms && members_removed(node));
 }
 
-/* Sends a query, or requests the leader's view for a change. Both are safe to repeat. */
+/* Sends a query, or requests the leader's view for a change. Both are safe to repeat, and the second is a poll. */
 static void ask(struct node *node, struct cluster_request *request)
 {
     if (request->term != node->status.term)
         request->number = ++node->cluster.requests.last_number;
-    else if (node->now_ms < request->ask_ms)
+    else if (node->now_ms < request->ask_ms ||
+             (is_query(request) && !loss_probe_check(node, request->asked_ms)))
         return;
     const struct operation *operation = is_query(request) ? request->what.operation : operation_cluster_get;
     uint64_t pause_ms = is_query(request) ? node->settings.election_ms : node->settings.heartbeat_ms;
     request->term = node->status.term;
+    request->asked_ms = node->now_ms;
     request->ask_ms = node->now_ms + pause_ms + 2 * distance_to_peer_ms(node, node->status.leader);
     struct wire_call wire = {.number = request->number, .code = operation->code};
     if (is_query(request)) wire.args = node_encode_args(node, operation, request->call->work.args);

@@ -26,7 +26,7 @@ struct cluster_request {
     uint64_t from;                   /* The node that forwarded it and awaits the response, or 0. */
     uint64_t number;                 /* Identifies it between the follower and the leader. */
     uint64_t term, since_ms;         /* When it entered its state. */
-    uint64_t ask_ms;                 /* ASKING: when to send the question again. */
+    uint64_t asked_ms, ask_ms;       /* ASKING: when the question was sent, and may be sent again. */
     uint64_t round, access_revision; /* CHECKING */
     bool sees_removal;               /* FORWARDED: it removes a member that this node knows. */
     uint64_t index;                  /* PROPOSED */

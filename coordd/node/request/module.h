@@ -14,6 +14,7 @@
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/known_ttls.h"
+#include "coordd/node/request/loss_probe.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
@@ -34,6 +35,7 @@ struct request_module {
     struct receipts receipts;
     struct idle_follower idle_follower;
     struct read_index read_index;
+    struct loss_probe loss_probe;
     struct renewals renewals;
     struct reads reads;
     struct admission admission;

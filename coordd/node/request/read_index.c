@@ -1,5 +1,5 @@
-/* See read_index.h. Sending a request twice is harmless, so a follower repeats a request that got no
- * reply.
+/* See read_index.h. Sending a request twice is harmless, so a follower repeats a request that a probe has
+ * overtaken (loss_probe.h).
  *
  * Renewals follow steps 2 and 3 in lib/coord/lease/README.md. Their conditions are checked again
  * after the round. */
@@ -190,8 +190,8 @@ static void forward(struct node *node, struct read_request *request)
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
-/* A leader drops requests silently until it is ready, so a small request serves as its own probe. The pauses
- * between the attempts of a large one double. */
+/* A probe can also overtake a request that the leader has postponed, so the attempts keep a distance. It doubles
+ * for a large request. */
 static uint64_t resend_at_ms(const struct node *node, const struct read_request *request)
 {
     uint64_t pause_ms = 4 * node->settings.heartbeat_ms + 2 * distance_to_peer_ms(node, node->status.leader);
@@ -266,7 +266,8 @@ void read_index_send(struct node *node)
             node->request.read_index.holds_back = true;
         } else if (!request->confirmed && !request->from) {
             if (begins) prepare(node, request);
-            if (begins || (request->sent_ms && node->now_ms >= request->resend_ms))
+            if (begins || (request->sent_ms && loss_probe_check(node, request->sent_ms) &&
+                           node->now_ms >= request->resend_ms))
                 send_to_leader(node, request);
         }
     }
@@ -284,6 +285,7 @@ void read_index_restart(struct node *node)
 void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *reply)
 {
     struct read_request *request = map_get(&node->request.read_index.by_number, reply->number);
+    loss_probe_receive(node, reply->number);
     if (!request || is_for_leader(request) || node->leader.term ||
         reply->remaining_ms.count != request->count)
         return;
@@ -674,8 +676,10 @@ uint64_t read_index_next_ms(const struct node *node)
 {
     uint64_t until_ms = UINT64_MAX;
     CHAIN_EACH (request, &node->request.read_index.requests, link) {
-        if (!node->leader.term && request->sent_ms && !request->confirmed)
-            until_ms = lesser(until_ms, request->resend_ms);
+        if (!node->leader.term && request->sent_ms && !request->confirmed) {
+            uint64_t probe_ms = loss_probe_due_ms(node, request->sent_ms);
+            until_ms = lesser(until_ms, probe_ms ? probe_ms : request->resend_ms);
+        }
         until_ms = lesser(until_ms, delegate_at_ms(node, request));
         if (request->kind != READ_CALL) continue;
         uint64_t check_ms = request->arrived_ms + node->settings.heartbeat_ms;

@@ -2,8 +2,8 @@
  * leases.
  *
  * A request is served after a quorum has confirmed a read round that began after the request arrived. The
- * leader opens that round itself. A follower sends the request to the leader, and repeats it until it has
- * a reply. A read whose round is confirmed continues in reads.h. */
+ * leader opens that round itself. A follower sends the request to the leader, and repeats it if it was
+ * lost. A read whose round is confirmed continues in reads.h. */
 #ifndef COORDD_NODE_REQUEST_READ_INDEX_H
 #define COORDD_NODE_REQUEST_READ_INDEX_H
 

@@ -10,7 +10,6 @@
 #include "coord/primitive/lock/lock.h"
 #include "raft/internal.h"
 #include "tests/sim/judges/believers.h"
-#include "tests/sim/world/bandwidth.h"
 
 #include <stdlib.h>
 
@@ -30,8 +29,6 @@ static bool leads(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
     if (!node || !node->leader.term || node->disk.saving.blocked || stands_still(sim)) return false;
-    /* On a link that is too slow even for heartbeats, the leader hears its quorum constantly, but late. */
-    if (bandwidth_urgent_backlog_ms(sim->number) >= ALONE_MS) return false;
     return node->now_ms - raft_quorum_heard_ms(node->raft) < ALONE_MS;
 }
 

@@ -48,10 +48,12 @@ static void what_is_left_counts_from_the_first_sending(void **state)
     read_index_renew_session(node);
     turn(node, 10000);
     uint64_t number = sent.number;
+    turn(node, 10200);
+    tell(node, sent.number, 0); /* This answers the probe. */
     turn(node, 10399);
-    assert_int_equal(sent_count, 1);
-    turn(node, 10400);
     assert_int_equal(sent_count, 2);
+    turn(node, 10400);
+    assert_int_equal(sent_count, 3);
     assert_int_equal(sent.number, number);
     tell(node, number, 9990);
     turn(node, 10500);
@@ -59,6 +61,28 @@ static void what_is_left_counts_from_the_first_sending(void **state)
     tell(node, number, 5000); /* the other answer */
     turn(node, 10600);
     assert_int_equal(until_ms, 10000 + 9990);
+}
+
+static void requests_are_repeated_only_after_a_probe_has_overtaken_them(void **state)
+{
+    enum { REQUESTS = 20, PROBES = 10 };
+    struct node *node = *state;
+    uint64_t probes[PROBES];
+    for (size_t i = 0; i < REQUESTS; i++) read_index_renew_session(node);
+    turn(node, 10000);
+    for (size_t i = 0; i < PROBES; i++) {
+        turn(node, read_index_next_ms(node));
+        assert_int_equal(sent.leases.count, 0);
+        probes[i] = sent.number;
+    }
+    assert_int_equal(sent_count, REQUESTS + PROBES);
+    tell(node, probes[0], 0);
+    turn(node, node->now_ms + 1);
+    assert_int_equal(sent_count, 2 * REQUESTS + PROBES);
+    /* The other probes say nothing about the second attempts. */
+    for (size_t i = 1; i < PROBES; i++) tell(node, probes[i], 0);
+    turn(node, node->now_ms + 1000);
+    assert_int_equal(sent_count, 2 * REQUESTS + PROBES + 1);
 }
 
 /* The leader's word to it as it was first counts from then: it would seem to be of now. */
@@ -104,6 +128,8 @@ int main(void)
                                         fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_question_that_begins_anew_has_another_number, open_node,
                                         fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(requests_are_repeated_only_after_a_probe_has_overtaken_them,
+                                        open_node, fake_node_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
