@@ -32,8 +32,9 @@ LINKS = {"zones": {"rtt_ms": 2, "mbit": 100}, "regions": {"rtt_ms": 70, "mbit": 
 NAMES = ["n1", "n2", "n3"]
 WRITE_BYTES = [200_000] * 21 + [1_000_000] * 3
 TTL_S, PAUSE_S, PIECE_BYTES, PIECES = 10, 0.25, 30_000, 100
+TIMEOUT_S = 4.9  # coordd gives up after 5 s, and etcd after 7 s. coordd rejects a write after 4 s at the latest.
 ROWS = ["Elections", "Lost leases, of 6", "Longest renewal (ms)", "Longest small write (ms)", "Large writes (MB/s)",
-        "Catch-up (s)", "Bytes received / missing"]
+        "Writes that timed out", "Catch-up (s)", "Bytes received / missing"]
 
 
 class System(Processes):
@@ -102,25 +103,31 @@ def under_load(system, seconds):
     def renew(name, lease):
         return "TTL" in (system.call(name, "lease/keepalive", ID=lease) or {}).get("result", {})
 
+    def put(name, **request):
+        began = time.monotonic()
+        response = system.call(name, "kv/put", **request)
+        timeouts.append(not response and time.monotonic() - began > TIMEOUT_S)
+        return response
+
     def write(number, size):
         value, written = b64(random.Random(number).randbytes(size)), 0
         while time.monotonic() < end:
-            if not system.call(NAMES[number % 3], "kv/put", key=b64(b"large/%d" % number), value=value):
+            if not put(NAMES[number % 3], key=b64(b"large/%d" % number), value=value):
                 time.sleep(2 * PAUSE_S)
             elif time.monotonic() < end:
                 written += size
         return written
 
-    term = system.term()
+    term, timeouts = system.term(), []
     leases = [(name, system.must(name, "lease/grant", TTL=TTL_S)["ID"]) for name in NAMES * 2]
     end = time.monotonic() + seconds
     with ThreadPoolExecutor(64) as pool:
         renewals = [pool.submit(longest_s, functools.partial(renew, *lease), end) for lease in leases]
-        small = [pool.submit(longest_s, functools.partial(system.call, name, "kv/put", key=b64(b"small")), end) for name in NAMES]
+        small = [pool.submit(longest_s, functools.partial(put, name, key=b64(b"small")), end) for name in NAMES]
         large = [pool.submit(write, number, size) for number, size in enumerate(WRITE_BYTES)]
     renewal_s, small_s, written = ([each.result() for each in futures] for futures in (renewals, small, large))
     return [system.term() - term, sum(each + PAUSE_S >= TTL_S for each in renewal_s), max(renewal_s) * 1000,
-            max(small_s) * 1000, sum(written) / seconds / 1e6]
+            max(small_s) * 1000, sum(written) / seconds / 1e6, sum(timeouts)]
 
 
 def catch_up(system, link):
