@@ -54,6 +54,7 @@ static void add_packets(struct peer_traffic *traffic, const struct peer_link *li
     struct tcp_info info = {0};
     socklen_t size = sizeof info;
     if (getsockopt(h2o_socket_get_fd(link->socket), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return;
+    traffic->delivered_bytes += info.tcpi_bytes_acked;
     traffic->sent_packets += info.tcpi_data_segs_out;
     traffic->retransmissions += info.tcpi_total_retrans;
 }

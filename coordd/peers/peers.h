@@ -177,7 +177,8 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node);
 
 /* The traffic of all connections with a node since this process started. */
 struct peer_traffic {
-    uint64_t queued_bytes;  /* not yet sent, or not yet acknowledged */
+    uint64_t queued_bytes; /* not yet sent, or not yet acknowledged */
+    uint64_t delivered_bytes;
     uint64_t reconnections; /* to the same process */
     uint64_t restarts;
     uint64_t sent_packets, retransmissions;

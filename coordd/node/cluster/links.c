@@ -14,6 +14,7 @@ static struct cluster_link measure(const struct node *node, uint64_t to)
                                  .rtt_ms = peer && connected ? peer->clock.round_trip.ms : 0,
                                  .last_rtt_ms = peer && connected ? peer->clock.round_trip.last_ms : 0,
                                  .queued_bytes = traffic.queued_bytes,
+                                 .bytes_per_s = link_rates_of(node, to),
                                  .reconnections = traffic.reconnections,
                                  .restarts = traffic.restarts,
                                  .sent_packets = traffic.sent_packets,

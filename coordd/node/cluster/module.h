@@ -9,6 +9,7 @@
 #include "coordd/node/cluster/health.h"
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/link_rates.h"
 #include "coordd/node/cluster/member_health.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/outages.h"
@@ -25,6 +26,7 @@ struct cluster_module {
     struct addresses addresses;
     struct cluster_requests requests;
     struct peer_infos peer_infos;
+    struct link_rates link_rates;
     struct reports reports;
     struct repair repair;
     struct quorum quorum;

@@ -6,10 +6,11 @@
 #include "base/min_max.h"
 #include "coordd/node/cluster/distance.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/link_forecast.h"
 
 enum {
     SAMPLE_BYTES_MIN = LINK_WINDOW_MIN / 2, /* Less data measures the latency and not the rate. */
-    CROWDED_MS = 1500,
+    QUEUE_MARGIN = 2,
     GROWTH_MAX = 4,
     SLOW_SAMPLES = 2,   /* One slow flight may be a pause or an election, which must not reject a burst. */
     SLOW_FOR_MS = 1000, /* Nor must a few slow flushes or turns. */
@@ -44,7 +45,7 @@ void link_window_refresh(struct node *node)
 
 struct link_mark link_window_mark(const struct node *node)
 {
-    return (struct link_mark){node->request.link_window.delivered_bytes, node->now_ms, node->apply.bytes};
+    return (struct link_mark){node->request.link_window.delivered_bytes, node->now_ms};
 }
 
 /* Returns how long a command of this node takes if the links are empty. */
@@ -88,16 +89,6 @@ void link_window_applied(struct node *node, struct link_mark mark, size_t bytes)
     window->applied_ms = node->now_ms;
 }
 
-/* The window always admits one command. If one from each node already makes the queue too long, the nodes must
- * take turns. */
-static void rest_if_crowded(struct link_window *window, uint64_t own_bytes, uint64_t all_bytes,
-                            uint64_t base_ms)
-{
-    if (window->flight_ms <= base_ms + CROWDED_MS || all_bytes < own_bytes * 3 / 2) return;
-    window->rests_until_ms =
-        window->applied_ms + lesser(2 * (window->flight_ms - base_ms - CROWDED_MS), REMEMBER_MS);
-}
-
 /* Samples do not overlap, so each one reflects the window that the previous one has set. Of the commands that
  * were sent together, only the last one shows the rate. */
 void link_window_sample(struct node *node)
@@ -108,22 +99,37 @@ void link_window_sample(struct node *node)
     uint64_t carried = window->delivered_bytes - mark.delivered_bytes;
     if (!window->bytes || carried < SAMPLE_BYTES_MIN || mark.delivered_bytes < window->sampled_bytes) return;
     if (next && next->mark.sent_ms == mark.sent_ms) return;
-    uint64_t base_ms = undisturbed_ms(node);
-    take_sample(window, carried, larger(window->applied_ms - mark.sent_ms, 1), base_ms);
-    if (window->bytes == LINK_WINDOW_MIN)
-        rest_if_crowded(window, carried, node->apply.bytes - mark.log_bytes, base_ms);
+    take_sample(window, carried, larger(window->applied_ms - mark.sent_ms, 1), undisturbed_ms(node));
     window->sampled_bytes = window->delivered_bytes;
     window->sampled_ms = window->applied_ms;
     publish(node);
 }
 
-/* Outside a rest, a command that has hardly waited is sent, because a retry would have no better chance. */
-bool link_window_is_too_late(const struct node *node, const struct call *call)
+/* The reports of the queues are up to a second old, and other nodes add to them meanwhile. A large command therefore
+ * needs a margin, which also keeps the queues short for the small ones. */
+static bool exceeds_forecast(struct node *node, const struct call *call)
+{
+    if (link_forecast_ms(node, call->request.size) <= LINK_QUEUE_MS) return false;
+    /* A request in JSON can be several times as large as its entry. The added third allows for a varying rate. */
+    node->payload.size = 0;
+    record_encode(call->work.operation->args, call->work.args, &node->payload);
+    size_t bytes = node->payload.size;
+    uint64_t ms = link_forecast_ms(node, bytes + bytes / 3);
+    if (bytes >= SAMPLE_BYTES_MIN) ms += QUEUE_MARGIN * link_forecast_ms(node, 0);
+    return node->now_ms + undisturbed_ms(node) + ms > call->work.arrived_ms + CALL_TIMEOUT_MS;
+}
+
+/* A command that has hardly waited is sent, because a retry would have no better chance. */
+static bool exceeds_last_flight(const struct node *node, const struct call *call)
 {
     const struct link_window *window = &node->request.link_window;
     if (!is_saturated(window) || call->request.size < SAMPLE_BYTES_MIN) return false;
-    if (command_releases(call->work.operation, call->work.args)) return false;
-    if (node->now_ms < window->rests_until_ms) return true;
     return node->now_ms > call->work.arrived_ms + LINK_QUEUE_MS &&
            node->now_ms + window->flight_ms * 3 / 2 > call->work.arrived_ms + CALL_TIMEOUT_MS;
+}
+
+bool link_window_is_too_late(struct node *node, const struct call *call)
+{
+    return (exceeds_forecast(node, call) || exceeds_last_flight(node, call)) &&
+           !command_releases(call->work.operation, call->work.args);
 }

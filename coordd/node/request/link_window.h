@@ -21,7 +21,6 @@ enum {
 /* Taken when a command is sent. */
 struct link_mark {
     uint64_t delivered_bytes, sent_ms;
-    uint64_t log_bytes; /* applying.bytes, which includes the commands of other nodes. */
 };
 
 struct link_window {
@@ -30,7 +29,6 @@ struct link_window {
     uint64_t sampled_bytes, sampled_ms; /* That total at the last sample, and its time. */
     struct link_mark newest;            /* Of the command that was applied last, at applied_ms. */
     uint64_t applied_ms;
-    uint64_t rests_until_ms;         /* Large commands are rejected until then. */
     uint64_t slow_count, slow_ms;    /* How many consecutive samples show a queue, and for how long. */
     uint64_t bytes_per_s, flight_ms; /* Their smoothed rate, and the last one's duration. */
 };
@@ -41,7 +39,7 @@ struct link_mark link_window_mark(const struct node *node);
 void link_window_applied(struct node *node, struct link_mark mark, size_t bytes);
 /* Call this in each turn before admitting commands. */
 void link_window_sample(struct node *node);
-/* Whether a large command would probably time out in flight, with an unknown outcome. */
-bool link_window_is_too_late(const struct node *node, const struct call *call);
+/* Whether a command would probably time out in flight, with an unknown outcome. */
+bool link_window_is_too_late(struct node *node, const struct call *call);
 
 #endif

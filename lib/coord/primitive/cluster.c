@@ -45,6 +45,7 @@ static const struct field link_fields[] = {
           .about = "TCP segments with data that were sent."),
     FIELD(10, UINT, cluster_link, retransmissions, "retransmissions",
           .about = "TCP segments that were sent again."),
+    FIELD(11, UINT, cluster_link, bytes_per_s, "bytes_per_s", .flags = FIELD_HIDDEN),
 };
 const struct record cluster_link_record = RECORD("cluster_link", cluster_link, link_fields);
 

@@ -38,6 +38,7 @@ struct cluster_link {
     bool connected;
     uint64_t rtt_ms, last_rtt_ms; /* 0 if they are unknown. */
     uint64_t queued_bytes;
+    uint64_t bytes_per_s; /* 0 unless the link is known to be slow. */
     uint64_t reconnections, restarts, sent_packets, retransmissions;
 };
 extern const struct record cluster_link_record;

@@ -34,11 +34,10 @@ struct transit bandwidth_send(unsigned from, unsigned to, enum peer_lane lane, s
     return (struct transit){start_us / 1000 + link->delay_ms, *own_us / 1000 + link->delay_ms};
 }
 
-uint64_t bandwidth_urgent_backlog_ms(unsigned node)
+uint64_t bandwidth_queued_bytes(unsigned from, unsigned to)
 {
-    uint64_t idle_at_us = world.now_ms * 1000;
-    for (unsigned other = 1; other <= NODES_MAX; other++)
-        idle_at_us = larger(idle_at_us, larger(links[node][other].idle_at_us[PEER_URGENT],
-                                               links[other][node].idle_at_us[PEER_URGENT]));
-    return idle_at_us / 1000 - world.now_ms;
+    const struct link *link = &links[from][to];
+    uint64_t idle_at_ms = larger(link->idle_at_us[PEER_URGENT], link->idle_at_us[PEER_BULK]) / 1000;
+    if (!link->bytes_per_ms) return UINT64_MAX;
+    return (larger(idle_at_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
 }

@@ -15,7 +15,7 @@ struct transit {
 void bandwidth_limit(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms);
 /* Queues a frame behind the others of its lane. */
 struct transit bandwidth_send(unsigned from, unsigned to, enum peer_lane lane, size_t bytes);
-/* Returns how long the slowest link of a node, in either direction, needs for its queued urgent frames. */
-uint64_t bandwidth_urgent_backlog_ms(unsigned node);
+/* Returns the bytes that have yet to leave a link, or UINT64_MAX if its rate is unlimited. */
+uint64_t bandwidth_queued_bytes(unsigned from, unsigned to);
 
 #endif

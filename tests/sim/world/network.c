@@ -37,6 +37,7 @@ static struct heap packets;
 static struct packet_lane {
     struct packet *last;
     size_t bytes; /* of the frames that have not arrived yet */
+    uint64_t sent_bytes;
 } lanes[NODES_MAX + 1][NODES_MAX + 1][PEER_LANES];
 
 static struct sim_node *of_peers(const struct peers *peers)
@@ -155,6 +156,7 @@ static void enqueue(struct packet *packet, uint64_t at_ms)
     struct packet_lane *lane = &lanes[packet->from][packet->to][packet->lane];
     packet->due_ms = at_ms;
     lane->bytes += packet->size;
+    lane->sent_bytes += packet->size;
     if (lane->last)
         lane->last->next = packet;
     else
@@ -308,8 +310,12 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
 
 struct peer_traffic peers_traffic(const struct peers *peers, uint64_t node)
 {
-    const struct packet_lane *both = lanes[of_peers(peers)->number][number_of(node)];
-    return (struct peer_traffic){.queued_bytes = both[PEER_URGENT].bytes + both[PEER_BULK].bytes};
+    unsigned from = of_peers(peers)->number, to = number_of(node);
+    const struct packet_lane *both = lanes[from][to];
+    uint64_t queued =
+        lesser(both[PEER_URGENT].bytes + both[PEER_BULK].bytes, bandwidth_queued_bytes(from, to));
+    uint64_t sent = both[PEER_URGENT].sent_bytes + both[PEER_BULK].sent_bytes;
+    return (struct peer_traffic){.queued_bytes = queued, .delivered_bytes = sent - queued};
 }
 
 static void deliver(const struct packet *packet)

@@ -259,22 +259,6 @@ static void a_command_that_would_time_out_in_flight_is_not_sent(void **state)
     assert_true(link_window_is_too_late(&follower, &call));
 }
 
-static void nodes_take_turns_if_one_command_of_each_is_too_much(void **state)
-{
-    (void)state;
-    struct call call = *new_call(&follower, "kv.put", "key=k value=v");
-    call.request.size = LINK_WINDOW_MIN;
-    fly(LINK_WINDOW_MIN);
-    struct link_mark mark = link_window_mark(&follower);
-    follower.apply.bytes += 3 * call.request.size;
-    call.work.arrived_ms = follower.now_ms += CALL_TIMEOUT_MS;
-    link_window_applied(&follower, mark, call.request.size);
-    link_window_sample(&follower);
-    assert_true(link_window_is_too_late(&follower, &call));
-    call.work.arrived_ms = follower.now_ms += CALL_TIMEOUT_MS;
-    assert_false(link_window_is_too_late(&follower, &call));
-}
-
 /* The flights take as long as on a busy machine or an erratic disk, whatever their size. */
 static void fly_late(size_t count, size_t bytes)
 {
@@ -312,7 +296,6 @@ int main(void)
         TEST(unexpectedly_large_responses_take_bounded_memory_and_are_all_served),
         TEST(the_window_follows_the_rate_of_the_links),
         TEST(a_command_that_would_time_out_in_flight_is_not_sent),
-        TEST(nodes_take_turns_if_one_command_of_each_is_too_much),
         TEST(only_a_lasting_queue_sets_a_rate_that_rejects_bursts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,7 +24,7 @@ FAKE(struct peer_link_state, peers_state, const struct peers *peers, uint64_t to
 FAKE(struct peer_traffic, peers_traffic, const struct peers *peers, uint64_t to)
 {
     (void)peers, (void)to;
-    return (struct peer_traffic){0};
+    return fake.network.traffic;
 }
 
 FAKE(bool, peers_is_busy, const struct peers *peers, uint64_t to, enum peer_lane lane)

@@ -38,6 +38,7 @@ struct fake_frame {
 
 struct fake_network {
     bool busy[PEER_BULK + 1];                  /* What peers_is_busy returns for each lane. */
+    struct peer_traffic traffic;               /* What peers_traffic returns for every peer. */
     struct fake_frame frames[FAKE_FRAMES_MAX]; /* What all nodes have sent, oldest first. */
     size_t count;
     const struct peer_frame *arrived; /* The input of each turn. */

@@ -1,0 +1,114 @@
+// links: node_fake support
+/* The rates of slow links, and the commands that a node rejects because of them. */
+#include "coordd/node/request/link_forecast.h"
+#include "tests/unit/node/leader_world.h"
+
+enum { RATE = 10000, INTERVAL_BYTES = RATE * LINK_RATE_INTERVAL_MS / 1000, BACKLOG = 100 * RATE };
+
+static struct node follower;
+
+static int set_up(void **state)
+{
+    open_world(state);
+    open_node(&follower, follower_id());
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    close_node(&follower);
+    return close_world(state);
+}
+
+/* In each interval, the follower's links deliver and keep that much. Returns the rate of its link to the leader. */
+static uint64_t pass(size_t intervals, uint64_t delivered_bytes, uint64_t queued_bytes)
+{
+    while (intervals--) {
+        fake.network.traffic.delivered_bytes += delivered_bytes;
+        fake.network.traffic.queued_bytes = queued_bytes;
+        follower.now_ms += LINK_RATE_INTERVAL_MS;
+        link_rates_tick(&follower);
+    }
+    return link_rates_of(&follower, world.leader.identity.node);
+}
+
+static void a_pause_or_light_traffic_sets_no_rate(void **state)
+{
+    (void)state;
+    assert_int_equal(pass(10, INTERVAL_BYTES, 100), 0);
+    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), 0);
+    assert_int_equal(pass(10, 0, BACKLOG), 0);
+    assert_int_equal(pass(1, BACKLOG, 0), 0);
+}
+
+static void a_rate_lasts_until_the_link_is_faster_or_it_is_outdated(void **state)
+{
+    (void)state;
+    assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
+    assert_int_equal(pass(1, BACKLOG, 0), 0);
+    assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
+    assert_int_equal(pass(LINK_RATE_KEPT_MS / LINK_RATE_INTERVAL_MS - 1, 100, 0), RATE);
+    assert_int_equal(pass(1, 100, 0), 0);
+}
+
+/* The leader reports its links to this follower and to the other one. */
+static void report(struct cluster_link here, struct cluster_link other)
+{
+    here.id = follower_id();
+    other.id = 1 + 2 + 3 - here.id - world.leader.identity.node;
+    struct cluster_link links[] = {here, other};
+    peer_info_update_links(&follower, world.leader.identity.node, &(struct wire_links){.links = {links, 2}});
+}
+
+static void only_the_links_that_a_command_needs_count(void **state)
+{
+    (void)state;
+    struct cluster_link fast = {.connected = true, .queued_bytes = BACKLOG};
+    struct cluster_link slow = {.connected = true, .queued_bytes = RATE, .bytes_per_s = RATE};
+    report(fast, slow);
+    assert_int_equal(link_forecast_ms(&follower, RATE), 0);
+    report((struct cluster_link){0}, slow);
+    assert_int_equal(link_forecast_ms(&follower, RATE), 2000);
+    report(slow, fast);
+    assert_int_equal(link_forecast_ms(&follower, RATE), 2000);
+    pass(3, INTERVAL_BYTES, RATE);
+    assert_int_equal(link_forecast_ms(&follower, RATE), 4000);
+}
+
+static bool rejects_put(int value_bytes, size_t request_bytes)
+{
+    struct slice words = arena_printf(&world.arena, "key=k value=%0*d", value_bytes, 0);
+    struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
+    call->request.size = request_bytes;
+    return link_window_is_too_late(&follower, call);
+}
+
+static void a_command_that_cannot_cross_in_time_is_rejected(void **state)
+{
+    (void)state;
+    struct cluster_link link = {.connected = true, .bytes_per_s = RATE};
+    report(link, link);
+    assert_true(rejects_put(6 * RATE, BACKLOG));
+    assert_false(rejects_put(2 * RATE, BACKLOG)); /* The size of the entry decides. */
+    link.queued_bytes = 3 * (uint64_t)RATE;
+    report(link, link);
+    assert_true(rejects_put(2 * RATE, BACKLOG));
+    assert_false(rejects_put(1, 1));
+    link.queued_bytes = BACKLOG;
+    report(link, link);
+    assert_true(rejects_put(1, 1));
+    assert_false(link_window_is_too_late(&follower, new_call(&follower, "lock.release", "name=a token=1")));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_pause_or_light_traffic_sets_no_rate),
+        TEST(a_rate_lasts_until_the_link_is_faster_or_it_is_outdated),
+        TEST(only_the_links_that_a_command_needs_count),
+        TEST(a_command_that_cannot_cross_in_time_is_rejected),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
