@@ -2,19 +2,31 @@
 #include "coordd/node/cluster/link_rates.h"
 
 #include "base/min_max.h"
+#include "coordd/node/cluster/distance.h"
 #include "coordd/node/context.h"
 #include "coordd/peers/peers.h"
 
 enum {
-    SLOW_SAMPLES = 2,     /* One slow sample may be the beginning of a pause, or TCP's slow start. */
+    SLOW_SAMPLES = 2, /* One slow sample may be the beginning of a pause. */
+    SLOW_START_ROUND_TRIPS = 10,
+    BRIEF_MS = 4000,
+    KEPT_FACTOR = 4,
+    KEPT_MS_MIN = 1500,
     AVERAGED_SAMPLES = 8, /* With packet loss, single samples vary widely. */
     RECOVERY_FACTOR = 4   /* A sample that exceeds the rate by this factor ends the measurement. */
 };
 
+/* A rate rejects the very transfers that could correct it, so only lasting slowness is remembered for long. */
+static uint64_t kept_ms(const struct link_rate *link)
+{
+    uint64_t lasted_ms = larger(link->slow_count * LINK_RATE_INTERVAL_MS, BRIEF_MS) - BRIEF_MS;
+    return lesser(KEPT_MS_MIN + KEPT_FACTOR * lasted_ms, LINK_RATE_KEPT_MS);
+}
+
 static void take_sample(struct link_rate *link, uint64_t bytes, uint64_t took_ms, uint64_t now_ms)
 {
     uint64_t bytes_per_s = bytes * 1000 / took_ms;
-    if (bytes_per_s > RECOVERY_FACTOR * link->bytes_per_s || now_ms >= link->slow_ms + LINK_RATE_KEPT_MS)
+    if (bytes_per_s > RECOVERY_FACTOR * link->bytes_per_s || now_ms >= link->slow_ms + kept_ms(link))
         link->slow_count = 0;
     bool slow = bytes > PEERS_BUSY_BYTES && bytes < link->queued_bytes;
     if (slow) {
@@ -54,6 +66,9 @@ uint64_t link_rates_of(const struct node *node, uint64_t to)
 {
     const struct link_rate *links = node->cluster.link_rates.links;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
-        if (links[i].to == to) return links[i].slow_count >= SLOW_SAMPLES ? links[i].bytes_per_s : 0;
+        if (links[i].to == to && links[i].slow_count >= SLOW_SAMPLES &&
+            links[i].slow_count * LINK_RATE_INTERVAL_MS >=
+                SLOW_START_ROUND_TRIPS * distance_to_peer_ms(node, to))
+            return links[i].bytes_per_s;
     return 0;
 }

@@ -11,7 +11,7 @@ struct node;
 
 enum {
     LINK_RATE_INTERVAL_MS = 500,
-    LINK_RATE_KEPT_MS = 30000 /* Only another large transfer can show that a link has become faster. */
+    LINK_RATE_KEPT_MS = 30000 /* The longest time for which a rate outlives its last slow sample. */
 };
 
 /* A struct of zeroes is idle. */

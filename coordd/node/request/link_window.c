@@ -10,7 +10,7 @@
 
 enum {
     SAMPLE_BYTES_MIN = LINK_WINDOW_MIN / 2, /* Less data measures the latency and not the rate. */
-    QUEUE_MARGIN = 2,
+    QUEUE_MARGIN = 3,
     GROWTH_MAX = 4,
     SLOW_SAMPLES = 2,   /* One slow flight may be a pause or an election, which must not reject a burst. */
     SLOW_FOR_MS = 1000, /* Nor must a few slow flushes or turns. */
@@ -105,18 +105,23 @@ void link_window_sample(struct node *node)
     publish(node);
 }
 
+static uint64_t deadline_ms(const struct call *call)
+{
+    return call->work.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS;
+}
+
 /* The reports of the queues are up to a second old, and other nodes add to them meanwhile. A large command therefore
  * needs a margin, which also keeps the queues short for the small ones. */
 static bool exceeds_forecast(struct node *node, const struct call *call)
 {
     if (link_forecast_ms(node, call->request.size) <= LINK_QUEUE_MS) return false;
-    /* A request in JSON can be several times as large as its entry. The added third allows for a varying rate. */
+    /* A request in JSON can be several times as large as its entry. */
     node->payload.size = 0;
     record_encode(call->work.operation->args, call->work.args, &node->payload);
     size_t bytes = node->payload.size;
-    uint64_t ms = link_forecast_ms(node, bytes + bytes / 3);
+    uint64_t ms = link_forecast_ms(node, bytes);
     if (bytes >= SAMPLE_BYTES_MIN) ms += QUEUE_MARGIN * link_forecast_ms(node, 0);
-    return node->now_ms + undisturbed_ms(node) + ms > call->work.arrived_ms + CALL_TIMEOUT_MS;
+    return node->now_ms + undisturbed_ms(node) + ms > deadline_ms(call);
 }
 
 /* A command that has hardly waited is sent, because a retry would have no better chance. */
@@ -125,7 +130,7 @@ static bool exceeds_last_flight(const struct node *node, const struct call *call
     const struct link_window *window = &node->request.link_window;
     if (!is_saturated(window) || call->request.size < SAMPLE_BYTES_MIN) return false;
     return node->now_ms > call->work.arrived_ms + LINK_QUEUE_MS &&
-           node->now_ms + window->flight_ms * 3 / 2 > call->work.arrived_ms + CALL_TIMEOUT_MS;
+           node->now_ms + window->flight_ms * 3 / 2 > deadline_ms(call);
 }
 
 bool link_window_is_too_late(struct node *node, const struct call *call)

@@ -34,7 +34,8 @@
 
 #include <stdlib.h>
 
-#define LINKS_FULL_DETAIL "more writes are waiting than the cluster can replicate in time; retry later"
+#define LINKS_FULL_DETAIL                                                                                    \
+    "the links between the nodes are too slow or too busy to replicate this write in time; retry later"
 
 enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 };
 

@@ -46,9 +46,25 @@ static void a_rate_lasts_until_the_link_is_faster_or_it_is_outdated(void **state
     (void)state;
     assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
     assert_int_equal(pass(1, BACKLOG, 0), 0);
-    assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
+    assert_int_equal(pass(40, INTERVAL_BYTES, BACKLOG), RATE);
     assert_int_equal(pass(LINK_RATE_KEPT_MS / LINK_RATE_INTERVAL_MS - 1, 100, 0), RATE);
     assert_int_equal(pass(1, 100, 0), 0);
+}
+
+static void brief_congestion_is_soon_forgotten(void **state)
+{
+    (void)state;
+    assert_int_equal(pass(8, INTERVAL_BYTES, BACKLOG), RATE);
+    assert_int_equal(pass(3, 100, 0), 0);
+}
+
+static void slow_start_on_a_long_link_sets_no_rate(void **state)
+{
+    (void)state;
+    peer_info_update_links(&follower, world.leader.identity.node, &(struct wire_links){0});
+    peer_info_set_clock(&follower, 0, &(struct peer_clock){.round_trip.ms = 300});
+    assert_int_equal(pass(6, INTERVAL_BYTES, BACKLOG), 0);
+    assert_int_equal(pass(1, INTERVAL_BYTES, BACKLOG), RATE);
 }
 
 /* The leader reports its links to this follower and to the other one. */
@@ -89,15 +105,21 @@ static void a_command_that_cannot_cross_in_time_is_rejected(void **state)
     struct cluster_link link = {.connected = true, .bytes_per_s = RATE};
     report(link, link);
     assert_true(rejects_put(6 * RATE, BACKLOG));
-    assert_false(rejects_put(2 * RATE, BACKLOG)); /* The size of the entry decides. */
+    assert_false(rejects_put(4 * RATE, BACKLOG)); /* The size of the entry decides. */
+    link.queued_bytes = RATE / 2;
+    report(link, link);
+    assert_true(rejects_put(4 * RATE, BACKLOG)); /* A large command needs a margin. */
     link.queued_bytes = 3 * (uint64_t)RATE;
     report(link, link);
-    assert_true(rejects_put(2 * RATE, BACKLOG));
+    assert_true(rejects_put(3 * RATE, BACKLOG));
     assert_false(rejects_put(1, 1));
     link.queued_bytes = BACKLOG;
     report(link, link);
     assert_true(rejects_put(1, 1));
     assert_false(link_window_is_too_late(&follower, new_call(&follower, "lock.release", "name=a token=1")));
+    struct call *waiter = new_call(&follower, "lock.acquire", "name=a ttl=1m");
+    waiter->request.wait_ms = 200000;
+    assert_false(link_window_is_too_late(&follower, waiter));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -107,6 +129,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_pause_or_light_traffic_sets_no_rate),
         TEST(a_rate_lasts_until_the_link_is_faster_or_it_is_outdated),
+        TEST(brief_congestion_is_soon_forgotten),
+        TEST(slow_start_on_a_long_link_sets_no_rate),
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
     };
