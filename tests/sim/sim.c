@@ -415,6 +415,7 @@ static void await_silent(void)
 static void live_on(void)
 {
     faults_calm_down();
+    for (size_t n = 1; n <= world.node_count; n++) store_calm_down(&nodes[n]);
     size_t before = clients_succeeded();
     world.answers_from_ms = all_turns_end_ms() + RECOVERY_MS;
     run_until(world.answers_from_ms + 8000);

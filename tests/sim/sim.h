@@ -390,6 +390,8 @@ void disk_write_back(struct sim_node *sim);
 bool disk_copy(struct sim_node *sim, struct sim_file to[FILES_MAX]);
 /* Schedules a turn for the end of each commit that is in progress. */
 void store_wake(struct sim_node *sim);
+/* Ends the stall of any commit in progress, which would otherwise outlast the faults. */
+void store_calm_down(struct sim_node *sim);
 void store_crash(struct sim_node *sim);
 void store_wipe(struct sim_node *sim);
 void store_copy(const struct sim_image from[STATES_MAX], struct sim_image to[STATES_MAX]);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/failure.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "coord/store/stored.h"
 #include "storage/datadir_internal.h"
 #include "storage/remedy.h"
@@ -262,6 +263,16 @@ void store_wake(struct sim_node *sim)
         const struct state *state = sim->images[i].committing;
         bool wakes = state && state->until_ms >= sim_local_ms(sim);
         if (wakes && sim->run_at_ms > state->until_ms) sim->run_at_ms = state->until_ms;
+    }
+}
+
+void store_calm_down(struct sim_node *sim)
+{
+    enum { USUAL_MS_MAX = 1000 };
+    for (size_t i = 0; sim->node && i < STATES_MAX; i++) {
+        struct state *state = sim->images[i].committing;
+        if (state)
+            state->until_ms = lesser(state->until_ms, larger(state->began_ms, world.now_ms) + USUAL_MS_MAX);
     }
 }
 
