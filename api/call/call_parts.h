@@ -107,6 +107,7 @@ struct call_work {
     bool needs_fresh_check;     /* The local state may be too old to decide on the call. */
     unsigned skipped_pages;     /* pages of a list that were skipped because they were empty */
     uint64_t first_page_revision; /* the revision at which the first page was skipped */
+    uint64_t first_page_applied;  /* the newest revision at that time, which differs in a read of the past */
     struct watch_request *hold;   /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */
     uint64_t ttls_from_ms;        /* the remaining TTLs in the result count from this time or a later one */
     uint64_t issuers_revision;    /* the revision of the issuers against which its JWT was verified */

@@ -151,7 +151,9 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     char *cursor;
     if (items->type != FIELD_LIST || !from) return false;
     memcpy(&list, (const char *)answer->data + items->offset, sizeof list);
-    size_t more = list.count ? 0 : cursor_size(shape, answer->data, &cursor);
+    /* A page without keys may still have prefixes, or only count its keys. */
+    bool has_results = list.count || record_number(shape, answer->data, "count");
+    size_t more = has_results ? 0 : cursor_size(shape, answer->data, &cursor);
     if (!more || call->work.wait_expired || watches->stopped || call->work.skipped_pages == LOOKS_MAX) {
         if (call->work.skipped_pages && revision)
             memcpy((char *)answer->data + revision->offset, &call->work.first_page_revision,
@@ -160,8 +162,12 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     }
     struct waiter *waiter = map_get(&watches->waiters, call->number);
     if (waiter) let_go(watches, waiter);
-    if (!call->work.skipped_pages++)
+    if (!call->work.skipped_pages++) {
         call->work.first_page_revision = record_number(shape, answer->data, "revision");
+        call->work.first_page_applied = call->work.operation->flags & OPERATION_AT_LEADER
+                                            ? call->work.first_page_revision
+                                            : watches->view.applied;
+    }
     if (call->work.args == call->request.args)
         call->work.args = record_copy(args, call->request.args, &call->arena, NULL, NULL);
     memcpy((char *)call->work.args + from->offset, cursor, more);

@@ -190,7 +190,7 @@ static void set_response(const struct pending *pending, struct call *call, const
     call->response.result = answer->shape ? answer->data : NULL;
     call->response.detail = arena_copy(&call->arena, answer->detail);
     call->response.replayed = answer->replayed;
-    call->response.revision = call->work.skipped_pages ? call->work.first_page_revision : revision;
+    call->response.revision = call->work.skipped_pages ? call->work.first_page_applied : revision;
     if (!revision) return;
     if (call->request.wants_key_revision)
         call->response.revision = kv_revision(*pending->audit.rows, call->response.revision);
