@@ -161,6 +161,25 @@ static void pushed_ttls_count_from_the_proposal(void **state)
     assert_false(known_ttls_find(&follower, &unresolved, &found_ms));
 }
 
+/* The grant belongs to the session, and no stream would ever release it. */
+static void rejecting_a_granted_hold_stream_ends_the_session(void **state)
+{
+    (void)state;
+    struct call *call = new_call(&follower, "lock.acquire", "name=job ttl=1m");
+    struct watch_request hold = {0};
+    struct unresolved unresolved = {.call = call, .leases = &lease, .count = 1};
+    follower.readiness.lagging = true;
+    requests_reject_overdue(&follower);
+    assert_int_equal(follower.request.session.id, SESSION);
+    call->work.hold = &hold;
+    CHAIN_APPEND(&follower.pending->unresolved, &unresolved, link);
+    read_index_respond(&follower);
+    requests_reject_overdue(&follower);
+    fake_take_responses(follower.pending);
+    assert_int_equal(call->response.outcome, OUTCOME_OUTCOME_UNKNOWN);
+    assert_int_equal(follower.request.session.id, 0);
+}
+
 static bool leader_answers_query(void)
 {
     const struct operation *get = operation_by_name(SLICE("kv.get"));
@@ -292,6 +311,7 @@ int main(void)
         TEST(the_leader_declines_a_call_that_is_no_renewal),
         TEST(a_read_of_a_leased_key_takes_one_round),
         TEST(pushed_ttls_count_from_the_proposal),
+        TEST(rejecting_a_granted_hold_stream_ends_the_session),
         TEST(a_large_response_is_not_repeated_while_it_may_be_on_its_way),
         TEST(unexpectedly_large_responses_take_bounded_memory_and_are_all_served),
         TEST(the_window_follows_the_rate_of_the_links),
