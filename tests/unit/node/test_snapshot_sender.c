@@ -14,9 +14,14 @@ static void run(int turns)
     for (int i = 0; i < turns; i++) node_turn(node);
 }
 
+/* The clock stands still while the real commit thread works, or a stream could time out meanwhile. */
 static void commit(void)
 {
-    while (state_dirty(node->contents.state)) run(1);
+    while (state_dirty(node->contents.state)) {
+        fake.clock.turn_ms = state_committing(node->contents.state) ? 0 : TURN_MS;
+        run(1);
+    }
+    fake.clock.turn_ms = TURN_MS;
 }
 
 static void add_lagging_member(void)
