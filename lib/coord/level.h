@@ -198,7 +198,17 @@ enum {
     X(TARGET_LABELS, 7, "http_sd has the health, tags and version of each member")                           \
     X(DRAINS_KEPT, 7, "a drain outlasts the membership, so that a join can continue it")                     \
     X(FAILED_MEMBERS_REMOVED, 7, "a forced leave also removes a member that has failed")                     \
-    X(PROBATION_ENDED, 7, "an operator ends a probation by undoing a drain")
+    X(PROBATION_ENDED, 7, "an operator ends a probation by undoing a drain")                                 \
+    X(RETAINED_TASKS_KEPT, 8, "a quota does not delete tasks whose retention was set explicitly")            \
+    X(COORDINATION_SPARED, 8, "keys and tasks that fill a quota on /* do not stop other objects")            \
+    X(GROUP_ORDER_KEPT, 8, "a queue that comes directly from level 6 or lower keeps its order")              \
+    X(DUE_SETTLED, 8, "an operation respects the deadlines of its object before their timers run")           \
+    X(DEPENDENTS_SETTLED, 8, "a task's outcome holds for its dependents before they are all visited")        \
+    X(TIMER_TURNS, 8, "objects with due timers take turns")                                                  \
+    X(DEFERRED_TURNS, 8, "deferred work takes turns, grants go first, and an entry runs many pieces")        \
+    X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
+    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
+    X(MEMBER_CHANGES_REPORTED, 8, "every change that discovery shows emits an event")
 
 enum rule {
 #define X(name, since, about) RULE_##name,
