@@ -28,6 +28,19 @@ def mapped(node, change, key=None):
     return [mapped(child, change, key) for child in node] if isinstance(node, list) else change(key, node)
 
 
+def without_incidental_numbers(example):
+    """IDs, log indexes and the numbers in a response depend on the scenarios that ran before."""
+    def without_id(key, value):
+        is_id = isinstance(value, str) and (value.isdigit() or LEASE.fullmatch(value))
+        return type(value) if is_id or key in INDEXES else value
+
+    def without_number(_, value):
+        return type(value) if type(value) in (int, float) else value
+
+    masked = mapped(example, without_id)
+    return masked | {"response": mapped(masked.get("response"), without_number)}
+
+
 def fixed_time(text):
     if text.endswith(":00:00.000Z"):  # The next run of an annual schedule.
         return f"{NOW.year + 1}{text[4:]}"

@@ -1,13 +1,19 @@
-"""Records an example of every operation from real nodes. `python3 -m tests.reference.examples` rewrites the file."""
+"""Records an example of every operation from real nodes.
+
+    python3 -m tests.reference.examples [OPERATION]...
+
+updates the file. An example that differs only in incidental numbers is kept, unless its operation is named.
+"""
 
 import json
+import sys
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
 from tests.reference import example_scenarios
-from tests.reference.example_values import normalized
+from tests.reference.example_values import normalized, without_incidental_numbers
 from tests.support.cluster import Cluster
 from tests.support.node import TOP, Node, read_response, until
 
@@ -132,13 +138,23 @@ def stored():
     return json.loads(FILE.read_text("utf-8"))
 
 
-def main():
+def updated(old, recorded):
+    def is_current(name):
+        return name in old and without_incidental_numbers(old[name]) == without_incidental_numbers(recorded[name])
+
+    return {name: old[name] if is_current(name) else example for name, example in recorded.items()}
+
+
+def main(*replaced):
     with tempfile.TemporaryDirectory() as directory:
-        examples = record(Path(directory))
+        recorded = record(Path(directory))
+    if unknown := set(replaced) - recorded.keys():
+        sys.exit(f"no scenario records {', '.join(sorted(unknown))}")
+    examples = updated({name: example for name, example in stored().items() if name not in replaced}, recorded)
     lines = [f"{json.dumps(name)}: {json.dumps(example)}" for name, example in examples.items()]
     FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n", "utf-8")
     print(f"wrote {len(examples)} examples to {FILE}; rebuild coordd to include them in its specification")
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:])

@@ -30,6 +30,22 @@ def test_the_comparison_finds_changes_of_shape():
     assert differences({"a": 1}, {"a": 1, "new": 2}, "") == [".new"]
 
 
+def task_example(task="7", token=41, limit=1, status=200, **fields):
+    return {"parameters": {"id": task}, "request": {"token": token, "max": limit}, "status": status,
+            "response": {"tasks": [{"id": task, "lease": "L2900000", "bytes": 10, "state": "done", "last": True} | fields]}}
+
+
+def test_recording_keeps_an_example_in_which_only_incidental_numbers_differ():
+    old, shifted = task_example(), task_example(task="8", token=42, lease="L2a00000", bytes=11)
+    assert examples.updated({"kept": old, "removed": old}, {"kept": shifted, "added": shifted}) == {"kept": old, "added": shifted}
+
+
+@pytest.mark.parametrize("change", [{"limit": 2}, {"status": 201}, {"added": 0}, {"bytes": "10"}, {"state": "dead"},
+                                    {"last": False}])
+def test_recording_replaces_an_example_that_has_changed(change):
+    assert examples.updated({"a": task_example()}, {"a": task_example(**change)}) == {"a": task_example(**change)}
+
+
 def test_every_operation_has_an_example(document):
     nested = {name[3:] for name in document["components"]["schemas"] if name.startswith("op.")}
     missing = (nested | examples.operations_of(document).keys()) - examples.stored().keys()
