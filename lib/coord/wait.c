@@ -13,7 +13,7 @@
  *
  * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_WALL_TIMER for a time of
  * day (wall_time.h). When the time of the first has come, the leader proposes entries with the command `due`;
- * each does at most TIMERS_MAX of them, and fewer if they are large (budget.h).
+ * each does at most thresholds.timers of them, and fewer if they are large (budget.h).
  *
  * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set,
  * 26 wait.abort. */
@@ -29,8 +29,9 @@
 #include "coord/offer.h"
 #include "coord/txn/txn.h"
 #include "coord/wait_abort.h"
+#include "coord/thresholds.h"
 
-enum { TIMERS_MAX = 256, TIMER_COST = 8, TIMER_HEAD = 10 /* kind, time, primitive code */ };
+enum { TIMER_COST = 8, TIMER_HEAD = 10 /* kind, time, primitive code */ };
 
 static void put_work(struct rows *rows, struct key key, uint8_t primitive, struct slice what)
 {
@@ -228,9 +229,10 @@ static void apply_timers(struct apply *apply, const void *arguments)
     apply->storage_full = args->storage_full;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     /* Idempotency keys must expire as fast as batches create them, or they would delay all other timers. */
-    int retry_cost = rule_holds(apply, RULE_RETRY_BLOCKS) ? 1 : TIMER_COST;
-    for (int cost = 0; cost < TIMERS_MAX * TIMER_COST && first_due_ms(apply->rows, &list) <= apply->time_ms &&
-                       first_timer(apply->rows, list, &key, &at_ms);) {
+    uint32_t retry_cost = rule_holds(apply, RULE_RETRY_BLOCKS) ? 1 : TIMER_COST;
+    for (uint32_t cost = 0; cost < thresholds.timers * TIMER_COST &&
+                            first_due_ms(apply->rows, &list) <= apply->time_ms &&
+                            first_timer(apply->rows, list, &key, &at_ms);) {
         key = arena_copy(apply->arena, key);
         rows_delete(apply->rows, key);
         const struct primitive *primitive = primitive_by_code(key.data[TIMER_HEAD - 1]);

@@ -9,8 +9,9 @@
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
 #include "coord/object/waiters.h"
+#include "coord/thresholds.h"
 
-enum { BLOCKED_REQUEST_CODE = 20, RETRIES_PER_PASS_MAX = 1000 /* per pass; the rest is deferred */ };
+enum { BLOCKED_REQUEST_CODE = 20 };
 
 struct blocked_row {
     /* `lease` is the lease that the request named, or 0. `session` is the session of the client's node. */
@@ -182,7 +183,7 @@ static bool run_again(const struct blocked *blocked, bool timed_out)
  * kept on an explicit stack, because recursion would go one level deeper for every dead waiter. */
 struct retry_pass {
     struct slice queue, place; /* `place` is the position of the last waiter that the pass visited. */
-    int visited;
+    uint32_t visited;
     struct retry_pass *next;
 };
 
@@ -192,8 +193,8 @@ static bool next_blocked(struct apply *apply, struct retry_pass *pass, struct bl
     struct key key = key_with(KEY_BLOCKED_REQUEST, pass->queue);
     struct blocked_row row;
     if (!waiters_next(apply, key_slice(&key), &pass->place, &row_record, &row)) return false;
-    bool enough =
-        pass->visited == RETRIES_PER_PASS_MAX || (pass->visited && budget_moved_over(apply, MOVED_DEFER));
+    bool enough = pass->visited == thresholds.blocked_retries ||
+                  (pass->visited && budget_moved_over(apply, MOVED_DEFER));
     pass->visited++;
     budget_move(apply, MOVED_INSPECTED);
     if (apply->in_txn || apply->blocked_request || enough) {

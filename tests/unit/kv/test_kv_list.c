@@ -1,12 +1,8 @@
 // links: api lib support
 /* Lists of keys with separators, in both directions, compared with a brute-force model. Pages end early at
  * random, because the test lowers the number of rows that one request may inspect. */
-#include <stdint.h>
-
-static uint64_t looks_max = 1000;
-#define KV_LIST_LOOKS looks_max
-#define KV_COUNT_LOOKS looks_max
-#include "coord/primitive/kv/kv_view.c" // NOLINT(bugprone-suspicious-include): it uses the two macros above
+#include "coord/primitive/kv/kv.h"
+#include "coord/thresholds.h"
 
 #include "base/json_read.h"
 #include "tests/unit/access/access_world.h"
@@ -160,7 +156,7 @@ static void check_random_list(struct coord_world *world, uint64_t past)
     query.separator = separators[draw(sizeof separators / sizeof *separators)];
     query.reverse = draw(2);
     query.at = draw(2) ? past : 0;
-    looks_max = draw(3) ? 1 + draw(4) : 1000;
+    thresholds.page_keys = thresholds.counted_keys = draw(3) ? 1 + draw(4) : 1000;
     struct items expected = expected_items(&query), listed = listed_items(world, &query, false);
     assert_string_equal(listed.keys, expected.keys);
     assert_string_equal(listed.prefixes, expected.prefixes);
@@ -193,7 +189,7 @@ static void a_group_costs_one_row_however_many_keys_it_has(void **state)
     struct coord_world *world = *state;
     world->is_large = true;
     for (unsigned i = 0; i < 300; i++) EXPECT(OUTCOME_CREATED, NULL, "kv.put", "{'key':'t/%u/%u'}", i % 3, i);
-    looks_max = 4;
+    thresholds.page_keys = thresholds.counted_keys = 4;
     EXPECT(OUTCOME_OK, NULL, "kv.list", "{'prefix':'t/','separator':'/'}");
     SAYS("\"count\":3,\"more\":false");
     EXPECT(OUTCOME_OK, NULL, "txn",
@@ -205,7 +201,7 @@ static void a_group_costs_one_row_however_many_keys_it_has(void **state)
 static void the_highest_byte_is_an_ordinary_byte(void **state)
 {
     struct coord_world *world = *state;
-    looks_max = 1000;
+    thresholds.page_keys = thresholds.counted_keys = 1000;
     EXPECT(OUTCOME_CREATED, NULL, "kv.put", "{'key':{'base64':'////'}}");
     EXPECT(OUTCOME_CREATED, NULL, "kv.put", "{'key':{'base64':'/wA='}}");
     for (int reverse = 0; reverse < 2; reverse++) {

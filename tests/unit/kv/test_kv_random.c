@@ -4,16 +4,14 @@
  * lists and counts at revisions old and new, for histories of all lengths. */
 #include <stdint.h>
 
-static uint64_t kept_bytes, looks_max;
+static uint64_t kept_bytes;
 #define EVENT_BYTES_KEPT kept_bytes
 #include "coord/event.c"
-#define KV_LIST_LOOKS looks_max
-#define KV_COUNT_LOOKS looks_max
 #include "coord/primitive/kv/kv_range.c"
-#include "coord/primitive/kv/kv_view.c"
 
 #include "coord/coord.h"
 #include "coord/primitive/kv/kv.h"
+#include "coord/thresholds.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
@@ -497,7 +495,7 @@ static struct slice look_at_page(const struct args *asked, struct slice cursor, 
     }
     bool more = flag_at(answer->shape, answer->data, "more");
     struct slice after = bytes_at(answer->shape, answer->data, "cursor");
-    assert_true(more == (after.size != 0) && (!more || list.count == limit || looks_max <= KEYS));
+    assert_true(more == (after.size != 0) && (!more || list.count == limit || thresholds.page_keys <= KEYS));
     for (unsigned key = *next; key < KEYS && !more; key++)
         assert_false(within(range, key) && there(key, at ? at : UINT64_MAX));
     return after;
@@ -518,7 +516,7 @@ static uint64_t counted(const struct args *asked, uint64_t at)
         count += record_number(answer->shape, answer->data, "count");
         cursor = bytes_at(answer->shape, answer->data, "cursor");
         assert_true(flag_at(answer->shape, answer->data, "more") == (cursor.size != 0));
-        assert_true(!cursor.size || looks_max <= KEYS);
+        assert_true(!cursor.size || thresholds.page_keys <= KEYS);
     } while (cursor.size);
     return count;
 }
@@ -570,7 +568,7 @@ static void look_at_sorted_range(uint64_t at)
     assert_int_equal(answer->outcome, at ? readable(at) : OUTCOME_OK);
     if (answer->outcome != OUTCOME_OK) return;
     const struct kv_range_result *result = answer->data;
-    assert_true(!result->cursor.size || looks_max <= KEYS);
+    assert_true(!result->cursor.size || thresholds.page_keys <= KEYS);
     for (unsigned key = 0; key < KEYS; key++) {
         const struct change *change = within(&range, key) ? there(key, at ? at : UINT64_MAX) : NULL;
         int side = result->cursor.size ? slice_compare(key_number_(key), result->cursor) : 0;
@@ -646,7 +644,7 @@ static void keys_are_what_a_list_of_changes_says(void **unused)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         state = seed;
         kept_bytes = kept[seed % (sizeof kept / sizeof *kept)];
-        looks_max = draw(2) ? 1 + draw(4) : 1000;
+        thresholds.page_keys = thresholds.counted_keys = draw(2) ? 1 + (uint32_t)draw(4) : 1000;
         rows = rows_memory_begun();
         shorten_history(rows);
         model = (struct model){.dense = 1};

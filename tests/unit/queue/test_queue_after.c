@@ -1,6 +1,7 @@
 // links: api lib support
 /* Tasks that need others: fan-out, fan-in, failures on the way, and who is kept for whose sake. */
 #include "coord/level.h"
+#include "coord/thresholds.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define Q "'queue':'q'"
@@ -385,9 +386,9 @@ static void an_entry_tells_a_bounded_number(void **state)
     take(world, 1);
     complete(world, 1, "1");
     DO("pulse", "{}");
-    assert_int_equal(queue_of(world, "q").row.counts[TASK_READY], QUEUE_WORK_MAX);
+    assert_int_equal(queue_of(world, "q").row.counts[TASK_READY], thresholds.task_step);
     DO("pulse", "{}");
-    assert_int_equal(queue_of(world, "q").row.counts[TASK_READY], 2 * QUEUE_WORK_MAX);
+    assert_int_equal(queue_of(world, "q").row.counts[TASK_READY], 2 * thresholds.task_step);
     DO("pulse", "{}");
     assert_int_equal(queue_of(world, "q").row.counts[TASK_READY], CHILDREN);
     assert_false(coord_has_deferred(world->rows));
@@ -412,7 +413,7 @@ static void a_task_that_needed_many_lets_them_go_by_and_by(void **state)
     cancel(world, CHILDREN + 1);
     assert_int_equal(edges(world), CHILDREN);
     DO("pulse", "{}");
-    assert_int_equal(edges(world), CHILDREN - QUEUE_WORK_MAX);
+    assert_int_equal(edges(world), CHILDREN - thresholds.task_step);
     world->time_ms += 2000;
     DO("due", "{}");
     assert_state(world, CHILDREN + 1, TASK_CANCELLED); /* its row is needed until the last is let go of */

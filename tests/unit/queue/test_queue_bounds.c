@@ -1,6 +1,7 @@
 // links: api lib support
 /* What one entry does at most, and what a queue that nobody uses costs. */
 #include "tests/unit/queue/queue_finish_test.h"
+#include "coord/thresholds.h"
 
 static uint64_t over(struct coord_world *world)
 {
@@ -26,7 +27,7 @@ static void a_sweep_forgets_some_an_entry_whatever_their_states(void **state)
     for (uint64_t before = 521; before; before = over(world)) {
         assert_true(coord_timer_ms(world->rows) <= ++world->time_ms);
         DO("due", "{}");
-        assert_in_range(before - over(world), 1, QUEUE_WORK_MAX);
+        assert_in_range(before - over(world), 1, thresholds.task_step);
     }
     coord_check(world->rows, &world->arena);
 }

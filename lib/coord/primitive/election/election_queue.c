@@ -3,11 +3,7 @@
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/election/election.h"
-
-enum {
-    ELECTED_MAX = 1000, /* leases that one entry starts; further elections are deferred */
-    LEAVING_MAX = 64    /* candidates that one look sends away; further ones are deferred */
-};
+#include "coord/thresholds.h"
 
 static struct slice term_what(struct election *election)
 {
@@ -136,11 +132,11 @@ static void defer_rest(struct election *election)
 static bool first_candidate(struct election *election, struct candidacy *first)
 {
     struct slice place = {0};
-    for (int left = 0; election_next(election, &place, first); left++) {
+    for (uint32_t left = 0; election_next(election, &place, first); left++) {
         enum outcome ended = waiter_ended(election->apply, election_waiter(first));
         if (!ended) return true;
         if (!rule_holds(election->apply, RULE_WAITS_ATTENDED)) return false;
-        if (left == LEAVING_MAX) {
+        if (left == thresholds.election_leavers) {
             defer_rest(election);
             return false;
         }
@@ -153,7 +149,7 @@ void election_advance(struct election *election)
 {
     struct candidacy first;
     if (election->row.leader || !first_candidate(election, &first)) return;
-    if (!election_has_elected(election) && election->apply->lease_count < ELECTED_MAX) {
+    if (!election_has_elected(election) && election->apply->lease_count < thresholds.election_grants) {
         election_elect(election, &first);
         election_dequeue(election, &first); /* after it: perhaps the last attachment of its lease */
     } else {

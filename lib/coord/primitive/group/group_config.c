@@ -4,6 +4,7 @@
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
+#include "coord/thresholds.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DELETED_MAX = 1000, PROBES_DEFAULT = 3 };
 #define DAY (24ull * HOUR)
@@ -181,12 +182,12 @@ static void delete_members(struct group *group)
     static const enum member_state up_states[] = {MEMBER_ALIVE, MEMBER_SUSPECT};
     struct key from = member_first(group->name, 0, slice_of(NULL, 0));
     struct member member;
-    for (size_t i = 0; i < 2 && group_count(&group->row) > DELETED_MAX; i++) {
+    for (size_t i = 0; i < 2 && group_count(&group->row) > thresholds.deleted_members; i++) {
         struct key first = member_first(group->name, up_states[i], slice_of(NULL, 0));
         while (member_next(group, up_states[i], &first, &member))
             member_enter(group, &member, MEMBER_LEFT, MEMBER_REMOVED);
     }
-    if (group_count(&group->row) > DELETED_MAX) {
+    if (group_count(&group->row) > thresholds.deleted_members) {
         group->row.deleted = group->apply->index;
         group_forget_refresh(group);
         return;

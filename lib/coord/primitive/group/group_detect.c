@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
+#include "coord/thresholds.h"
 
 enum {
     NEXT_ENTRY_MS = 1, /* a timer of the entry's own time would come in the same entry */
@@ -118,7 +119,8 @@ static uint64_t fail_guarded(struct group *group, uint64_t max, enum member_reas
 static uint64_t go_on(struct group *group, enum member_reason reason)
 {
     uint64_t now_ms = group->apply->time_ms, round = group->row.guard_round;
-    uint64_t failed = fail_guarded(group, round < GROUP_WORK_MAX ? round : GROUP_WORK_MAX, reason);
+    uint64_t failed =
+        fail_guarded(group, round < thresholds.member_step ? round : thresholds.member_step, reason);
     if (!group->row.guarded_ms) return failed;
     group->row.guard_round -= failed;
     group->changed = true;

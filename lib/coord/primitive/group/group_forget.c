@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
+#include "coord/thresholds.h"
 
 enum { NEXT_ENTRY_MS = 1 /* A timer for the entry's own time would fire in that entry. */ };
 
@@ -85,7 +86,7 @@ void group_forget_timer(struct apply *apply, struct slice name)
     group.changed = true;
     for (size_t i = 0, count = 0; i < 2; i++)
         while (
-            count < GROUP_WORK_MAX && find_oldest(&group, departed_states[i], &member) &&
+            count < thresholds.member_step && find_oldest(&group, departed_states[i], &member) &&
             (member_is_forgotten(&group, &member) || member_forget_ms(&group, &member) <= apply->time_ms)) {
             member_forget(&group, &member);
             count++;

@@ -18,8 +18,9 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/group/ranking.h"
+#include "coord/thresholds.h"
 
-enum { SEARCH_MAX = 10000 /* Members per entry. */, SEARCH_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
+enum { SEARCH_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
 
 /* The lease is checked because, when several end in one entry, all are deleted before the first member is
  * updated. */
@@ -97,13 +98,14 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
     struct key order = {.size = 0};
     struct group_row *row = &group->row;
     bool resumable = rule_holds(group->apply, RULE_LEADERS_FOUND);
-    int limit = rule_holds(group->apply, RULE_LEADER_SEARCH_LIMIT) ? SEARCH_MAX : SEARCH_MAX_OF_LEVEL_1;
+    uint32_t limit =
+        rule_holds(group->apply, RULE_LEADER_SEARCH_LIMIT) ? thresholds.leader_search : SEARCH_MAX_OF_LEVEL_1;
     if (row->rescan_ms && row->rescan_ms <= group->apply->time_ms) rewind_search(group);
     if (row->draining == row->counts[MEMBER_ALIVE]) return false;
     if (row->drained) key_number(&order, row->drained);
     struct key from = member_first(group->name, MEMBER_ALIVE, key_slice(&order));
     struct arena mark = *group->apply->arena;
-    for (int visited = 0; member_next(group, MEMBER_ALIVE, &from, member); visited++) {
+    for (uint32_t visited = 0; member_next(group, MEMBER_ALIVE, &from, member); visited++) {
         *more = visited == limit && resumable;
         bool outranked = is_outranked(group, member);
         if (visited == limit || (!outranked && may_lead(group, member))) return visited < limit;

@@ -13,9 +13,9 @@
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_shard.h"
+#include "coord/thresholds.h"
 
 enum {
-    CHANGES_MAX = 1024,  /* shards that change hands in one decision */
     SCANNED_MAX = 10000, /* members among whom those that have shares are looked for */
     NEXT_ENTRY_MS = 1    /* a timer of the entry's own time would come in the same entry */
 };
@@ -269,7 +269,8 @@ static void ask_back(struct group *group, struct sharing *sharing, struct shard 
 
 static void move_all(struct group *group, struct sharing *sharing)
 {
-    for (uint64_t number = 0; number < group->row.shards && sharing->changes < CHANGES_MAX; number++) {
+    for (uint64_t number = 0; number < group->row.shards && sharing->changes < thresholds.shard_moves;
+         number++) {
         struct piece *piece = &sharing->pieces[number];
         if (!piece->moves) continue;
         if (piece->shard.state == SHARD_FREE)
@@ -278,7 +279,7 @@ static void move_all(struct group *group, struct sharing *sharing)
             ask_back(group, sharing, &piece->shard);
     }
     /* The rest: also what the limit held up before some need not move after all. */
-    bool more = sharing->changes == CHANGES_MAX;
+    bool more = sharing->changes == thresholds.shard_moves;
     for (int i = 0; i < 2; i++) {
         const struct moves *moves = &sharing->moves[i];
         more |= moves->held_up && moves->count < group->config.move_limit;

@@ -57,11 +57,6 @@ enum {
 };
 _Static_assert(KV_KEY_MAX + sizeof "/guards/" <= EVENT_PATH_MAX && (int)EVENT_PATH_MAX < ROW_KEY_MAX,
                "the longest key must fit into paths and row keys");
-/* The rows that one response inspects, whether their keys exist or not. Tests set lower limits. */
-#ifndef KV_LIST_LOOKS
-#define KV_LIST_LOOKS 20000
-#define KV_COUNT_LOOKS 50000
-#endif
 #define KV_NEWEST UINT64_MAX
 
 struct kv_version {

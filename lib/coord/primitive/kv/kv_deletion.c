@@ -13,9 +13,9 @@
 #include "coord/budget.h"
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/txn/txn.h"
+#include "coord/thresholds.h"
 
 enum {
-    STEP_LOOKS = 1000,
     STEP_VALUE_BYTES = 4 * 1024 * 1024 /* Watchers receive the deleted values, and the history keeps them. */
 };
 
@@ -113,7 +113,7 @@ static bool find_keys(struct apply *reading, const struct deletion *deletion, st
     const struct kv_delete_prefix_args *rest = &deletion->rest;
     struct kv_scan scan = kv_scan(reading->arena, rest->prefix, rest->from, rest->to, KV_NEWEST);
     bool guards = kv_any_guard(reading);
-    uint64_t looks = STEP_LOOKS, value_bytes = 0, moved_max = reading->bytes_moved + MOVED_DEFER;
+    uint64_t looks = thresholds.deleted_keys, value_bytes = 0, moved_max = reading->bytes_moved + MOVED_DEFER;
     struct kv_version version;
     struct slice key;
     while (kv_scan_next(reading, &scan, &looks, &key, &version)) {

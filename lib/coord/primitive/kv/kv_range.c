@@ -6,6 +6,7 @@
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/primitive/kv/kv_time.h"
 #include "coord/txn/txn.h"
+#include "coord/thresholds.h"
 
 enum {
     PART_BYTES = 2 * 1024 * 1024, /* A part ends when its items have this size. */
@@ -254,7 +255,7 @@ static void read_range(struct apply *apply, struct selection *selection, struct 
     /* A scan of the current state need not look for deleted keys. */
     if (args->continued && at >= kv_space(apply).revision) at = KV_NEWEST;
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at);
-    uint64_t looks = apply->in_txn ? BUDGET_ROWS + 1 : KV_LIST_LOOKS;
+    uint64_t looks = apply->in_txn ? BUDGET_ROWS + 1 : thresholds.page_keys;
     struct kv_version version;
     struct slice key;
     if (kv_range_descends(args)) kv_scan_reverse(apply->arena, &scan);

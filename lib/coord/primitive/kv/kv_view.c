@@ -6,6 +6,7 @@
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/primitive/kv/kv_footprint.h"
 #include "coord/primitive/kv/kv_time.h"
+#include "coord/thresholds.h"
 
 enum {
     LIST_DEFAULT = 100,
@@ -288,7 +289,7 @@ static void listing_begin(struct listing *listing, struct arena *arena, const st
 {
     listing->args = args;
     listing->scan = kv_scan(arena, args->prefix, args->from, args->to, at);
-    listing->looks = args->count_only ? KV_COUNT_LOOKS : KV_LIST_LOOKS;
+    listing->looks = args->count_only ? thresholds.counted_keys : thresholds.page_keys;
     listing->group.size = 0;
     if (args->reverse) kv_scan_reverse(arena, &listing->scan);
     if (args->cursor.size && names_group(args, args->cursor))
@@ -394,11 +395,11 @@ void kv_get_touches(struct footprint *footprint, const void *arguments)
 void kv_list_touches(struct footprint *footprint, const void *arguments)
 {
     const struct list_args *args = arguments;
-    kv_touch_range(footprint,
-                   &(struct kv_touched_range){.prefix = args->prefix,
-                                              .from = args->from,
-                                              .to = args->to,
-                                              .visited_max = args->count_only ? KV_COUNT_LOOKS : args->limit,
-                                              .returned_max = args->count_only ? 0 : args->limit,
-                                              .keys_only = args->keys_only || args->count_only});
+    kv_touch_range(footprint, &(struct kv_touched_range){
+                                  .prefix = args->prefix,
+                                  .from = args->from,
+                                  .to = args->to,
+                                  .visited_max = args->count_only ? thresholds.counted_keys : args->limit,
+                                  .returned_max = args->count_only ? 0 : args->limit,
+                                  .keys_only = args->keys_only || args->count_only});
 }

@@ -6,11 +6,7 @@
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-
-enum {
-    GRANTS_MAX = 1000, /* leases that one entry starts; further grants are deferred */
-    LEAVING_MAX = 64   /* waiters that one look sends away; further ones are deferred */
-};
+#include "coord/thresholds.h"
 
 /* Would it fit beside the present holders (but for `without`, which it replaces)? */
 bool lock_fits(const struct lock *lock, const struct lock_request *request, const struct holder_row *without)
@@ -25,7 +21,7 @@ bool lock_fits(const struct lock *lock, const struct lock_request *request, cons
 
 bool lock_may_grant(const struct lock *lock)
 {
-    return lock->row.token < lock->apply->index && lock->apply->lease_count < GRANTS_MAX;
+    return lock->row.token < lock->apply->index && lock->apply->lease_count < thresholds.lock_grants;
 }
 
 void lock_refuse_second_grant(struct lock *lock)
@@ -264,12 +260,12 @@ static void defer_rest(struct lock *lock)
 /* The first of the queue, if there is one. Those who cannot be granted anything any more leave on the way. */
 static bool first_waiter(struct lock *lock, struct lock_request *first)
 {
-    for (int left = 0; lock->row.waiters; left++) {
+    for (uint32_t left = 0; lock->row.waiters; left++) {
         struct slice place = {0};
         CHECK(lock_next_waiter(lock, &place, first));
         enum outcome ended = first->many ? (enum outcome)0 : lock_waiter_ended(lock->apply, first);
         if (!ended) return true;
-        if (left == LEAVING_MAX) break;
+        if (left == thresholds.lock_leavers) break;
         leave(lock, first, ended);
     }
     if (lock->row.waiters) defer_rest(lock);

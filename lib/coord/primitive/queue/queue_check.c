@@ -6,6 +6,7 @@
 #include "coord/primitive/queue/queue_claim_any.h"
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_turns.h"
+#include "coord/thresholds.h"
 
 struct edges {
     uint64_t needs, parents, dependants;
@@ -294,8 +295,8 @@ static void check_waits(const struct queue *queue, const struct queue_tally *of)
     const struct queue_row *row = &queue->row;
     uint64_t most = queue->config.concurrency;
     bool open = !row->paused && !row->renews && (!most || row->counts[TASK_CLAIMED] < most);
-    bool some = of->ready > of->suspects &&
-                (of->suspects < QUEUE_PASSED_MAX || rule_holds(queue->apply, RULE_SUSPECTS_PASSED));
+    bool some = of->ready > of->suspects && (of->suspects < thresholds.dispatch_skipped ||
+                                             rule_holds(queue->apply, RULE_SUSPECTS_PASSED));
     if (of->waiters && some && open) CHECK(row->deferred || row->rate_timer_ms);
 }
 

@@ -10,7 +10,6 @@ enum {
     /* The longest worker name. It must fit into a key after an index and a queue's name. */
     QUEUE_WORKER_MAX = 240,
     QUEUE_LEASE_TASKS_MAX = 4096, /* The most tasks of one queue on one lease. */
-    QUEUE_PASSED_MAX = 256        /* The most ready tasks inspected to find one to dispatch. */
 };
 
 /* The response to queue.claim or queue.next. */

@@ -7,8 +7,7 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/task_usage.h"
-
-enum { PARENTS_AT_ONCE = 16 };
+#include "coord/thresholds.h"
 
 static struct key edge_key(uint64_t parent, uint64_t child)
 {
@@ -134,8 +133,8 @@ void dependants_deferred(struct apply *apply, struct slice rest)
     struct key from = edge_key(parent, after + 1);
     const size_t head = key_numbered(KEY_TASK_AFTER, parent).size;
     if (!still_so(apply, parent, state.data[0])) return;
-    for (int looked = 0; queue_next_id(apply, &from, head, &id); looked++) {
-        if (looked == QUEUE_WORK_MAX || (looked && budget_moved_over(apply, MOVED_DEFER))) {
+    for (uint32_t looked = 0; queue_next_id(apply, &from, head, &id); looked++) {
+        if (looked == thresholds.task_step || (looked && budget_moved_over(apply, MOVED_DEFER))) {
             want_dependants(apply, parent, state.data[0], id - 1);
             return;
         }
@@ -182,7 +181,7 @@ static void want_parents(struct apply *apply, uint64_t child, uint64_t from)
 
 void parents_let_go(struct apply *apply, struct task *task)
 {
-    if (task->parents > PARENTS_AT_ONCE || (task->parents && budget_moved_over(apply, MOVED_DEFER)))
+    if (task->parents > thresholds.task_parents || (task->parents && budget_moved_over(apply, MOVED_DEFER)))
         want_parents(apply, task->id, 0);
     else if (task->parents)
         CHECK(let_some_go(apply, task, 0, UINT32_MAX));
@@ -195,5 +194,6 @@ void parents_deferred(struct apply *apply, struct slice rest)
     struct task child;
     CHECK(take_u64be(&rest, &id) && take_u64be(&rest, &from));
     if (!task_get(apply, id, &child) || !child.parents) return;
-    if (!let_some_go(apply, &child, from, QUEUE_WORK_MAX)) want_parents(apply, id, from + QUEUE_WORK_MAX);
+    if (!let_some_go(apply, &child, from, thresholds.task_step))
+        want_parents(apply, id, from + thresholds.task_step);
 }

@@ -1,7 +1,7 @@
 /* Sharing out: what may be handed out goes, task by task, to the claim whose worker has the fewest in flight
  * in this queue, and among those to the one that waits longest.
  *
- * Those that wait are looked at in order of arrival, SHARED_AMONG at a time; the next ones come up when all
+ * Those that wait are looked at in order of arrival, a few at a time; the next ones come up when all
  * of these are full. An entry does a bounded piece of it; the rest is deferred. */
 #include "base/check.h"
 #include "coord/budget.h"
@@ -9,12 +9,9 @@
 #include "coord/primitive/queue/queue_claim.h"
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_turns.h"
+#include "coord/thresholds.h"
 
 enum {
-    SHARED_AMONG = 64,
-    LEAVING_MAX = 256, /* claims about to leave that one entry looks at */
-    TASKS_MAX = 1000,
-    LEASES_MAX = 1000, /* that one entry starts for claims that waited */
     BYTES_MAX = 8 * 1024 * 1024,
     TASK_BYTES = 256, /* of an answer, beside the texts in it */
     INPUT_BYTES = 64
@@ -41,8 +38,8 @@ struct share {
 struct sharing {
     struct queue *queue;
     const struct queue_waiter *waiter; /* the new one, until it is among the shares */
-    struct share shares[SHARED_AMONG];
-    struct worker workers[SHARED_AMONG];
+    struct share shares[DISPATCH_CLAIMS_MAX];
+    struct worker workers[DISPATCH_CLAIMS_MAX];
     size_t share_count, worker_count;
     struct slice place; /* of the last claim that was looked at; empty: none was */
     size_t leaving;
@@ -86,8 +83,8 @@ static bool gather_one(struct sharing *sharing)
     struct queue *queue = sharing->queue;
     struct queue_waiter waiter;
     enum outcome ended;
-    if (sharing->share_count == SHARED_AMONG) return false;
-    while (!sharing->all && sharing->leaving < LEAVING_MAX) {
+    if (sharing->share_count == thresholds.dispatch_claims) return false;
+    while (!sharing->all && sharing->leaving < thresholds.dispatch_leavers) {
         if (!queue_waiter_next(queue, &sharing->place, &waiter)) {
             sharing->all = true;
         } else if ((ended = waiter_ended(queue->apply, waiter_of(&waiter)))) {
@@ -321,7 +318,7 @@ static bool next_offer(struct sharing *sharing, struct offer *offer, bool *later
     struct queue *queue = sharing->queue;
     struct look look = begin_look(sharing);
     size_t passed = 0;
-    for (; passed < QUEUE_PASSED_MAX && next_ready(queue, &look, &offer->task); passed++) {
+    for (; passed < thresholds.dispatch_skipped && next_ready(queue, &look, &offer->task); passed++) {
         budget_move(queue->apply, MOVED_INSPECTED);
         offer->suspect = task_is_suspect(queue, &offer->task);
         if (offer->suspect && sharing->without_suspects) {
@@ -333,7 +330,7 @@ static bool next_offer(struct sharing *sharing, struct offer *offer, bool *later
             return true;
         }
     }
-    *later = look.later || (look.remembers && passed == QUEUE_PASSED_MAX);
+    *later = look.later || (look.remembers && passed == thresholds.dispatch_skipped);
     return false;
 }
 
@@ -411,7 +408,7 @@ static void give(struct sharing *sharing, struct share *share, struct offer *off
 /* An entry may share out many times: a lease ends, with many tasks, and each makes room for another. */
 static bool has_done_enough(const struct apply *apply)
 {
-    return apply->queue.tasks_shared >= TASKS_MAX || apply->queue.bytes_shared >= BYTES_MAX ||
+    return apply->queue.tasks_shared >= thresholds.dispatch_tasks || apply->queue.bytes_shared >= BYTES_MAX ||
            budget_moved_over(apply, MOVED_STOP);
 }
 
@@ -419,7 +416,7 @@ static bool has_done_enough(const struct apply *apply)
 static bool starts_too_many(const struct sharing *sharing, const struct share *share)
 {
     return !share->lease && !share->waiter.lease && !share->is_new &&
-           sharing->queue->apply->lease_count >= LEASES_MAX;
+           sharing->queue->apply->lease_count >= thresholds.dispatch_leases;
 }
 
 /* Those that have something go with it; the others wait for what comes behind. */
@@ -430,7 +427,7 @@ static void pass_suspects(struct sharing *sharing)
     sharing->without_suspects = true;
 }
 
-/* Among at most SHARED_AMONG. *full: all of them are. */
+/* Among at most thresholds.dispatch_claims. *full: all of them are. */
 static enum share_end share_round(struct sharing *sharing, bool *full)
 {
     struct queue *queue = sharing->queue;
@@ -487,7 +484,7 @@ enum share_end queue_share(struct queue *queue, const struct queue_waiter *waite
     do {
         end = share_round(&sharing, &full);
         answer(&sharing);
-    } while (full && !sharing.all && sharing.leaving < LEAVING_MAX);
+    } while (full && !sharing.all && sharing.leaving < thresholds.dispatch_leavers);
     *served = sharing.served;
     return full && !sharing.all ? SHARE_LATER : end;
 }

@@ -3,12 +3,13 @@
  * - A limit is lower, so too many unclaimed tasks have a slot.
  * - A failing task at the head of a group may no longer block its group.
  *
- * Each entry processes QUEUE_WORK_MAX tasks, the claimed ones before the ready ones, and nothing is
+ * Each entry processes a slice of the tasks, the claimed ones before the ready ones, and nothing is
  * dispatched until all are done. The tag of the deferred work holds (queue 0), the index of the entry that
  * began the pass, the current state, and the scan cursor. The work is dropped if a newer pass has begun. */
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
+#include "coord/thresholds.h"
 
 static const enum task_state order[] = {TASK_SCHEDULED, TASK_CLAIMED, TASK_READY, 0};
 
@@ -38,7 +39,7 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
     for (; state; state = state_after(state), cursor = (struct slice){0}) {
         CHECK(task_scan_begin(&scan, queue->apply, queue->name, state, cursor));
         while (task_scan_next(&scan, &task)) {
-            if (visited++ == QUEUE_WORK_MAX) {
+            if (visited++ == thresholds.task_step) {
                 defer_rest(queue, state, before.state == state ? task_cursor(queue->apply, &before) : cursor);
                 queue->renewing = false;
                 return;

@@ -7,6 +7,7 @@
 #include "coord/budget.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/queue_redrive.h"
+#include "coord/thresholds.h"
 
 /* Between two looks at a task that others still need: longer the longer that goes on. */
 enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
@@ -172,13 +173,13 @@ static void sweep(struct apply *apply, struct slice name)
 {
     struct queue queue;
     uint64_t next_ms = 0, until_ms, id;
-    int looked = 0;
+    uint32_t looked = 0;
     queue_load(&queue, apply, name);
     queue.row.sweep_timer_ms = 0;
     queue.changed = true;
     for (enum task_state state = TASK_DONE; state <= TASK_STATES; state++)
         while (oldest(&queue, state, &id, &until_ms)) {
-            if (until_ms > apply->time_ms || looked == QUEUE_WORK_MAX ||
+            if (until_ms > apply->time_ms || looked == thresholds.task_step ||
                 budget_moved_over(apply, MOVED_DEFER)) {
                 sooner(&next_ms, until_ms);
                 break;

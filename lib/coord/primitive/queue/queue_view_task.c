@@ -8,15 +8,14 @@
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/queue_search.h"
 #include "coord/watch/watch.h"
+#include "coord/thresholds.h"
 
 #include <stdlib.h>
 
 enum {
-    SCANNED_MAX = 10000,
     BYTES_MAX = 1024 * 1024,
     ITEM_BYTES = 1024,
     CURSOR_PARTS = 3,
-    FEW_TASKS = 10000,  /* of a queue: a look at all their ids costs no more than a page of others */
     MANY_TASKS = 100000 /* and this much more is bearable, if need be */
 };
 
@@ -394,7 +393,7 @@ static void fill_from_ids(struct page *page, struct queue *queue, const struct l
         const uint64_t *id = (const uint64_t *)ids.items + i;
         struct task task;
         CHECK(task_get(apply, *id, &task));
-        if (i <= SCANNED_MAX && add_by_id(page, apply, args, &task, &bytes)) continue;
+        if (i <= thresholds.page_tasks && add_by_id(page, apply, args, &task, &bytes)) continue;
         page->cursor = task_id_text(apply, id[-1]);
         return;
     }
@@ -417,7 +416,7 @@ static bool fill_from_all(struct page *page, struct queue *queue, const struct l
         bool may_be = memmem(value.data, value.size, queue->name.data, queue->name.size);
         bool is_own = may_be && task_get(apply, next, &task) && slice_equal(task.queue, queue->name);
         bool too_large = looked && budget_moved_over(apply, MOVED_STOP);
-        if (looked++ == looks || own == SCANNED_MAX || too_large ||
+        if (looked++ == looks || own == thresholds.page_tasks || too_large ||
             (is_own && !add_by_id(page, apply, args, &task, &bytes))) {
             page->cursor = task_id_text(apply, id);
             break;
@@ -433,8 +432,8 @@ static void fill_by_id(struct page *page, struct queue *queue, const struct list
 {
     uint64_t count = queue_count(&queue->row);
     page->items.items = arena_alloc(queue->apply->arena, args->page.limit * sizeof(struct task_view));
-    bool few = count <= FEW_TASKS, many = count > MANY_TASKS;
-    if (few || (!fill_from_all(page, queue, args, many ? MANY_TASKS : SCANNED_MAX) && !many)) {
+    bool few = count <= thresholds.sorted_tasks, many = count > MANY_TASKS;
+    if (few || (!fill_from_all(page, queue, args, many ? MANY_TASKS : thresholds.page_tasks) && !many)) {
         page->cursor = slice_of(NULL, 0);
         if (!few) budget_spend(queue->apply, count);
         fill_from_ids(page, queue, args);
@@ -459,7 +458,7 @@ static void fill(struct page *page, struct task_scan *scan, const struct list_ar
     size_t bytes = 0;
     page->items.items = items;
     while (task_scan_next(scan, &task)) {
-        if (scan->looked > SCANNED_MAX || !add_by_id(page, scan->apply, args, &task, &bytes)) {
+        if (scan->looked > thresholds.page_tasks || !add_by_id(page, scan->apply, args, &task, &bytes)) {
             page->cursor = task_cursor(scan->apply, &before);
             return;
         }
@@ -517,7 +516,7 @@ static bool fill_newest(struct page *page, struct apply *apply, const struct lis
             next[state] = place_before(apply, args->queue, state, (struct place){at[1], at[2]});
     while ((state = newest_state(next))) {
         CHECK(task_get(apply, next[state].id, &task));
-        if (looked++ == SCANNED_MAX || !add_by_id(page, apply, args, &task, &bytes)) {
+        if (looked++ == thresholds.page_tasks || !add_by_id(page, apply, args, &task, &bytes)) {
             page->cursor = task_cursor(apply, &previous);
             break;
         }

@@ -17,14 +17,15 @@
  *   the schedule resumes from that point. A machine that boots in 1970 and learns the time later therefore
  *   repeats nothing.
  *
- * The deferred work visits about BATCH_MAX schedules in each log entry, and its tag is the name of the
+ * The deferred work visits a slice of the schedules in each log entry, and its tag is the name of the
  * last schedule visited. It also moves timers that were set below level 3 to the list of wall-clock
  * timers. */
 #include "coord/primitive/schedule/schedule.h"
 
 #include "coord/level.h"
+#include "coord/thresholds.h"
 
-enum { BATCH_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
+enum { FAR_MS = 3 * 3600 * 1000 };
 
 /* Returns the next nominal time of a schedule that keeps its pace, after the clock moved by `by_ms`. The
  * remaining wait stays the same, to within half the interval between two nominal times. If the schedule
@@ -95,7 +96,7 @@ void schedule_deferred(struct apply *apply, struct slice tag)
     struct slice name;
     key_bytes(&from, tag);
     if (tag.size) from = key_after(key_slice(&from));
-    for (int visited = 0; object_next(apply, &from, &name); visited++) {
+    for (uint32_t visited = 0; object_next(apply, &from, &name); visited++) {
         if (!name.size) continue;
         schedule_load(&schedule, apply, name);
         struct schedule_row *row = &schedule.row;
@@ -104,7 +105,7 @@ void schedule_deferred(struct apply *apply, struct slice tag)
             timer_move_wall_time(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
                                  schedule_tag(&schedule, row->next_ms));
         schedule_save(&schedule);
-        if (visited < BATCH_MAX) continue;
+        if (visited < thresholds.retimed_schedules) continue;
         defer_after(apply, name);
         return;
     }
