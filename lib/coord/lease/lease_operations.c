@@ -9,8 +9,9 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/txn/txn.h"
+#include "coord/thresholds.h"
 
-enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
+enum { HOLDS_MAX = 100 /* looked at in one answer */ };
 enum { ON_EXPIRE_PAGE_BYTES = 1024 * 1024 /* A page ends once it has read this much of on_expire rows. */ };
 enum { BUDGET_ON_EXPIRE_BYTES = 32 /* These rows are decoded, so they cost more than a value. */ };
 
@@ -256,7 +257,7 @@ static void list(struct apply *apply, const void *arguments)
     for (uint64_t last = args->cursor; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
         budget_move(apply, row.meta.size);
         if (result->leases.count == args->limit || bytes >= ON_EXPIRE_PAGE_BYTES ||
-            (scanned && budget_moved_over(apply, MOVED_STOP)) || scanned++ == SCANNED_MAX) {
+            (scanned && budget_moved_over(apply, MOVED_STOP)) || scanned++ == thresholds.page_leases) {
             result->cursor = last;
             break;
         }

@@ -2,9 +2,9 @@
 
 #include "coord/access/access.h"
 #include "coord/budget.h"
+#include "coord/thresholds.h"
 
 enum {
-    INSPECTED_MAX = 10000,       /* names inspected per page, whether listed or not */
     PAGE_BYTES = 4 * 1024 * 1024 /* A page ends once it has read this much (coord/budget.h). */
 };
 
@@ -91,7 +91,8 @@ static bool inspect_next(struct page *page, struct slice *name)
 {
     struct slice key;
     if (!seek(page, &key)) return false;
-    if (page->items.count == page->limit || is_too_large(page) || page->inspected++ >= INSPECTED_MAX) {
+    if (page->items.count == page->limit || is_too_large(page) ||
+        page->inspected++ >= thresholds.page_names) {
         page->cursor = page->last;
         return false;
     }

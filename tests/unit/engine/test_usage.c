@@ -1,8 +1,7 @@
 // links: api lib support
 /* Usage and quotas stay exact while older data is counted. coord_check compares the counters with the rows. */
-#define USAGE_LOOKS 40
-#include "coord/primitive/usage/measure.c" // NOLINT(bugprone-suspicious-include): it needs that number
-
+#include "coord/primitive/usage/usage.h"
+#include "coord/thresholds.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
@@ -67,6 +66,7 @@ static void a_policy_can_name_quotas_only_from_level_6(void **state)
 
 int main(void)
 {
+    thresholds.usage_rows = 40;
     const struct CMUnitTest tests[] = {
         COORD_TEST(older_data_is_counted_in_steps_while_it_changes),
         COORD_TEST(a_policy_can_name_quotas_only_from_level_6),

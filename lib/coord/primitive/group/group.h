@@ -57,7 +57,6 @@ enum {
     GROUP_WEIGHT_DEFAULT = 100,
     GROUP_WEIGHT_MAX = 10000,
     GROUP_RECHECK_MS = 5000, /* The retry interval while members without rights leave work unassigned. */
-    GROUP_WORK_MAX = 256
 };
 
 enum member_state {

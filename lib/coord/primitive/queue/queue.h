@@ -78,7 +78,6 @@ enum {
     QUEUE_FEW = 3,         /* If at most this many tasks remain, all of them may be poison tasks. */
     /* The most bytes of payloads and inputs in one response to a claim. */
     QUEUE_RESPONSE_BYTES_MAX = 1024 * 1024,
-    QUEUE_WORK_MAX = 256 /* The most tasks that a timer or deferred work processes in one entry. */
 };
 #define QUEUE_DURATION_MAX_MS (366ull * 24 * 3600 * 1000)
 #define QUEUE_ERROR_SIZE .max = QUEUE_ERROR_MAX, .max_first = QUEUE_SHORT_ERROR_MAX, .max_level = 7

@@ -13,8 +13,7 @@
 #include "base/min_max.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
-
-enum { PASSES_MAX = 64 /* tasks through a lane in one go; more are deferred */, LANES_MAX = 64 };
+#include "coord/thresholds.h"
 
 static const struct field lane_fields[] = {
     FIELD(1, UINT, lane, held, "held"),         FIELD(2, UINT, lane, unclaimed, "unclaimed"),
@@ -275,10 +274,10 @@ static void stop_waiting(struct lane_hand *lane, uint64_t id)
 static void advance(struct lane_hand *lane)
 {
     struct queue *queue = lane->queue;
-    uint64_t at_ms, passed[PASSES_MAX];
+    uint64_t at_ms, passed[LANE_TASKS_MAX];
     struct task task;
     size_t count = 0;
-    while (count < PASSES_MAX && may_pass(lane, &at_ms) && first_waiting(lane, &passed[count])) {
+    while (count < thresholds.lane_tasks && may_pass(lane, &at_ms) && first_waiting(lane, &passed[count])) {
         stop_waiting(lane, passed[count++]);
         pass(lane);
     }
@@ -467,10 +466,10 @@ void queue_look_at_lanes(struct queue *queue, struct slice after)
     struct slice key, value, name;
     key_bytes(&from, after);
     if (after.size) key_byte(&from, 0);
-    for (int looked = 0;
+    for (uint32_t looked = 0;
          rows_seek(apply->rows, key_slice(&from), &key, &value) && slice_starts_with(key, key_slice(&prefix));
          looked++) {
-        if (looked == LANES_MAX) {
+        if (looked == thresholds.lanes) {
             struct slice rest = slice_of(from.bytes + 1, from.size - 2); /* without the zero that goes on */
             work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_LANES, rest));
             return;

@@ -4,11 +4,10 @@
 #include "coord/budget.h"
 #include "coord/object/quota_rows.h"
 #include "coord/object/storage_space.h"
+#include "coord/thresholds.h"
 
 enum {
     TASK_BASE_BYTES = 128, /* This stands for a task's metadata, so that a quota also limits empty tasks. */
-    MIGRATED_PER_ENTRY = 500,
-    EVICTED_PER_STATE = 500
 };
 
 static const uint8_t migration_key[] = {KEY_USAGE, USAGE_OF_TASKS};
@@ -147,7 +146,7 @@ void task_usage_evict(struct queue *queue, uint64_t bytes)
         struct task_scan scan;
         struct task task;
         uint64_t left = queue->row.counts[states[i]];
-        if (left > EVICTED_PER_STATE) left = EVICTED_PER_STATE;
+        if (left > thresholds.evicted_tasks) left = thresholds.evicted_tasks;
         CHECK(task_scan_begin(&scan, queue->apply, queue->name, states[i], (struct slice){0}));
         for (; left && queue->row.evictable && before - queue->row.bytes < bytes &&
                task_scan_next(&scan, &task);
@@ -226,7 +225,7 @@ void task_usage_migrate(struct apply *apply, struct slice position)
         return;
     struct key from = key_numbered(KEY_TASK, id);
     for (size_t done = 0; queue_next_id(apply, &from, 1, &id) && id <= last; done++) {
-        if (done == MIGRATED_PER_ENTRY || (done && budget_moved_over(apply, MOVED_DEFER))) {
+        if (done == thresholds.measured_tasks || (done && budget_moved_over(apply, MOVED_DEFER))) {
             migrate_later(apply, id);
             return;
         }

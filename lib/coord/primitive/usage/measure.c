@@ -4,6 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/thresholds.h"
 
 #include <stdlib.h>
 
@@ -205,7 +206,7 @@ static void tally_object(struct scan *scan, struct cursor *cursor, struct tally 
 /* Keys are inspected one by one only in a store that is too small for an index, or that is still building it. */
 struct slice usage_measure(struct apply *apply, struct path_range range, struct tally *tally)
 {
-    if (tally->inspected++ >= USAGE_LOOKS) return range.from;
+    if (tally->inspected++ >= thresholds.usage_rows) return range.from;
     for (const struct storage_space *space = storage_spaces; space->parent; space++) {
         struct names names;
         struct scan scan;
@@ -214,7 +215,7 @@ struct slice usage_measure(struct apply *apply, struct path_range range, struct 
             continue;
         scan_begin(&scan, apply, space, names);
         for (struct cursor *cursor; (cursor = scan_current(&scan));) {
-            if (tally->inspected >= USAGE_LOOKS)
+            if (tally->inspected >= thresholds.usage_rows)
                 return access_path(apply->arena, space->parent, cursor->name);
             tally_object(&scan, cursor, tally);
         }

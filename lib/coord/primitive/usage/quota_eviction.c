@@ -5,9 +5,9 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/thresholds.h"
 
 enum {
-    QUEUES_PER_STEP = 1000,
     SLACK_DIVISOR = 32 /* This part of the quota is freed too, so that most writes need no eviction. */
 };
 
@@ -28,7 +28,7 @@ static struct search search_queues(struct apply *apply, struct list ranges, stru
             struct queue queue;
             queue_load(&queue, apply, slice_skip(path, strlen("/queues/")));
             budget_move(apply, MOVED_ROW_MIN);
-            if (inspected++ == QUEUES_PER_STEP) return (struct search){search.largest, queue.name};
+            if (inspected++ == thresholds.eviction_queues) return (struct search){search.largest, queue.name};
             if (queue.row.evictable <= most) continue;
             most = queue.row.evictable;
             search.largest = queue.name;

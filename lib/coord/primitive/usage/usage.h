@@ -6,10 +6,6 @@
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/object/storage_space.h"
 
-#ifndef USAGE_LOOKS /* The rows that one measurement inspects. Tests set a lower limit. */
-#define USAGE_LOOKS 20000
-#endif
-
 /* --- measure.c --- */
 struct path_range {
     struct slice from, to; /* `to` is exclusive. */
@@ -29,7 +25,7 @@ void ranges_sort(struct path_range *ranges, size_t count);
 bool range_has_storage(struct apply *apply, struct path_range range);
 /* Returns the first path of an object in the range, or an empty string. */
 struct slice usage_first_path(struct apply *apply, struct path_range range);
-/* Adds a range to the tally, until that has inspected USAGE_LOOKS rows. Returns the end of the part that it has
+/* Adds a range to the tally, until that has inspected thresholds.usage_rows rows. Returns the end of the part that it has
  * added, which is `range.to` if nothing remains. */
 struct slice usage_measure(struct apply *apply, struct path_range range, struct tally *tally);
 

@@ -6,6 +6,7 @@
 #include "coord/budget.h"
 #include "coord/object/page.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/thresholds.h"
 
 enum { PATH_SIZE_MAX = KV_KEY_MAX + sizeof "/kv/" - 1 };
 
@@ -136,7 +137,7 @@ static void add_children(struct apply *apply, const struct page_args *args, stru
             readable.first++;
             continue;
         }
-        if (usage->children.count == args->limit || inspected >= USAGE_LOOKS) {
+        if (usage->children.count == args->limit || inspected >= thresholds.usage_rows) {
             usage->cursor = last.from;
             return;
         }
