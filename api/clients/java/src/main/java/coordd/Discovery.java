@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
@@ -27,6 +28,7 @@ public final class Discovery implements AutoCloseable {
     private final DiscoverOptions selection;
     private final Signal closed = new Signal();
     private volatile Snapshot snapshot;
+    private volatile CompletableFuture<Void> changed = new CompletableFuture<>();
 
     private record Snapshot(List<Api.GroupMember> members, long revision) {}
 
@@ -60,6 +62,14 @@ public final class Discovery implements AutoCloseable {
         return Optional.empty();
     }
 
+    /**
+     * Returns a future that completes after the list is next updated, even if its members stay the same. Call this before you
+     * read the members, so that you miss no change.
+     */
+    public CompletableFuture<Void> onChange() {
+        return changed.copy();
+    }
+
     /** Stops following the group. */
     @Override
     public void close() {
@@ -70,11 +80,18 @@ public final class Discovery implements AutoCloseable {
         return Math.max(member.weight(), 1);
     }
 
+    private void publish(Snapshot next) {
+        snapshot = next;
+        CompletableFuture<Void> previous = changed;
+        changed = new CompletableFuture<>();
+        previous.completeAsync(() -> null, transport.threads.forCaller());
+    }
+
     private void follow(Signal stop) {
         boolean failing = false;
         while (stop.sleep(failing || snapshot.revision == 0 ? RETRY_PAUSE : PAUSE + PAUSE_PER_MEMBER * members().size())) {
             try {
-                snapshot = read(stop, failing ? 0 : snapshot.revision);
+                publish(read(stop, failing ? 0 : snapshot.revision));
                 failing = false;
             } catch (RuntimeException e) {
                 if (!failing && !stop.cancelled()) {
