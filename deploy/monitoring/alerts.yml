@@ -1,4 +1,5 @@
 # Prometheus alerting rules for coordd. Each scrape job is treated as one cluster.
+# The annotation `runbook` is the path of a page that every node serves.
 groups:
   - name: coordd
     rules:
@@ -9,6 +10,7 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} serves requests
           description: A majority of the nodes is down or partitioned. Check `coordd status` and the logs. If the nodes are permanently lost, see api/guide/backup.md.
+          runbook: /guide/reference/problems.html#no_leader
 
       # With service discovery, a node without an address is not a target, so `up` is absent instead of 0.
       # The first part finds one vanished cluster among several, for a day. The second fires as long as there is no cluster at all.
@@ -33,6 +35,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has the problem {{ $labels.code }}"
           description: Run `coordd doctor`, or open the console, to see what is affected and what to do.
+          runbook: /guide/reference/problems.html#{{ $labels.code }}
 
       - alert: CoorddUpgradeUnfinished
         expr: max by (job) (coordd_problems{code="level_held"}) > 0
@@ -41,6 +44,7 @@ groups:
         annotations:
           summary: The feature level of {{ $labels.job }} is held back
           description: Run `coordd doctor` to see which members have an older version or --max-level.
+          runbook: /guide/reference/problems.html#level_held
 
       - alert: CoorddGroupUnavailable
         expr: max by (job) (coordd_problems{code="group_unavailable"} and on (job, instance) coordd_ready == 1) > 0
@@ -49,6 +53,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has a group without a healthy member"
           description: Run `coordd doctor` to see the group, and check its instances. If the service is retired, delete the group.
+          runbook: /guide/reference/problems.html#group_unavailable
 
       # Only ready nodes count, because a partitioned or removed node is connected to no voter.
       - alert: CoorddVoterMissing
@@ -58,6 +63,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is missing {{ $value }} of its voters"
           description: The cluster tolerates fewer failures than it should. `coordd status` shows the member. Start it again, or replace it.
+          runbook: /guide/reference/problems.html#member_down
 
       - alert: CoorddNodeDown
         expr: up{job=~".*coordd.*"} == 0
@@ -66,6 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond"
           description: The cluster keeps serving while a majority is up. Start the node with its usual command line, even if its data directory is empty.
+          runbook: /guide/reference/problems.html#member_down
 
       - alert: CoorddNodeNotReady
         expr: coordd_ready == 0
@@ -81,6 +88,7 @@ groups:
         annotations:
           summary: The leader of {{ $labels.job }} changes frequently
           description: "Requests wait while there is no leader. The log message `stepped down` and the metric coordd_elections_total give the reasons."
+          runbook: /guide/reference/problems.html#elections_frequent
 
       - alert: CoorddStorageFull
         expr: coordd_storage_full == 1
@@ -88,6 +96,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is full
           description: Requests that need space get 507; reads, renewals, releases and deletes continue. If CoorddStateMapFilling fires too, the cause is the memory map of the state, not the disk.
+          runbook: /guide/reference/problems.html#disk_full
 
       - alert: CoorddStateMapFilling
         expr: (coordd_state_bytes - coordd_state_free_bytes) / coordd_state_map_bytes > 0.6
@@ -114,6 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left, which may not last a day
+          runbook: /guide/reference/problems.html#disk_low
 
       - alert: CoorddHistoryShort
         expr: min by (job) (coordd_history_seconds and coordd_history_short == 1)
@@ -122,6 +132,7 @@ groups:
         annotations:
           summary: The history covers only {{ $value | humanizeDuration }}, which is less than its setting keep
           description: Raise max_bytes with PUT /v1/cluster/history, or enlarge the smallest disk.
+          runbook: /guide/reference/problems.html#history_short
 
       - alert: CoorddDiskSlow
         expr: coordd_disk_slow == 1
@@ -130,6 +141,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} takes 100 ms or more per flush
           description: Every write waits for a flush on a majority of the nodes.
+          runbook: /guide/reference/problems.html#disk_slow
 
       - alert: CoorddRequestsRefused
         expr: sum by (job, instance, limit) (increase(coordd_http_refused_total[5m])) > 0
@@ -137,6 +149,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects requests because the limit {{ $labels.limit }} is reached"
+          runbook: /guide/reference/problems.html#clients_rejected
 
       - alert: CoorddCertificateExpires
         expr: >-
@@ -146,3 +159,4 @@ groups:
         annotations:
           summary: The certificate that {{ $labels.instance }} presents to {{ $labels.peer }} expires in {{ $value | humanizeDuration }}
           description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.
+          runbook: /guide/reference/problems.html#certificate_expiring

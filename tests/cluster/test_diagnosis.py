@@ -146,6 +146,7 @@ def test_a_team_sees_only_its_own_problems(secured):
     assert subjects(view, "dead_tasks") == ["/queues/b/mail"] and view["problems_omitted"] == 0
     done = command([secured], "doctor", token=ADMIN)
     assert "and 3 more problems" in done.stdout and (done.returncode == 0) == ("status: healthy" in done.stdout)
+    assert done.stdout.count(f"  see: http://127.0.0.1:{secured.port}/guide/reference/problems.html#dead_tasks\n") == 1
     assert command([secured], "doctor").returncode == 4
 
 

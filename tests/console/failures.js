@@ -113,6 +113,7 @@ export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
   await t.cluster("kill9", leader);
   await see(overview, ".banner", "The cluster is degraded");
   await see(overview, ".banner.warn", `Events of ${leader}`);
+  await see(overview, '.banner a[href="../guide/reference/problems.html#member_down"]', "About member_down");
   await see(overview, `${panel("Nodes")} tr:has(button:disabled)`, leader, "127.0.0.1:", "down since", /refused/i);
   await t.screenshot(overview, "node-down");
   await see(overview, `${panel("Nodes")} tr`, third, /no(?!de)/);

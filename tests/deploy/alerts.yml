@@ -45,6 +45,7 @@ tests:
             exp_annotations:
               summary: n2:7400 does not respond
               description: The cluster keeps serving while a majority is up. Start the node with its usual command line, even if its data directory is empty.
+              runbook: /guide/reference/problems.html#member_down
       - {eval_time: 10m, alertname: CoorddUnavailable, exp_alerts: []}
 
   - name: a node without a quorum is left
@@ -61,6 +62,7 @@ tests:
             exp_annotations:
               summary: No node of coordd serves requests
               description: A majority of the nodes is down or partitioned. Check `coordd status` and the logs. If the nodes are permanently lost, see api/guide/backup.md.
+              runbook: /guide/reference/problems.html#no_leader
 
   - name: nobody is left
     interval: 30s
@@ -107,9 +109,13 @@ tests:
         alertname: CoorddDiskFilling
         exp_alerts:
           - exp_labels: {severity: warning, job: coordd, instance: "n1:7400"}
-            exp_annotations: {summary: "The disk of n1:7400 has 42.84GiB left, which may not last a day"}
+            exp_annotations:
+              summary: "The disk of n1:7400 has 42.84GiB left, which may not last a day"
+              runbook: /guide/reference/problems.html#disk_low
           - exp_labels: {severity: warning, job: coordd, instance: "n2:7400"}
-            exp_annotations: {summary: "The disk of n2:7400 has 512MiB left, which may not last a day"}
+            exp_annotations:
+              summary: "The disk of n2:7400 has 512MiB left, which may not last a day"
+              runbook: /guide/reference/problems.html#disk_low
       - eval_time: 20m
         alertname: CoorddCertificateExpires
         exp_alerts:
@@ -117,10 +123,12 @@ tests:
             exp_annotations:
               summary: The certificate that n1:7400 presents to the other nodes expires in 10d 0h 0m 0s
               description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.
+              runbook: /guide/reference/problems.html#certificate_expiring
           - exp_labels: {severity: warning, job: coordd, instance: "n2:7400", peer: clients}
             exp_annotations:
               summary: The certificate that n2:7400 presents to clients expires in 10d 0h 0m 0s
               description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.
+              runbook: /guide/reference/problems.html#certificate_expiring
 
   - name: only a state that fills a map which does not grow is reported
     interval: 30s
@@ -206,6 +214,7 @@ tests:
             exp_annotations:
               summary: lacking is missing 1 of its voters
               description: The cluster tolerates fewer failures than it should. `coordd status` shows the member. Start it again, or replace it.
+              runbook: /guide/reference/problems.html#member_down
 
   - name: a lasting problem alerts once, unless it has its own rule or only an outdated node sees it
     interval: 30s
@@ -226,6 +235,7 @@ tests:
             exp_annotations:
               summary: c has the problem queue_stalled
               description: Run `coordd doctor`, or open the console, to see what is affected and what to do.
+              runbook: /guide/reference/problems.html#queue_stalled
 
   - name: a held level is reported only after a day
     interval: 4m
@@ -242,6 +252,7 @@ tests:
             exp_annotations:
               summary: The feature level of c is held back
               description: Run `coordd doctor` to see which members have an older version or --max-level.
+              runbook: /guide/reference/problems.html#level_held
 
   - name: a group without a healthy member has its own alert
     interval: 30s
@@ -257,3 +268,4 @@ tests:
             exp_annotations:
               summary: c has a group without a healthy member
               description: Run `coordd doctor` to see the group, and check its instances. If the service is retired, delete the group.
+              runbook: /guide/reference/problems.html#group_unavailable

@@ -10,6 +10,7 @@ from tests.reference.limits import limits_page
 from tests.reference.markup import page, paragraph, table
 from tests.reference.metrics import metrics_page
 from tests.reference.operations import common_parameters, pages as operation_pages, paging_tables
+from tests.reference.problems import problems_page
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Client, Node
 
@@ -34,7 +35,8 @@ def all_pages(directory):
         Client(etcd_port).request("POST", "/v3/maintenance/status", "{}")
         document = node.request("GET", "/v1/openapi.json")[2]
         general = {"errors.md": errors_page(document), "settings.md": settings_page(), "commands.md": commands_page(),
-                   "metrics.md": metrics_page(node), "limits.md": limits_page(document)}
+                   "metrics.md": metrics_page(node), "limits.md": limits_page(document),
+                   "problems.md": problems_page(node.request("GET", "/metrics")[2])}
         operations = dict(sorted(operation_pages(document).items()))
     assert not general.keys() & operations.keys(), "a page of operations has the name of another page"
     index = page(

@@ -1,10 +1,14 @@
 """The committed reference equals what the generator writes, and the generator rejects an entry without a description."""
 
+import re
+
 import pytest
 
-from tests.reference import generate, help_texts, limits, metrics, source, subjects
+from tests.reference import generate, help_texts, limits, metrics, problems, source, subjects
 from tests.reference.markup import COMMAND
 from tests.reference.shared_rows import SharedRows
+from tests.support.node import TOP
+from tests.tidy.links import anchors
 
 
 def test_the_reference_is_current(tmp_path):
@@ -23,6 +27,16 @@ def test_changed_missing_and_obsolete_pages_are_stale(tmp_path):
 def test_a_setting_needs_a_description():
     with pytest.raises(AssertionError, match="--name needs a description"):
         help_texts.setting("name", "NAME", "(default: n1; variable: COORDD_NAME)")
+
+
+def test_a_problem_needs_a_cause():
+    with pytest.raises(AssertionError, match="above disk_hot in .* needs a description"):
+        problems.problems_page('coordd_problems{code="disk_hot",severity="info"} 0')
+
+
+def test_the_alerts_link_to_existing_problems():
+    codes = set(re.findall(r"problems\.html#(\w+)", (TOP / "deploy/monitoring/alerts.yml").read_text()))
+    assert codes and codes <= anchors(generate.REFERENCE / "problems.md")
 
 
 def test_a_setting_needs_a_subject():

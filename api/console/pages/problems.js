@@ -27,7 +27,8 @@ export const problems = (cluster, ...severities) =>
   each(cluster?.problems ?? [], (problem) => {
     const [label, to] = linkOf(problem);
     const advice = each(problem.advice.split("`"), (part, index) => (index % 2 ? h("code", {}, part) : part));
-    return severities.includes(problem.severity) && banner(TONES[problem.severity], problem.detail, advice, " ", to && h("a", { href: to }, label));
+    const manual = h("a", { href: `../guide/reference/problems.html#${problem.code}` }, `About ${problem.code}`);
+    return severities.includes(problem.severity) && banner(TONES[problem.severity], problem.detail, advice, " ", to && [h("a", { href: to }, label), " · "], manual);
   });
 
 /** @type {(cluster: Json) => Content} */
@@ -39,7 +40,7 @@ export function diagnosis(cluster) {
   return h(
     "div.banners",
     {},
-    !stale && banner(`${TONES[cluster.status]} verdict`, `The cluster is ${cluster.status}.`, leader, notices > 0 && `See ${plural(notices, "notice")} below. `, cluster.note),
+    !stale && banner(`${TONES[cluster.status]} verdict`, `The cluster is ${cluster.status}.`, leader, notices > 0 && `It has ${plural(notices, "notice")}, shown above “Latest events”. `, cluster.note),
     problems(cluster, "critical", "warning"),
     cluster.problems_omitted > 0 && note(`The list omits ${plural(cluster.problems_omitted, "more problem")}.`),
   );

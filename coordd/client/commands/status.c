@@ -59,7 +59,19 @@ static void write_field(FILE *out, const char *title, const json_t *object, cons
     buffer_free(&line);
 }
 
-static void write_problems(FILE *out, const struct response *response, enum status_detail detail)
+/* A browser cannot open a Unix socket, so such an endpoint gets only the path. */
+static void write_advice(FILE *out, const struct client *client, const json_t *problem)
+{
+    const char *node = client_node(client), *code = json_string_value(json_object_get(problem, "code"));
+    write_field(out, "  what to do", problem, "advice");
+    if (code)
+        fprintf(out, "  see: %s/guide/reference/problems.html#%.*s\n",
+                strncmp(node, "unix:", 5) == 0 ? "" : node,
+                (int)strspn(code, "abcdefghijklmnopqrstuvwxyz0123456789_"), code);
+}
+
+static void write_problems(FILE *out, const struct client *client, const struct response *response,
+                           enum status_detail detail)
 {
     enum { BRIEF_PROBLEMS = 5 };
     const json_t *problems = json_object_get(response->json, "problems");
@@ -70,8 +82,8 @@ static void write_problems(FILE *out, const struct response *response, enum stat
         const json_t *problem = json_array_get(problems, i), *next = json_array_get(problems, i + 1);
         write_field(out, json_string_value(json_object_get(problem, "severity")), problem, "detail");
         if (detail == STATUS_ADVICE &&
-            !json_equal(json_object_get(problem, "advice"), json_object_get(next, "advice")))
-            write_field(out, "  what to do", problem, "advice");
+            !json_equal(json_object_get(problem, "code"), json_object_get(next, "code")))
+            write_advice(out, client, problem);
     }
     if (omitted) fprintf(out, "and %llu more problem%s\n", omitted, omitted == 1 ? "" : "s");
     if (count && detail == STATUS_BRIEF) fputs("run `coordd doctor` to see what to do\n", out);
@@ -85,7 +97,7 @@ void status_write(FILE *out, struct client *client, const struct response *respo
             *leader ? "led by " : "no leader", leader, (unsigned long long)response_number(response, "term"));
     write_field(out, "label", response->json, "label");
     write_field(out, "status", response->json, "status");
-    write_problems(out, response, detail);
+    write_problems(out, client, response, detail);
     if (detail == STATUS_ADVICE) write_field(out, "last backup", response->json, "last_backup");
     if (*note) fprintf(out, "%s\n", note);
     if (access_control_is_off(client, response))

@@ -2,113 +2,171 @@
 
 #include "coord/primitive/cluster.h"
 
+/* The comment above each entry becomes its cause in api/guide/reference/problems.md. */
 const struct finding_kind finding_kinds[FINDING_CODES] = {
+    /* The node knows no Raft leader, so its requests fail. Usually a majority of the voters is down or
+     * unreachable. */
     [FINDING_NO_LEADER] = {"no_leader", "critical",
                            "Start or reconnect a majority of the voters, and do not delete any data "
                            "directory. If they are permanently lost, see `coordd recover --help`."},
+    /* The leader's storage is full, or too few voters have free space to form a majority. Writes that
+     * need space can fail with 507. */
     [FINDING_STORAGE_FULL] = {"storage_full", "critical",
                               "Delete data or enlarge the disks. `coordd du` shows what uses the space. "
                               "Reads, renewals, releases and deletes need no space."},
+    /* A node rejects requests, because the peers in its `--initial-cluster` or `--join` belong to another
+     * cluster. */
     [FINDING_CLUSTER_SPLIT] = {"cluster_split", "critical",
                                "Choose the cluster to keep. Stop the nodes of the other one, and start them "
                                "with empty data directories."},
+    /* A cluster member does not respond. If it is a voter, the cluster tolerates one failure fewer. */
     [FINDING_MEMBER_DOWN] = {"member_down", "warning",
                              "Check the node's log and its network, and start it again. If its disk is lost, "
                              "start it with an empty data directory."},
+    /* One member's disk is full, or the memory map of its state cannot grow. */
     [FINDING_DISK_FULL] = {"disk_full", "warning",
                            "Enlarge the disk or delete data. If the disk has free space, raise the node's "
                            "limit on address space (ulimit -v, LimitAS)."},
+    /* A member found its data damaged, and is copying it from the other members. */
     [FINDING_MEMBER_REPAIRING] =
         {"member_repairing", "warning",
          "Keep the other members running until the repair has finished, and check the disk."},
+    /* A member crashed, was killed or lost power at least three times in the last 10 minutes. Planned
+     * restarts do not count. */
     [FINDING_MEMBER_CRASHING] = {"member_crashing", "warning",
                                  "Read the end of the node's previous log, and check for out-of-memory kills "
                                  "and failed liveness probes."},
+    /* A member's process froze for more than a second at least three times in the last 10 minutes. */
     [FINDING_MEMBER_PAUSING] =
         {"member_pausing", "warning",
          "Check that machine for a CPU limit, swapping, a stalling disk or pauses of its virtual machine."},
+    /* Two members are running, but cannot connect to each other. */
     [FINDING_LINK_DOWN] = {"link_down", "warning",
                            "Check the firewall, the DNS records and the peer credentials of both members. "
                            "Stop no other member until then."},
+    /* The connection between two running members was interrupted at least three times in the last 10
+     * minutes. */
     [FINDING_LINK_FLAPPING] = {"link_flapping", "warning",
                                "Unless one of the members froze, check the network. If several links share "
                                "one member, start with that machine."},
+    /* A member keeps retransmitting 3% or more of the packets that it sends to another member. */
     [FINDING_LINK_LOSSY] = {"link_lossy", "warning",
                             "Check the network for packet loss and a wrong MTU. If several links share one "
                             "member, start with that machine."},
+    /* Round trips between two members repeatedly take a quarter of the election timeout or longer, or
+     * megabytes of data are waiting to be sent. */
     [FINDING_LINK_SLOW] = {"link_slow", "warning",
                            "Check the latency and the bandwidth of the network. If the members are far "
                            "apart, raise --election-timeout-ms."},
+    /* The cluster lost its leader at least three times in the last 10 minutes. Leadership transfers do
+     * not count. */
     [FINDING_ELECTIONS_FREQUENT] = {"elections_frequent", "warning",
                                     "`coordd events --kind leader` shows the cause of each election. Check "
                                     "the former leaders' logs and networks."},
+    /* A running member lags behind the leader's log, or does not complete its clients' writes in time. */
     [FINDING_MEMBER_BEHIND] =
         {"member_behind", "warning",
          "Keep the other members running. If the member does not catch up, check its disk and its network."},
+    /* A member's disk takes 100 ms or more for a flush. Every write waits for a flush on a majority of
+     * the voters. */
     [FINDING_DISK_SLOW] = {"disk_slow", "warning", "Move other programs off the disk, or use a faster one."},
+    /* A node rejected requests in the last minute because it reached a limit. The problem's `detail`
+     * names the limit. */
     [FINDING_CLIENTS_REJECTED] =
         {"clients_rejected", "warning",
          "Find the client with `coordd top` at that node. Slow it down, or raise the limit."},
+    /* A client that the node has authenticated before has been denied access for 10 s. Its credential may
+     * have expired, or its policy may have changed. */
     [FINDING_CLIENT_DENIED] = {"client_denied", "warning",
                                "Give the client a valid credential, or correct its policy. `coordd events "
                                "--path /auth` shows recent changes."},
+    /* A changed certificate, key or secret file is unusable, so the node still uses its previous
+     * credentials. */
     [FINDING_RELOAD_FAILED] =
         {"reload_failed", "warning",
          "Correct the file, which the node then reloads. Do not restart the node before that."},
+    /* Two members have no cluster secret in common, for example after an unfinished rotation. */
     [FINDING_CLUSTER_SECRET_DIFFERS] = {"cluster_secret_differs", "warning",
                                         "Give all members the same --cluster-secret-file. Until then, a "
                                         "member that restarts may be unable to connect."},
+    /* A storage quota is at least 90% used. Writes that would exceed it fail. */
     [FINDING_QUOTA_FULL] =
         {"quota_full", "warning",
          "Delete data in the quota's paths, or raise its max_bytes. `coordd du` shows what uses the space."},
+    /* A ready task has waited at least 30 s, and no worker is claiming tasks from its queue. */
     [FINDING_QUEUE_STALLED] = {"queue_stalled", "warning",
                                "Start a worker, and check that it uses this queue name. If the backlog is "
                                "intended, pause the queue."},
+    /* A group has no healthy member to receive traffic, because its members are unhealthy, suspect or
+     * failed. */
     [FINDING_GROUP_UNAVAILABLE] =
         {"group_unavailable", "warning",
          "Check the instances and their health checks. If the service is retired, delete the group."},
+    /* A member's disk is more than 80% full and has less than 1 GiB free. A disk with less than 112 MiB
+     * free always counts as low. */
     [FINDING_DISK_LOW] = {"disk_low", "warning",
                           "Enlarge the disk, or delete data. `coordd du` shows what uses the space."},
+    /* A node's `--tls-cert` or `--peer-cert` expires within 14 days, or has expired. */
     [FINDING_CERTIFICATE_EXPIRING] =
         {"certificate_expiring", "warning",
          "Replace the certificate files, which the node then reloads. Under systemd, restart the service."},
+    /* A member's time of day differs from that of the other members. Leases do not depend on the time of
+     * day, but schedules do. */
     [FINDING_CLOCK_SKEW] = {"clock_skew", "warning", "Check the time synchronization (NTP) of that machine."},
+    /* The most recent attempt to take a backup failed. */
     [FINDING_BACKUP_FAILED] =
         {"backup_failed", "warning",
          "`coordd events --kind backup` shows the cause. Correct it, and run `coordd backup` again."},
+    /* The last successful backup is at least two days old. */
     [FINDING_BACKUP_OLD] = {"backup_old", "warning",
                             "Run `coordd backup`, and check the job that should run it daily."},
+    /* The event history has reached its size limit, and covers less time than its setting `keep`. A
+     * disconnected watch has less time to resume. */
     [FINDING_HISTORY_SHORT] =
         {"history_short", "warning",
          "Raise max_bytes or lower keep with PUT /v1/cluster/history, or enlarge the smallest disk."},
+    /* A member crashed, was killed or lost power in the last 10 minutes, and has started again. */
     [FINDING_MEMBER_CRASHED] = {"member_crashed", "info",
                                 "If this was not intended, read the end of the node's previous log, and "
                                 "check for an out-of-memory kill."},
+    /* All recent requests of one client have failed, or several TLS handshakes failed in the last minute. */
     [FINDING_CLIENT_FAILING] =
         {"client_failing", "info",
          "Read the error in the client's log, and check its address, its TLS settings and its credential."},
+    /* An access token expires within 14 days, and at least 80% of its TTL has passed. Tokens with a TTL
+     * below one day are not reported. */
     [FINDING_TOKEN_EXPIRING] = {"token_expiring", "info",
                                 "Rotate the token with POST /v1/auth/tokens/NAME/rotate and deploy the new "
                                 "secret, or revoke it if it is unused."},
+    /* The members have different admin tokens, so a token that works at one node fails at another. */
     [FINDING_ADMIN_TOKEN_DIFFERS] =
         {"admin_token_differs", "info",
          "Unless this is intended, give all members the same --admin-token-file."},
+    /* A node has loaded a new admin token or cluster secret, and temporarily accepts the old value too. */
     [FINDING_SECRET_ROTATING] =
         {"secret_rotating", "info",
          "No action is needed. To reject the old value immediately, send SIGHUP to the node."},
+    /* New features are turned off, because some members run an older version or have `--max-level` set. */
     [FINDING_LEVEL_HELD] = {"level_held", "info",
                             "To finish the upgrade, upgrade these members or lift their --max-level. You "
                             "cannot roll back afterwards."},
+    /* A member replaced its damaged data in the last 24 hours. */
     [FINDING_MEMBER_REPAIRED] = {"member_repaired", "info",
                                  "Check the disk. `coordd events --kind disk` shows what was damaged."},
+    /* The cluster is at least two days old and has no record of a backup. */
     [FINDING_BACKUP_MISSING] =
         {"backup_missing", "info",
          "Run `coordd backup` daily. Replication does not protect against a mistaken delete."},
+    /* In the last 2 minutes, a queue had at least five expired claims, and more expired claims than
+     * completed tasks. */
     [FINDING_CLAIMS_EXPIRING] = {"claims_expiring", "info",
                                  "Check whether the workers crash or hang. If the tasks need more time, "
                                  "extend the claims or raise their ttl."},
+    /* A ready task has waited at least 30 s. Its queue is paused, has reached a limit, or has too few
+     * workers. */
     [FINDING_QUEUE_BEHIND] = {"queue_behind", "info",
                               "If the wait is too long, add workers, raise the queue's limits or resume it."},
+    /* A queue has dead tasks, which coordd no longer retries. */
     [FINDING_DEAD_TASKS] = {"dead_tasks", "info",
                             "Read the errors of the tasks, and then redrive or purge them."},
 };
