@@ -314,15 +314,15 @@ static bool take_answer(struct node *node, struct read_request *request, const s
     const struct record *shape = wire->shape == WIRE_RESULT    ? call->work.operation->result
                                  : wire->shape == WIRE_REFUSAL ? call->work.operation->refusal
                                                                : NULL;
-    void *data = shape ? arena_alloc(&call->arena, shape->size) : NULL;
-    struct slice bytes = arena_copy(&call->arena, wire->data);
-    if (shape && !record_decode(shape, data, bytes, &call->arena)) return false;
+    void *data = shape ? arena_alloc(&request->call_arena, shape->size) : NULL;
+    struct slice bytes = arena_copy(&request->call_arena, wire->data);
+    if (shape && !record_decode(shape, data, bytes, &request->call_arena)) return false;
     map_remove(&node->request.read_index.by_number, request->number);
-    request->answer = arena_alloc(&call->arena, sizeof *request->answer);
+    request->answer = arena_alloc(&request->call_arena, sizeof *request->answer);
     *request->answer = (struct answer){.outcome = (enum outcome)wire->outcome,
                                        .shape = shape,
                                        .data = data,
-                                       .detail = arena_copy(&call->arena, wire->detail)};
+                                       .detail = arena_copy(&request->call_arena, wire->detail)};
     request->confirmed = true;
     request->index = wire->revision;
     node->request.read_index.replied_ms = node->now_ms;

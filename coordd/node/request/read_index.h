@@ -53,7 +53,7 @@ struct read_request {
     uint64_t index;         /* The read index of the round or the reply, or the revision of `answer`. */
     uint64_t time_ms;       /* The leader's entry time in that reply, or 0. */
     struct arena arena;
-    struct arena call_arena; /* Holds the call of a READ_REMOTE_RENEWAL. */
+    struct arena call_arena; /* Holds `answer`, or the call of a READ_REMOTE_RENEWAL. */
 };
 
 struct read_index {

@@ -229,7 +229,8 @@ static void unexpectedly_large_responses_take_bounded_memory_and_are_all_served(
     assert_int_equal(answer_forwarded_queries(1), 1);
     for (size_t i = 0; i < QUERIES; i++) calls[i] = submit("group.members", "group=large");
     assert_int_equal(answer_forwarded_queries(BYTES), QUERIES);
-    for (size_t i = 0; i < QUERIES; i++) held_bytes += arena_size(&calls[i]->arena);
+    CHAIN_EACH (request, &follower.request.read_index.requests, link)
+        held_bytes += arena_size(&request->call_arena);
     assert_in_range(held_bytes, BYTES, 2 * FORWARDED_RESULT_MAX);
     do {
         read_index_respond(&follower);
