@@ -36,7 +36,7 @@ def library(tmp_path_factory):
 def site(request, cluster, library, tmp_path_factory):
     schedule = {"tick": {"task": "record", "args": ["tick"], "schedule": 0.5}}
     with Site(tmp_path_factory.mktemp("site"), secured_url(cluster, request.param), library, with_exchanges=True,
-              accept_content=["json", "pickle"], beat_schedule=schedule) as site:
+              accept_content=["json", "pickle"], beat_schedule=schedule, without_import=True) as site:
         site.main = site.worker("w", "-P", request.param, "-c", "3", "-E").logs(" ready.")
         site.inspect = site.app.control.inspect(["w@test"], timeout=WAIT)
         until(lambda: site.app.control.ping(["w@test"]), "the worker listens for commands")
@@ -129,6 +129,11 @@ def test_time_limits_and_termination(site):
         site.app.GroupResult("group", [endless, site.send("fail")]).get(WAIT)
     endless.revoke(terminate=True, signal="KILL")
     assert isinstance(endless.get(WAIT, propagate=False), errors.TaskRevokedError)
+
+
+@prefork_only
+def test_a_program_that_uses_only_the_broker_needs_no_import(site):
+    Program(site, "ping", "--result-backend", "disabled", "inspect", "ping", "-d", "w@test", "-t", str(WAIT)).logs("pong")
 
 
 @prefork_only

@@ -10,7 +10,8 @@ from celery.exceptions import Reject, SoftTimeLimitExceeded
 from kombu import Exchange, Queue
 from kombu.common import Broadcast
 
-import coordd.celery  # noqa: F401
+if "without_import" not in os.environ.get("TEST_CELERY", ""):  # Only an installed library registers itself.
+    import coordd.celery  # noqa: F401
 
 
 def create(settings):

@@ -16,12 +16,20 @@ from tests.clients.drivers.register_python import LIBRARY
 from tests.support import pip
 from tests.support.node import describe_process, launched, until
 
+OLDER_VERSIONS = {"5.5": ("celery==5.5.0", "kombu==5.5.2"), "5.6": ("celery==5.6.3", "kombu==5.6.2")}
+
+
+def older_packages():
+    """Returns the folders that replace the pinned Celery if TEST_CELERY_VERSION is set."""
+    version = os.environ.get("TEST_CELERY_VERSION")
+    return [str(pip.folder_with(*OLDER_VERSIONS[version]))] if version else []
+
 
 @functools.cache
 def install():
     """Makes Celery importable, and returns its virtual environment."""
     directory = pip.environment_with("celery", "gevent", "redis", "packaging")  # The benchmark needs the last two.
-    sys.path[:0] = [str(LIBRARY), *map(str, directory.glob("lib/*/site-packages"))]
+    sys.path[:0] = [str(LIBRARY), *older_packages(), *map(str, directory.glob("lib/*/site-packages"))]
     return directory
 
 
@@ -37,7 +45,8 @@ def secured_url(cluster, namespace):
 class Program:
     def __init__(self, site, name, *arguments):
         self.name, self.log = name, site.directory / f"{name}.log"
-        variables = environment(PYTHONPATH=str(site.library), TEST_CELERY=json.dumps(site.settings), C_FORCE_ROOT="1")
+        path = os.pathsep.join([str(site.library), *older_packages()])
+        variables = environment(PYTHONPATH=path, TEST_CELERY=json.dumps(site.settings), C_FORCE_ROOT="1")
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen([install() / "bin/python", "-B", "-m", "celery", "-A", "celery_app", *arguments],
                                             cwd=site.directory, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log,

@@ -30,6 +30,16 @@ def environment_with(*packages, python=sys.executable):
     return once(CACHE / "python" / digest(packages, os.path.realpath(python), CONSTRAINTS.read_text()), create)
 
 
+def folder_with(*pins):
+    """Returns a folder for PYTHONPATH that has exactly these wheels, whose versions may differ from constraints.txt."""
+    def create(directory):
+        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps",
+                        "--only-binary=:all:", "--target", directory, *pins], check=True, timeout=900)
+
+    assert all("==" in pin for pin in pins)
+    return once(CACHE / "python" / digest(pins, sys.version), create)
+
+
 def install_library(source, directory):
     """Installs the Python library from a "wheel" or a "git" URL. Returns the folder for PYTHONPATH.
 

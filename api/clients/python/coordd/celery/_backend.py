@@ -7,12 +7,13 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import Any
+from typing import Any, TypeVar
 
 from celery import exceptions, states
 from celery.backends.base import KeyValueStoreBackend
 from celery.canvas import maybe_signature
 from celery.result import GroupResult, allow_join_result
+from celery.utils.time import get_exponential_backoff_interval
 from kombu.exceptions import EncodeError
 from kombu.utils.url import maybe_sanitize_url, parse_url
 
@@ -22,6 +23,7 @@ from ._chords import Chord
 from ._cluster import DURATION_MAX, check_size, connect
 
 Json = dict[str, Any]
+T = TypeVar("T")
 log = logging.getLogger("coordd")
 CHORD_TTL = 30 * 86400  # A chord deletes its keys when it finishes, so this affects only abandoned ones.
 PROBES = 50  # How many other results of a group are checked after each wait for a slow one.
@@ -55,6 +57,19 @@ class Backend(KeyValueStoreBackend):
     def exception_safe_to_retry(self, exc: Exception) -> bool:
         return isinstance(exc, (coordd.Unavailable, coordd.Unknown))
 
+    def _retrying(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Applies result_backend_always_retry, for which Celery has no method before 5.7."""
+        retries = 0
+        while True:
+            try:
+                return function(*arguments)
+            except (coordd.Unavailable, coordd.Unknown):
+                if not self.always_retry or retries >= self.max_retries:
+                    raise
+            retries += 1
+            time.sleep(get_exponential_backoff_interval(self.base_sleep_between_retries_ms, retries,
+                                                        self.max_sleep_between_retries_ms, True) / 1000)
+
     def _key(self, key: str | bytes) -> str:
         return f"{self._namespace}/{key if isinstance(key, str) else key.decode()}"
 
@@ -87,7 +102,7 @@ class Backend(KeyValueStoreBackend):
         key = self._key(self.get_key_for_task(task_id))
         entry: coordd.Entry | None = None
         value = self._encode_outcome(self._get_result_meta(result, state, traceback, request) | {"task_id": task_id})
-        expires = self.app.conf.result_failure_expires if state == states.FAILURE else None
+        expires = self.app.conf.get("result_failure_expires") if state == states.FAILURE else None
         ttl = _ttl(self.expires if expires is None else self.prepare_expires(expires))
         while entry is None or self.decode(entry.value)["status"] != states.SUCCESS:
             try:
@@ -115,7 +130,7 @@ class Backend(KeyValueStoreBackend):
         while pending:
             task_id, seen = pending.popleft()
             key = self._key(self.get_key_for_task(task_id))
-            entry = self._ensure_retryable(self._client.get, key)
+            entry = self._retrying(self._client.get, key)
             if entry and entry.revision != seen:
                 meta = self.decode_result(entry.value)
                 if on_message:
@@ -136,7 +151,7 @@ class Backend(KeyValueStoreBackend):
             if waits == max_iterations:
                 return
             wait = min(max(interval or 0.5, 4 * (start - before)), end - start, 60)
-            self._ensure_retryable(self._wait_for_change, key, seen, wait)
+            self._retrying(self._wait_for_change, key, seen, wait)
             if time.monotonic() - start >= 0.9 * wait:
                 probes, waits = min(PROBES, len(pending) + 1 if pending else 0), waits + 1
             pending.appendleft((task_id, seen))
@@ -162,7 +177,7 @@ class Backend(KeyValueStoreBackend):
                 yield each.id, each.results
 
     def _chord(self, group_id: str) -> Chord:
-        expires = self.chord_expires
+        expires = self.prepare_expires(self.app.conf.get("result_chord_expires"))
         return Chord(self._client, self._key(self.get_key_for_chord(group_id)) + "/", _ttl(expires and max(expires, CHORD_TTL)))
 
     def apply_chord(self, header_result_args: Any, body: Any, **_: Any) -> None:
@@ -184,11 +199,11 @@ class Backend(KeyValueStoreBackend):
             return
         chord = self._chord(request.group)
         part = {"task_id": request.id, "index": request.group_index, "status": state, "result": self.encode_result(result, state)}
-        if not (size := self._ensure_retryable(chord.record, request.id, self._encode_outcome(part))):
+        if not (size := self._retrying(chord.record, request.id, self._encode_outcome(part))):
             return
         callback = maybe_signature(request.chord, app=self.app)
         try:
-            callback.delay(self._ensure_retryable(self._header_results, request.group, size))
+            callback.delay(self._retrying(self._header_results, request.group, size))
         except Exception as error:
             log.exception("chord %s failed", request.group)
             wrapped = error if isinstance(error, exceptions.ChordError) else exceptions.ChordError(f"Callback error: {error!r}")
