@@ -105,8 +105,8 @@ enum field_flag {
     FIELD_DROPPABLE = 65536,
     /* JSON: the value is an object of strings (string_map.h). A result omits the field if it is empty. */
     FIELD_STRING_MAP = 131072,
-    /* On a UINT argument, and on a hidden, droppable BOOL that becomes true if the request leaves that argument
-     * at its default. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
+    /* On a number NAME, and on a hidden, droppable BOOL default_NAME that becomes true if the request omits that
+     * argument. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
     FIELD_DEFAULTED = 262144,
     FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
     FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */

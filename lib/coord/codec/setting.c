@@ -409,7 +409,8 @@ static void put_default(struct setting *setting, const struct field *field)
     memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
     for (size_t i = 0; (field->flags & FIELD_DEFAULTED) && i < setting->record->field_count; i++) {
         const struct field *marker = &setting->record->fields[i];
-        if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED))
+        if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED) &&
+            strcmp(marker->name + strlen("default_"), field->name) == 0)
             *(bool *)place_of(setting, marker) = true;
     }
 }

@@ -5,7 +5,8 @@
  *     KEY_USAGE          -> the number of quotas
  *     KEY_USAGE path     -> the range of a quota that begins at this path
  *     KEY_USAGE 'e' name -> the queue at which the quota's eviction continues
- *     KEY_USAGE 'q' name -> the bytes and the limit of a quota; from level 7 also `evictable` and `evicting`
+ *     KEY_USAGE 'q' name -> the bytes and the limit of a quota; from level 7 also `evictable` and `evicting`;
+ *                           from level 8 the further counters of storage_quota_use, where they are in use
  *     KEY_USAGE 't'      -> the highest ID that an uncounted task can have, during the migration */
 #ifndef COORDD_COORD_OBJECT_QUOTA_ROWS_H
 #define COORDD_COORD_OBJECT_QUOTA_ROWS_H

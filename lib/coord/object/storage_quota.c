@@ -30,17 +30,20 @@ struct storage_quota_use quota_use_of(struct rows *rows, struct slice name)
     CHECK(rows_get(rows, quota_use_key(&key, name), &value) && take_u64le(&value, &use.bytes) &&
           take_u64le(&value, &use.max_bytes));
     use.level_6 = !take_u64le(&value, &use.evictable);
-    use.evicting = value.size && value.data[0];
+    uint64_t flag;
+    use.evicting = take_u64le(&value, &flag) && flag;
+    if (value.size) CHECK(take_u64le(&value, &use.retained));
     return use;
 }
 
 void quota_use_put(struct rows *rows, const struct storage_quota_use *use)
 {
-    const uint64_t value[] = {use->bytes, use->max_bytes, use->evictable, use->evicting};
+    const uint64_t value[] = {use->bytes, use->max_bytes, use->evictable, use->evicting, use->retained};
+    size_t count = use->level_6 ? 2 : 4;
+    if (use->retained) count = 5;
     struct long_key key;
-    CHECK(use->evictable <= use->bytes);
-    rows_put(rows, quota_use_key(&key, use->name),
-             slice_of(value, use->level_6 ? 2 * sizeof *value : sizeof value));
+    CHECK(use->evictable + use->retained <= use->bytes);
+    rows_put(rows, quota_use_key(&key, use->name), slice_of(value, count * sizeof *value));
 }
 
 bool storage_quota_next(struct apply *apply, struct storage_quota_use *use)
@@ -83,7 +86,7 @@ struct storage_quota storage_quota_of(struct apply *apply, const char *parent, s
 
 static uint64_t limit_with_reserve(const struct storage_quota_use *use)
 {
-    return 2 * use->max_bytes;
+    return 2 * use->max_bytes + use->retained;
 }
 
 bool storage_quota_has_reserve(const struct storage_quota_use *use)
@@ -118,7 +121,10 @@ bool storage_quota_trial_passes(struct apply *apply, const struct quota_trial *t
         struct storage_quota_use use = quota_use_of(apply->rows, tried->before.name);
         uint64_t limit = trial->finishes_work ? limit_with_reserve(&use) : use.max_bytes;
         uint64_t live = storage_quota_live(&use);
-        if (live > limit && live > storage_quota_live(&tried->before)) return false;
+        uint64_t finished = trial->finishes_work && use.retained > tried->before.retained
+                                ? use.retained - tried->before.retained
+                                : 0;
+        if (live > limit && live > storage_quota_live(&tried->before) + finished) return false;
     }
     return true;
 }
@@ -127,15 +133,16 @@ bool storage_quota_trial_passes(struct apply *apply, const struct quota_trial *t
 
 /* The counter is read again, because another object of the quota may have changed in the meantime. A result
  * alone starts no eviction, because its client has yet to read it. */
-void storage_quota_count(struct apply *apply, const struct storage_quota *quota, uint64_t bytes_change,
-                         uint64_t evictable_change)
+void storage_quota_count(struct apply *apply, const struct storage_quota *quota, struct storage_change change)
 {
     if (!quota->counts_object) return;
     struct storage_quota_use use = quota_use_of(apply->rows, quota->use.name);
     if (apply->quota.trial) add_to_trial(apply, &use);
-    use.bytes += bytes_change;
-    use.evictable += evictable_change;
-    bool needs_space = (int64_t)(bytes_change - evictable_change) > 0 && use.bytes > use.max_bytes;
+    use.bytes += change.bytes;
+    use.evictable += change.evictable;
+    use.retained += change.retained;
+    bool needs_space =
+        (int64_t)(change.bytes - change.evictable - change.retained) > 0 && use.bytes > use.max_bytes;
     if (needs_space && use.evictable && !use.evicting) {
         use.evicting = true;
         work_defer(apply, USAGE_CODE,
@@ -157,7 +164,7 @@ void storage_quota_count_row(struct apply *apply, struct slice key, const struct
     uint64_t change = (value ? storage_row_bytes(space, key, *value) : 0) - stored_bytes(apply, space, key);
     if (!change) return;
     struct storage_quota quota = storage_quota_of(apply, space->parent, storage_row_name(space, key));
-    if (!quota.use.level_6) storage_quota_count(apply, &quota, change, 0);
+    if (!quota.use.level_6) storage_quota_count(apply, &quota, (struct storage_change){.bytes = change});
 }
 
 /* --- admission --- */

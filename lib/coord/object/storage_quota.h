@@ -2,6 +2,8 @@
  *
  * - Evictable bytes, which are those of finished tasks, never cause a rejection. When a write needs their
  *   space, deferred work deletes them.
+ * - Finished tasks with an explicit retention are retained instead. They count against new writes, but not
+ *   against the reserve, so that a backlog still drains.
  * - A new write must fit within max_bytes.
  * - Work in progress may use a reserve of the same size again. This applies to a transaction that finishes work,
  *   to schedules, and to the spaces with `uses_reserve`.
@@ -16,9 +18,9 @@
 struct storage_quota_use {
     struct slice name;
     uint64_t bytes, max_bytes;
-    uint64_t evictable; /* a part of `bytes` */
-    bool evicting;      /* Deferred work is deleting finished tasks. */
-    bool level_6;       /* The count covers only keys and tasks, and none of them is evictable. */
+    uint64_t evictable, retained; /* separate parts of `bytes` */
+    bool evicting;                /* Deferred work is deleting finished tasks. */
+    bool level_6;                 /* The count covers only keys and tasks, and none of them is evictable. */
 };
 static inline uint64_t storage_quota_live(const struct storage_quota_use *use)
 {
@@ -36,9 +38,12 @@ struct storage_quota {
 struct storage_quota storage_quota_of(struct apply *apply, const char *parent, struct slice name);
 
 /* --- counting --- */
-/* Both changes are differences modulo 2^64. */
-void storage_quota_count(struct apply *apply, const struct storage_quota *quota, uint64_t bytes_change,
-                         uint64_t evictable_change);
+/* Differences of the counters, modulo 2^64. */
+struct storage_change {
+    uint64_t bytes, evictable, retained;
+};
+void storage_quota_count(struct apply *apply, const struct storage_quota *quota,
+                         struct storage_change change);
 /* Counts a row that is about to be written, or to be deleted if `value` is NULL (storage_space.h). */
 void storage_quota_count_row(struct apply *apply, struct slice key, const struct slice *value);
 

@@ -244,6 +244,47 @@ static void on_expire_is_checked_only_when_it_is_stored(void **state)
     assert_true(has_task(world, 1));
 }
 
+static void an_explicit_retention_outlasts_a_full_quota(void **state)
+{
+    struct coord_world *world = *state;
+    limit(world, "/queues/*", 2000);
+    DO("queue.put", "{'queue':'kept','retain_done':'1h'}"); /* This is also the default. */
+    DO("queue.patch", "{'queue':'kept','max_len':5}");
+    DO("queue.put", "{'queue':'plain','max_len':5}");
+    for (unsigned id = 1; id <= 2; id++) {
+        enqueue(world, id == 1 ? "kept" : "plain");
+        finish(world, id == 1 ? "kept" : "plain", id);
+    }
+    assert_int_equal(enqueue(world, "plain"), OUTCOME_CREATED);
+    assert_true(!settled(world).evictable && has_task(world, 1) && !has_task(world, 2));
+    assert_int_equal(enqueue(world, "plain"), OUTCOME_STORAGE_QUOTA);
+    DO("queue.patch", "{'queue':'kept','retain_done':null}");
+    assert_int_equal(settled(world).evictable, 1000);
+    DO("queue.patch", "{'queue':'kept','retain_cancelled':'1d'}");
+    assert_int_equal(settled(world).evictable, 0);
+}
+
+static void a_retention_from_before_the_upgrade_holds(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 7);
+    limit(world, "/queues/*", 1500);
+    DO("queue.put", "{'queue':'q','retain_done':'7d'}");
+    enqueue(world, "q");
+    finish(world, "q", 1);
+    DO("cluster.raise", "{'level':8}");
+    enqueue(world, "other");
+    assert_true(!settled(world).evictable && has_task(world, 1));
+}
+
+static void a_pipeline_drains_although_its_results_are_retained(void **state)
+{
+    struct coord_world *world = *state;
+    DO("queue.put", "{'queue':'in','retain_done':'7d'}");
+    a_pipeline_drains_its_backlog(state);
+    assert_int_equal(settled(world).retained, 2000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +298,9 @@ int main(void)
         COORD_TEST(a_pipeline_drains_its_backlog),
         COORD_TEST(a_scheduled_run_is_admitted_or_postponed),
         COORD_TEST(on_expire_is_checked_only_when_it_is_stored),
+        COORD_TEST(an_explicit_retention_outlasts_a_full_quota),
+        COORD_TEST(a_retention_from_before_the_upgrade_holds),
+        COORD_TEST(a_pipeline_drains_although_its_results_are_retained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -191,7 +191,7 @@ static void put(struct apply *apply, const void *arguments)
         apply_reject(apply, OUTCOME_STORAGE_QUOTA, excess);
         return;
     }
-    storage_quota_count(apply, &quota, after - before, 0);
+    storage_quota_count(apply, &quota, (struct storage_change){.bytes = after - before});
     struct kv_put_result *result = arena_alloc(apply->arena, sizeof *result);
     if (args->prev && live) result->prev = kv_prev(apply, args->key, live->revision);
     struct slice value = args->ignore_value ? current_value(apply, args->key, live) : args->value;

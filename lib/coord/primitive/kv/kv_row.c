@@ -214,7 +214,7 @@ static void erase(struct apply *apply, struct slice key, const struct kv_version
 {
     CHECK(!old->deleted);
     struct storage_quota quota = storage_quota_of(apply, "/kv/", key);
-    storage_quota_count(apply, &quota, -kv_bytes(key, old), 0);
+    storage_quota_count(apply, &quota, (struct storage_change){.bytes = -kv_bytes(key, old)});
     budget_move(apply, kv_key_excess(key));
     struct kv_version made = {.revision = apply->index, .space_revision = space_revision, .deleted = true};
     if (old->revision == apply->index) {

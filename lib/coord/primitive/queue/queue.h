@@ -174,13 +174,15 @@ struct queue_row {
     bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
     uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
     uint64_t bytes;                    /* The size of its tasks (task_usage.h). */
-    uint64_t evictable;                /* The part of `bytes` that a quota can reclaim. */
+    uint64_t evictable;                /* The part of `bytes` that is in finished tasks (task_usage.h). */
     uint64_t waiters;                  /* The claims that wait in this queue alone; see queue_waiting. */
     bool had_claim_any;                /* A claim on several queues has waited here. */
     bool default_retain_max;           /* The request that stored `config` left retain_max unset. */
-    uint64_t served_any;               /* The last entry that gave tasks to a claim on several queues. */
-    uint64_t created_ms, revision;     /* The revision is the index of the last change. */
-    uint64_t set_revision;             /* The index of the last settings change, or 0 below level 3. */
+    /* These retentions were set explicitly. Older rows learn that when they are saved (task_usage.c). */
+    bool retains_done, retains_cancelled;
+    uint64_t served_any;           /* The last entry that gave tasks to a claim on several queues. */
+    uint64_t created_ms, revision; /* The revision is the index of the last change. */
+    uint64_t set_revision;         /* The index of the last settings change, or 0 below level 3. */
     /* The theoretical arrival time (GCRA) of the next task, in microseconds since 1970. */
     uint64_t rate_us;
     uint64_t rate_timer_ms, sweep_timer_ms; /* When these timers fire, or 0 if they are not set. */
@@ -229,7 +231,8 @@ struct queue {
     struct queue_minute minute;  /* The current minute's statistics. Use queue_now. */
     struct recent_worker worker; /* Use queue_worker_get and queue_worker_put. */
     uint64_t saved_bytes;        /* `bytes` of the stored row. */
-    uint64_t saved_evictable;    /* The same for `evictable`. */
+    uint64_t saved_evictable;    /* The same for `evictable`, if a quota may delete those tasks. */
+    uint64_t saved_retained;     /* The same if it may not. */
     bool saved_settings;         /* The stored row has settings (task_usage.h). */
     struct storage_quota quota;  /* Valid if `quota_known` is set (task_usage.c). */
     bool quota_known;

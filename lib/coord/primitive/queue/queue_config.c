@@ -36,9 +36,11 @@ enum {
     X(8, UINT, backoff_jitter, "backoff_jitter", 0, 100, 20,                                                 \
       "Maximum percentage that is added to a retry delay to spread out retries.")                            \
     X(9, DURATION, retain_done_ms, "retain_done", 0, QUEUE_DURATION_MAX_MS, HOUR,                            \
-      "How long done tasks and their results are kept.")                                                     \
+      "How long done tasks and their results are kept. If this or `retain_cancelled` is set, a storage "     \
+      "quota deletes none of the queue's tasks.",                                                            \
+      .flags = FIELD_DEFAULTED)                                                                              \
     X(10, DURATION, retain_cancelled_ms, "retain_cancelled", 0, QUEUE_DURATION_MAX_MS, DAY,                  \
-      "How long cancelled and expired tasks are kept.")                                                      \
+      "How long cancelled and expired tasks are kept.", .flags = FIELD_DEFAULTED)                            \
     X(11, DURATION, retain_dead_ms, "retain_dead", 0, QUEUE_DURATION_MAX_MS, 14 * DAY,                       \
       "How long dead tasks are kept.")                                                                       \
     X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000,                                                \
@@ -81,7 +83,7 @@ struct put_args {
     struct queue_config config;
     uint64_t paused, draining; /* 1: false, 2: true; 0: as they are */
     uint64_t if_match, given;
-    bool default_retain_max;
+    bool default_retain_max, default_retain_done, default_retain_cancelled;
 };
 
 #define OF_ROW(position, kind, member, argument, least, most, first, ...)                                    \
@@ -120,6 +122,10 @@ static const struct field put_fields[] = {
           .about = DEDUP),
     FIELD(27, TEXT, put_args, config.dead_letter, "dead_letter", .max = 255, .about = DEAD_LETTER),
     FIELD(28, BOOL, put_args, default_retain_max, "default_retain_max", .level = 7,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
+    FIELD(29, BOOL, put_args, default_retain_done, "default_retain_done", .level = 8,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
+    FIELD(30, BOOL, put_args, default_retain_cancelled, "default_retain_cancelled", .level = 8,
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
     FIELD(60, CHOICE, put_args, paused, "paused", .shown = "paused", .level = 3, .choices = false_or_true,
           .about = "Pause or resume the dispatch of tasks. If omitted, the current value is kept."),
@@ -167,6 +173,10 @@ static void set(struct queue *queue, const struct put_args *args)
     queue->config = *wanted;
     queue->row.config = config;
     queue->row.default_retain_max = args->default_retain_max;
+    if (rule_holds(queue->apply, RULE_RETAINED_TASKS_KEPT)) {
+        queue->row.retains_done = !args->default_retain_done;
+        queue->row.retains_cancelled = !args->default_retain_cancelled;
+    }
     queue->row.set_revision = queue->apply->index;
     if (args->paused) queue->row.paused = args->paused == 2;
     if (args->draining) queue->row.draining = args->draining == 2;
@@ -233,18 +243,26 @@ void queue_put(struct apply *apply, const void *arguments)
     put(apply, arguments, true);
 }
 
+static bool names(const struct put_args *args, const char *setting)
+{
+    return args->given >> record_field(&queue_patch_record, slice_text(setting))->number & 1;
+}
+
 void queue_patch(struct apply *apply, const void *arguments)
 {
     struct put_args args = *(const struct put_args *)arguments;
     struct queue queue;
     if (!queue_require(&queue, apply, args.queue)) return;
-    bool names_dead_letter =
-        args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
-    bool names_retain_max = args.given >> record_field(&queue_patch_record, SLICE("retain_max"))->number & 1;
-    bool unset =
-        names_retain_max ? args.default_retain_max : !queue.row.config || queue.row.default_retain_max;
-    record_complete(&queue_patch_record, &args,
-                    &(struct put_args){args.queue, .config = queue.config, .default_retain_max = unset});
+    bool names_dead_letter = names(&args, "dead_letter");
+    struct put_args stored = {args.queue, .config = queue.config};
+    stored.default_retain_max = names(&args, "retain_max")
+                                    ? args.default_retain_max
+                                    : !queue.row.config || queue.row.default_retain_max;
+    stored.default_retain_done =
+        names(&args, "retain_done") ? args.default_retain_done : !queue.row.retains_done;
+    stored.default_retain_cancelled =
+        names(&args, "retain_cancelled") ? args.default_retain_cancelled : !queue.row.retains_cancelled;
+    record_complete(&queue_patch_record, &args, &stored);
     put(apply, &args, names_dead_letter);
 }
 

@@ -65,6 +65,8 @@ static const struct field queue_fields[] = {
     FIELD(73, BOOL, queue_row, default_retain_max, "default_retain_max", .level = 7),
     FIELD(74, UINT, queue_row, evictable, "evictable", .level = 7),
     FIELD(75, UINT, queue_row, last_turn, "last_turn", .level = 7),
+    FIELD(76, BOOL, queue_row, retains_done, "retains_done", .level = 8),
+    FIELD(77, BOOL, queue_row, retains_cancelled, "retains_cancelled", .level = 8),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 

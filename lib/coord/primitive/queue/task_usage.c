@@ -45,19 +45,28 @@ uint64_t task_usage_saved_bytes(const struct queue *queue, bool level_6)
     return queue->saved_bytes || level_6 || !queue->saved_settings ? queue->saved_bytes : STORAGE_ROW_BYTES;
 }
 
+/* Below level 8, only its value shows that a retention was set. */
+static void infer_retention(struct queue *queue)
+{
+    const struct queue_config *config = queue->row.config;
+    if (!config || !rule_holds(queue->apply, RULE_RETAINED_TASKS_KEPT)) return;
+    queue->row.retains_done |= config->retain_done_ms != queue_config_default.retain_done_ms;
+    queue->row.retains_cancelled |= config->retain_cancelled_ms != queue_config_default.retain_cancelled_ms;
+}
+
 void task_usage_save(struct queue *queue)
 {
-    uint64_t of_tasks = queue->row.bytes - queue->saved_bytes,
-             evictable = queue->row.evictable - queue->saved_evictable;
-    uint64_t before = task_usage_saved_bytes(queue, false);
+    struct storage_change of_tasks = {.bytes = queue->row.bytes - queue->saved_bytes};
+    uint64_t bytes = task_usage_saved_bytes(queue, false), evictable = queue->saved_evictable,
+             retained = queue->saved_retained;
     CHECK(queue->row.evictable <= queue->row.bytes);
+    infer_retention(queue);
     task_usage_mark_saved(queue);
-    uint64_t change = task_usage_saved_bytes(queue, false) - before;
-    if (change || evictable) {
-        bool level_6 = quota_of(queue)->use.level_6;
-        storage_quota_count(queue->apply, quota_of(queue), level_6 ? of_tasks : change,
-                            level_6 ? 0 : evictable);
-    }
+    struct storage_change change = {.bytes = task_usage_saved_bytes(queue, false) - bytes,
+                                    .evictable = queue->saved_evictable - evictable,
+                                    .retained = queue->saved_retained - retained};
+    if (change.bytes || change.evictable || change.retained)
+        storage_quota_count(queue->apply, quota_of(queue), quota_of(queue)->use.level_6 ? of_tasks : change);
     queue->quota_known = false;
 }
 
@@ -142,6 +151,11 @@ void task_usage_evict(struct queue *queue, uint64_t bytes)
 {
     static const enum task_state states[] = {TASK_EXPIRED, TASK_CANCELLED, TASK_DONE};
     const uint64_t before = queue->row.bytes;
+    infer_retention(queue);
+    if (task_usage_retains(queue)) {
+        queue->changed = true; /* Saving it corrects the quota's counters. */
+        return;
+    }
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         struct task_scan scan;
         struct task task;

@@ -2,16 +2,23 @@
  * until the migration has reached it. The caller stores the task and the queue.
  *
  * Done, cancelled and expired tasks are evictable. Dead tasks are not, because they can be redriven. An eviction
- * that finds a task with dependants pins it: the task counts like a live one until they have finished. */
+ * that finds a task with dependants pins it: the task counts like a live one until they have finished.
+ * In a queue with an explicit retention, the same tasks are retained instead (storage_quota.h). */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
 
 #include "coord/primitive/queue/queue.h"
 
+static inline bool task_usage_retains(const struct queue *queue)
+{
+    return queue->row.retains_done || queue->row.retains_cancelled;
+}
+
 static inline void task_usage_mark_saved(struct queue *queue)
 {
     queue->saved_bytes = queue->row.bytes;
-    queue->saved_evictable = queue->row.evictable;
+    queue->saved_retained = task_usage_retains(queue) ? queue->row.evictable : 0;
+    queue->saved_evictable = queue->row.evictable - queue->saved_retained;
     queue->saved_settings = queue->row.config || queue->row.paused || queue->row.draining;
 }
 /* Returns the size of the stored queue. From level 7, an empty queue with settings has a size too. */

@@ -178,7 +178,8 @@ static void tally_queue(struct apply *apply, struct slice name, struct tally *ta
     budget_spend(apply, QUEUE_WEIGHT);
     tally->count += queue_count(&queue.row);
     tally->bytes += task_usage_saved_bytes(&queue, tally->level_6);
-    if (!tally->level_6) tally->evictable += queue.row.evictable;
+    if (!tally->level_6) tally->evictable += queue.saved_evictable;
+    if (!tally->level_6) tally->retained += queue.saved_retained;
     tally->inspected += QUEUE_WEIGHT;
 }
 

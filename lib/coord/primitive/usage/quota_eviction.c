@@ -29,8 +29,8 @@ static struct search search_queues(struct apply *apply, struct list ranges, stru
             queue_load(&queue, apply, slice_skip(path, strlen("/queues/")));
             budget_move(apply, MOVED_ROW_MIN);
             if (inspected++ == thresholds.eviction_queues) return (struct search){search.largest, queue.name};
-            if (queue.row.evictable <= most) continue;
-            most = queue.row.evictable;
+            if (queue.saved_evictable <= most) continue;
+            most = queue.saved_evictable;
             search.largest = queue.name;
         }
     }

@@ -62,6 +62,7 @@ static void count_and_store(struct apply *apply, struct quota_row *row, struct s
     budget_move(apply, tally.inspected * MOVED_INSPECTED);
     use.bytes += tally.bytes;
     use.evictable += tally.evictable;
+    use.retained += tally.retained;
     quota_use_put(apply->rows, &use);
     if (row_put(apply, long_key_with(&key, KEY_QUOTA, use.name), &quota_row_record, row))
         add_to_quota_count(apply->rows, 1);
@@ -166,7 +167,7 @@ void quota_check(struct apply *apply)
             for (rest.to = range.counted_to; !range_is_empty(rest); tally.inspected = 0)
                 rest.from = usage_measure(apply, rest, &tally);
         }
-        CHECK(tally.bytes == use.bytes && tally.evictable == use.evictable);
+        CHECK(tally.bytes == use.bytes && tally.evictable == use.evictable && tally.retained == use.retained);
     }
     CHECK(quotas == rows_number(apply->rows, slice_of(quota_count_key, 1)));
 }
