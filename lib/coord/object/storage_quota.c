@@ -11,6 +11,8 @@ static const struct field range_fields[] = {
 };
 const struct record quota_range_record = RECORD("quota_range", quota_range, range_fields);
 
+enum { QUOTA_VITAL_BYTES = 64 << 20, QUOTA_OTHER_BYTES = 1 << 20 };
+
 const uint8_t quota_count_key[] = {KEY_USAGE};
 
 /* --- rows --- */
@@ -33,14 +35,17 @@ struct storage_quota_use quota_use_of(struct rows *rows, struct slice name)
     uint64_t flag;
     use.evicting = take_u64le(&value, &flag) && flag;
     if (value.size) CHECK(take_u64le(&value, &use.retained));
+    use.on_root = take_u64le(&value, &use.objects);
     return use;
 }
 
 void quota_use_put(struct rows *rows, const struct storage_quota_use *use)
 {
-    const uint64_t value[] = {use->bytes, use->max_bytes, use->evictable, use->evicting, use->retained};
+    const uint64_t value[] = {use->bytes,    use->max_bytes, use->evictable,
+                              use->evicting, use->retained,  use->objects};
     size_t count = use->level_6 ? 2 : 4;
     if (use->retained) count = 5;
+    if (use->on_root) count = 6;
     struct long_key key;
     CHECK(use->evictable + use->retained <= use->bytes);
     rows_put(rows, quota_use_key(&key, use->name), slice_of(value, count * sizeof *value));
@@ -141,6 +146,7 @@ void storage_quota_count(struct apply *apply, const struct storage_quota *quota,
     use.bytes += change.bytes;
     use.evictable += change.evictable;
     use.retained += change.retained;
+    if (use.on_root) use.objects += change.objects;
     bool needs_space =
         (int64_t)(change.bytes - change.evictable - change.retained) > 0 && use.bytes > use.max_bytes;
     if (needs_space && use.evictable && !use.evicting) {
@@ -164,7 +170,8 @@ void storage_quota_count_row(struct apply *apply, struct slice key, const struct
     uint64_t change = (value ? storage_row_bytes(space, key, *value) : 0) - stored_bytes(apply, space, key);
     if (!change) return;
     struct storage_quota quota = storage_quota_of(apply, space->parent, storage_row_name(space, key));
-    if (!quota.use.level_6) storage_quota_count(apply, &quota, (struct storage_change){.bytes = change});
+    if (!quota.use.level_6)
+        storage_quota_count(apply, &quota, (struct storage_change){.bytes = change, .objects = change});
 }
 
 /* --- admission --- */
@@ -209,6 +216,15 @@ static uint64_t growth_of(struct apply *apply, const struct storage_space *space
     return after <= before || (before && after <= SMALL_BYTES) ? 0 : after - before;
 }
 
+/* A quota on all paths is meant to limit data, so keys and tasks must not use up the space for coordination. */
+static bool fits_allowance(const struct storage_quota_use *use, const struct storage_space *space,
+                           uint64_t growth)
+{
+    if (!use->on_root || space->counts_itself) return false;
+    bool vital = space->uses_reserve || space->kind == KEY_COUNTER;
+    return use->objects + growth <= use->max_bytes + (vital ? QUOTA_VITAL_BYTES : QUOTA_OTHER_BYTES);
+}
+
 static struct slice excess_at(struct apply *apply, struct slice path, const struct operation *operation,
                               const void *args, bool runs_later)
 {
@@ -219,7 +235,9 @@ static struct slice excess_at(struct apply *apply, struct slice path, const stru
     if (!use.name.size || use.level_6) return (struct slice){0};
     uint64_t growth = runs_later ? STORAGE_ROW_BYTES : growth_of(apply, space, name, operation, args);
     uint64_t limit = runs_later || space->uses_reserve ? limit_with_reserve(&use) : use.max_bytes;
-    return growth ? excess_over(apply, &use, limit, growth) : (struct slice){0};
+    if (runs_later && use.on_root) limit += QUOTA_VITAL_BYTES;
+    if (!growth || fits_allowance(&use, space, growth)) return (struct slice){0};
+    return excess_over(apply, &use, limit, growth);
 }
 
 /* The parts of a lease are its on_expire actions. This is the last time that they can be rejected. */

@@ -7,6 +7,7 @@
  * - A new write must fit within max_bytes.
  * - Work in progress may use a reserve of the same size again. This applies to a transaction that finishes work,
  *   to schedules, and to the spaces with `uses_reserve`.
+ * - In a quota on all paths, the objects other than keys and tasks also have an allowance of their own.
  * - What no client can repeat is always admitted: results, dead letters, grants after a wait, and on_expire.
  *
  * `before` and `after` are sizes in bytes. */
@@ -19,8 +20,10 @@ struct storage_quota_use {
     struct slice name;
     uint64_t bytes, max_bytes;
     uint64_t evictable, retained; /* separate parts of `bytes` */
-    bool evicting;                /* Deferred work is deleting finished tasks. */
-    bool level_6;                 /* The count covers only keys and tasks, and none of them is evictable. */
+    uint64_t objects; /* With `on_root`, the part of `bytes` that is neither in keys nor in queues. */
+    bool on_root;     /* The quota is on all paths. It is false below level 8. */
+    bool evicting;    /* Deferred work is deleting finished tasks. */
+    bool level_6;     /* The count covers only keys and tasks, and none of them is evictable. */
 };
 static inline uint64_t storage_quota_live(const struct storage_quota_use *use)
 {
@@ -40,7 +43,7 @@ struct storage_quota storage_quota_of(struct apply *apply, const char *parent, s
 /* --- counting --- */
 /* Differences of the counters, modulo 2^64. */
 struct storage_change {
-    uint64_t bytes, evictable, retained;
+    uint64_t bytes, evictable, retained, objects;
 };
 void storage_quota_count(struct apply *apply, const struct storage_quota *quota,
                          struct storage_change change);

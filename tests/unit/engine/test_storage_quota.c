@@ -106,7 +106,8 @@ static void a_full_quota_keeps_existing_objects_and_locks_working(void **state)
     DO("schedule.put", "{'schedule':'s','queue':'q','every':'1h'}");
     unsigned token = DO("once.begin", "{'name':'a'}");
     enqueue(world, "q");
-    limit(world, "/*", 1000);
+    DO("quota.put", "{'name':'t','max_bytes':1000,'paths':['/counters/*','/locks/*','/once/*','/queues/*',"
+                    "'/schedules/*']}");
     DO("counter.add", "{'name':'a'}");
     DO("lock.acquire", "{'name':'a'}");
     DO("queue.patch", "{'queue':'q','max_len':5}");
@@ -285,6 +286,42 @@ static void a_pipeline_drains_although_its_results_are_retained(void **state)
     assert_int_equal(settled(world).retained, 2000);
 }
 
+static void a_full_quota_on_everything_spares_coordination(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 7);
+    DO("counter.add", "{'name':'old'}");
+    limit(world, "/*", 0);
+    EXPECT(OUTCOME_STORAGE_QUOTA, "lock.acquire", "{'name':'a'}");
+    DO("cluster.raise", "{'level':8}");
+    assert_true(settled(world).objects);
+    EXPECT(OUTCOME_STORAGE_QUOTA, "kv.put", "{'key':'k','value':'v'}");
+    assert_int_equal(enqueue(world, "q"), OUTCOME_STORAGE_QUOTA);
+    for (size_t i = 0; i < sizeof objects / sizeof *objects; i++)
+        if (strcmp(objects[i].create, "queue.put") != 0) DO(objects[i].create, "{%s}", objects[i].arguments);
+    DO("lease.create", "{'on_expire':[{'op':'queue.enqueue','queue':'q'}]}");
+}
+
+static void a_quota_on_everything_still_bounds_other_objects(void **state)
+{
+    struct coord_world *world = *state;
+    world->is_large = true;
+    limit(world, "/*", 0);
+    int count = 0;
+    while (coord_world_do(world, "schedule.put",
+                          JSON("{'schedule':'%d','queue':'q','every':'1h','payload':'%08000d'}", count, 0)) !=
+           OUTCOME_STORAGE_QUOTA)
+        assert_true(++count < 200);
+    assert_in_range(settled(world).bytes, 1000000, 1100000);
+    DO("lock.acquire", "{'name':'a'}");
+    DO("counter.add", "{'name':'a'}");
+    struct storage_quota_use use = settled(world), flooded = use;
+    flooded.bytes = flooded.objects = 64 << 20;
+    quota_use_put(world->rows, &flooded);
+    EXPECT(OUTCOME_STORAGE_QUOTA, "counter.add", "{'name':'b'}");
+    quota_use_put(world->rows, &use);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -301,6 +338,8 @@ int main(void)
         COORD_TEST(an_explicit_retention_outlasts_a_full_quota),
         COORD_TEST(a_retention_from_before_the_upgrade_holds),
         COORD_TEST(a_pipeline_drains_although_its_results_are_retained),
+        COORD_TEST(a_full_quota_on_everything_spares_coordination),
+        COORD_TEST(a_quota_on_everything_still_bounds_other_objects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

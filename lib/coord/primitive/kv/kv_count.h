@@ -16,10 +16,10 @@
 
 struct tally {
     uint64_t count, bytes;
-    uint64_t inspected;           /* the rows that were read for it */
-    uint64_t evictable, retained; /* parts of `bytes` (storage_quota_use) */
-    bool level_6;                 /* Only keys and tasks are counted (storage_quota_use). */
-    bool without_bytes;           /* The caller ignores `bytes`. */
+    uint64_t inspected;                    /* the rows that were read for it */
+    uint64_t evictable, retained, objects; /* parts of `bytes` (storage_quota_use) */
+    bool level_6;                          /* Only keys and tasks are counted (storage_quota_use). */
+    bool without_bytes;                    /* The caller ignores `bytes`. */
 };
 
 /* Returns the size of a key and its value, or 0 if `version` is NULL or a deletion. */

@@ -201,6 +201,7 @@ static void tally_object(struct scan *scan, struct cursor *cursor, struct tally 
         advance(scan, cursor);
     }
     tally->bytes += bytes;
+    tally->objects += bytes;
     tally->count += bytes > 0;
 }
 

@@ -21,7 +21,11 @@ static const struct field put_fields[] = {
           .about = "The objects that share the quota, written as in a policy's rules: "
                    "`/kv/team-a/*`. Paths cannot overlap each other or those of another quota."),
     FIELD(3, UINT, quota_args, max_bytes, "max_bytes", .flags = FIELD_REQUIRED,
-          .about = "Maximum total size of the objects. 0 rejects every write that adds data."),
+          .about =
+              "Maximum total size of the objects. 0 rejects every write that adds data. On `/*`, "
+              "objects other than keys and tasks may together use this size plus 1 MiB, however full the "
+              "quota is. For locks, elections, leases, groups, barriers, rate limits and counters, the "
+              "addition is 64 MiB."),
     FIELD(4, UINT, quota_args, if_match, "if_match",
           .about = "The `revision` that you read earlier. The request succeeds only if the quota has not "
                    "been set since then."),

@@ -63,6 +63,7 @@ static void count_and_store(struct apply *apply, struct quota_row *row, struct s
     use.bytes += tally.bytes;
     use.evictable += tally.evictable;
     use.retained += tally.retained;
+    if (use.on_root) use.objects += tally.objects;
     quota_use_put(apply->rows, &use);
     if (row_put(apply, long_key_with(&key, KEY_QUOTA, use.name), &quota_row_record, row))
         add_to_quota_count(apply->rows, 1);
@@ -100,9 +101,26 @@ static bool are_equal(struct list a, struct list b)
     return equal;
 }
 
+/* The root excludes other paths. */
+static bool is_root(struct arena *arena, struct list paths)
+{
+    const struct path_range *first = quota_ranges(arena, paths).items;
+    return paths.count && slice_is(first->from, "/");
+}
+
+static struct storage_quota_use uncounted(struct apply *apply, struct slice name, struct list paths,
+                                          uint64_t max_bytes)
+{
+    return (struct storage_quota_use){.name = name,
+                                      .max_bytes = max_bytes,
+                                      .level_6 = !rule_holds(apply, RULE_OBJECTS_COUNTED),
+                                      .on_root = rule_holds(apply, RULE_COORDINATION_SPARED) &&
+                                                 is_root(apply->arena, paths)};
+}
+
 void quota_store(struct apply *apply, struct slice name, struct list paths, uint64_t max_bytes)
 {
-    struct storage_quota_use use = {.name = name, .level_6 = !rule_holds(apply, RULE_OBJECTS_COUNTED)};
+    struct storage_quota_use use = uncounted(apply, name, paths, max_bytes);
     struct quota_row old;
     if (quota_row_get(apply, name, &old) && are_equal(old.paths, paths))
         use = quota_use_of(apply->rows, name);
@@ -124,11 +142,10 @@ void quota_begin_recount(struct apply *apply)
 }
 
 /* At level 6, a quota on the root covered only keys and tasks. It must not begin to reject locks by itself. No
- * other valid path of that level selects further objects, and the root excludes other paths. */
+ * other valid path of that level selects further objects. */
 static struct list paths_of_level_6(struct arena *arena, struct list paths)
 {
-    const struct path_range *first = quota_ranges(arena, paths).items;
-    if (!paths.count || !slice_is(first->from, "/")) return paths;
+    if (!is_root(arena, paths)) return paths;
     struct slice *spaces = arena_alloc(arena, 2 * sizeof *spaces);
     spaces[0] = SLICE("/kv/*");
     spaces[1] = SLICE("/queues/*");
@@ -140,11 +157,12 @@ void quota_recount(struct apply *apply, struct slice after)
     struct storage_quota_use old = {.name = after};
     struct quota_row row;
     if (!storage_quota_next(apply, &old)) return;
-    if (old.level_6) {
-        CHECK(quota_row_get(apply, old.name, &row) && quota_remove(apply, old.name));
-        row.paths = paths_of_level_6(apply->arena, row.paths);
-        count_and_store(apply, &row,
-                        (struct storage_quota_use){.name = old.name, .max_bytes = old.max_bytes});
+    CHECK(quota_row_get(apply, old.name, &row));
+    if (old.level_6) row.paths = paths_of_level_6(apply->arena, row.paths);
+    struct storage_quota_use use = uncounted(apply, old.name, row.paths, old.max_bytes);
+    if (old.level_6 || old.on_root != use.on_root) {
+        CHECK(quota_remove(apply, old.name));
+        count_and_store(apply, &row, use);
     }
     recount_later(apply, old.name);
 }
@@ -168,6 +186,7 @@ void quota_check(struct apply *apply)
                 rest.from = usage_measure(apply, rest, &tally);
         }
         CHECK(tally.bytes == use.bytes && tally.evictable == use.evictable && tally.retained == use.retained);
+        CHECK(!use.on_root || tally.objects == use.objects);
     }
     CHECK(quotas == rows_number(apply->rows, slice_of(quota_count_key, 1)));
 }
