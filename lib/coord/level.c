@@ -99,7 +99,7 @@ void level_raise(struct apply *apply, const void *arguments)
     uint64_t before = apply->level; /* The entry's events are stored at that level. */
     apply->level = args->level;
     for (size_t p = 0; primitives[p]; p++)
-        if (primitives[p]->level_raised) primitives[p]->level_raised(apply);
+        if (primitives[p]->level_raised) primitives[p]->level_raised(apply, before);
     apply->level = before;
 }
 

@@ -264,7 +264,7 @@ struct primitive {
     /* Called when the wall clock is set, and when level 3 separates it from entry time. May be NULL. */
     void (*clock_set)(struct apply *apply);
     /* Called by the entry that raises the cluster feature level, with the new level in `apply`. May be NULL. */
-    void (*level_raised)(struct apply *apply);
+    void (*level_raised)(struct apply *apply, uint64_t old_level);
     /* Called by coord_force_new_cluster, so that the primitive can advance counters that clients see and that
      * do not come from an entry's index. May be NULL. */
     void (*new_cluster)(struct apply *apply, uint64_t gap);

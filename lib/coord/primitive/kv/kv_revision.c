@@ -69,8 +69,9 @@ void kv_revision_forgotten(struct apply *apply, uint64_t revision)
     if (space.base && space.base < revision) set_base(apply, space, revision);
 }
 
-void kv_level_raised(struct apply *apply)
+void kv_level_raised(struct apply *apply, uint64_t old_level)
 {
+    (void)old_level;
     if (!kv_space(apply).base) kv_revision_begin(apply);
     kv_count_begin(apply);
 }

@@ -25,7 +25,7 @@ bool kv_version_near(struct apply *reading, uint64_t floor, bool after, struct k
 void kv_revision_forgotten(struct apply *apply, uint64_t revision);
 
 /* The callbacks of the primitive. */
-void kv_level_raised(struct apply *apply);
+void kv_level_raised(struct apply *apply, uint64_t old_level);
 void kv_new_cluster(struct apply *apply, uint64_t gap);
 
 #endif

@@ -3,6 +3,7 @@
 #include "coord/primitive/queue/queue_claim.h"
 #include "coord/primitive/queue/queue_footprint.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_turns.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_CLAIM_ANY, OP_NEXT };
@@ -519,6 +520,7 @@ const struct primitive queue_primitive = {
     .events = queue_events,
     .event_count = QUEUE_EVENTS,
     .event_read = queue_event_read,
+    .level_raised = turns_level_raised,
     .new_cluster = task_skip_ids,
     .deferred = queue_deferred,
     .timer = queue_timer,

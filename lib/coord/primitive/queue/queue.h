@@ -143,6 +143,7 @@ struct queue_config {
     uint64_t concurrency, group_concurrency, key_concurrency;
     uint64_t rate, group_rate, key_rate, rate_per_ms, rate_burst;
     uint64_t group_on_fail;
+    uint64_t group_order; /* 0 if it was not set; see turns_order. */
     uint64_t dedup;
     uint64_t max_len; /* The most scheduled, blocked and ready tasks together. */
     uint64_t aging_ms;
@@ -180,6 +181,7 @@ struct queue_row {
     bool default_retain_max;           /* The request that stored `config` left retain_max unset. */
     /* These retentions were set explicitly. Older rows learn that when they are saved (task_usage.c). */
     bool retains_done, retains_cancelled;
+    bool oldest_by_default;        /* See turns_load. */
     uint64_t served_any;           /* The last entry that gave tasks to a claim on several queues. */
     uint64_t created_ms, revision; /* The revision is the index of the last change. */
     uint64_t set_revision;         /* The index of the last settings change, or 0 below level 3. */

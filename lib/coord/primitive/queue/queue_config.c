@@ -4,6 +4,7 @@
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_turns.h"
 
 enum {
     SECOND = 1000,
@@ -99,6 +100,10 @@ struct put_args {
 #define DEDUP                                                                                                \
     "Default for how long a task holds its deduplication key: until it finishes (`live`), "                  \
     "until it is claimed (`waiting`), or not at all (`off`). A change does not affect existing tasks."
+#define GROUP_ORDER                                                                                          \
+    "Order of task groups when `group_concurrency` and `group_rate` are 0: they take `turns`, or the "       \
+    "`oldest` task goes first. The default is `turns`, or `oldest` for such a queue that was upgraded "      \
+    "directly from level 6 or lower."
 #define DEAD_LETTER "Name of the dead-letter queue, which receives a copy of each task that becomes dead."
 
 static const struct field config_fields[] = {
@@ -106,6 +111,8 @@ static const struct field config_fields[] = {
                            .choices = group_on_fail_choices, .about = ON_FAIL),
     FIELD(26, CHOICE, queue_config, dedup, "dedup", .choices = dedup_choices, .about = DEDUP),
     FIELD(27, TEXT, queue_config, dead_letter, "dead_letter", .flags = FIELD_NULL, .about = DEAD_LETTER),
+    FIELD(31, CHOICE, queue_config, group_order, "group_order", .level = 8, .choices = group_order_choices,
+          .about = GROUP_ORDER),
 };
 const struct record queue_config_record = RECORD("queue_config", queue_config, config_fields);
 
@@ -127,6 +134,8 @@ static const struct field put_fields[] = {
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
     FIELD(30, BOOL, put_args, default_retain_cancelled, "default_retain_cancelled", .level = 8,
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
+    FIELD(31, CHOICE, put_args, config.group_order, "group_order", .level = 8, .choices = group_order_choices,
+          .about = GROUP_ORDER),
     FIELD(60, CHOICE, put_args, paused, "paused", .shown = "paused", .level = 3, .choices = false_or_true,
           .about = "Pause or resume the dispatch of tasks. If omitted, the current value is kept."),
     FIELD(61, CHOICE, put_args, draining, "draining", .shown = "draining", .level = 3,

@@ -5,6 +5,7 @@
 #include "coord/codec/record_unrolled.h"
 #include "coord/primitive/queue/queue_claim_any.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/queue_turns.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };
 
@@ -67,6 +68,7 @@ static const struct field queue_fields[] = {
     FIELD(75, UINT, queue_row, last_turn, "last_turn", .level = 7),
     FIELD(76, BOOL, queue_row, retains_done, "retains_done", .level = 8),
     FIELD(77, BOOL, queue_row, retains_cancelled, "retains_cancelled", .level = 8),
+    FIELD(78, BOOL, queue_row, oldest_by_default, "oldest_by_default", .level = 8),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 
@@ -256,6 +258,7 @@ void queue_load(struct queue *queue, struct apply *apply, struct slice name)
     queue->exists = queue->row.created_ms > 0;
     task_usage_mark_saved(queue);
     queue->config = queue->row.config ? *queue->row.config : queue_config_default;
+    turns_load(queue);
 }
 
 void queue_save(struct queue *queue)

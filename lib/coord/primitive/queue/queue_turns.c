@@ -2,7 +2,9 @@
 
 #include "coord/level.h"
 
-enum row { ROW_ORDER = 'o', ROW_GROUP = 'g', ROW_TASK = 't', ROW_PRIORITY = 'p' };
+enum row { ROW_ORDER = 'o', ROW_GROUP = 'g', ROW_TASK = 't', ROW_PRIORITY = 'p', ROW_UPGRADE = 'l' };
+
+const char *const group_order_choices[] = {"turns", "oldest", NULL};
 
 struct group_line {
     struct slice queue, group;
@@ -71,6 +73,34 @@ static void set_turn(struct queue *queue, const struct group_line *line, uint64_
     queue->changed = true;
 }
 
+static uint64_t upgrade_index(struct rows *rows)
+{
+    struct key key = rows_of(ROW_UPGRADE);
+    return rows_number(rows, key_slice(&key));
+}
+
+void turns_level_raised(struct apply *apply, uint64_t old_level)
+{
+    struct key queues = key_of(KEY_QUEUE), upgrade = rows_of(ROW_UPGRADE);
+    struct slice key, value;
+    if (rule_holds(apply, RULE_GROUP_ORDER_KEPT) &&
+        !rule_holds(&(struct apply){.level = old_level}, RULE_UNLIMITED_GROUP_TURNS) &&
+        rows_next(apply->rows, &queues, 1, &key, &value))
+        rows_set_number(apply->rows, key_slice(&upgrade), apply->index);
+}
+
+void turns_load(struct queue *queue)
+{
+    if (!queue->config.group_concurrency && queue->row.revision < upgrade_index(queue->apply->rows))
+        queue->row.oldest_by_default = true;
+}
+
+enum group_order turns_order(const struct queue *queue)
+{
+    if (queue->config.group_order) return (enum group_order)queue->config.group_order;
+    return queue->row.oldest_by_default ? GROUP_ORDER_OLDEST : GROUP_ORDER_TURNS;
+}
+
 void turns_add(struct queue *queue, const struct task *task)
 {
     if (queue->config.group_concurrency || queue->config.group_rate ||
@@ -104,7 +134,9 @@ bool turns_next(struct queue *queue, const struct task *first, struct task *next
     struct apply *apply = queue->apply;
     struct group_line line;
     struct slice key;
-    if (!queue->row.last_turn || !line_of(apply->rows, first, &line)) return false;
+    if (!queue->row.last_turn || turns_order(queue) == GROUP_ORDER_OLDEST ||
+        !line_of(apply->rows, first, &line))
+        return false;
     struct key from = line_key(ROW_ORDER, &line);
     CHECK(rows_next(apply->rows, &from, from.size, &key, &line.group));
     if (slice_equal(line.group, first->group)) return false;
@@ -124,5 +156,5 @@ void turns_check(struct apply *apply)
         CHECK(rows_has(rows, with_number(&key, line_key(ROW_ORDER, &line), turn_of(rows, &line))));
         groups += first_task(apply, &line) == id;
     }
-    CHECK(rows_count(rows, key_of(KEY_GROUP_TURN)) == 2 * (tasks + groups));
+    CHECK(rows_count(rows, key_of(KEY_GROUP_TURN)) == 2 * (tasks + groups) + (upgrade_index(rows) > 0));
 }

@@ -5,6 +5,7 @@
  * longest at that priority then supplies the task. Tasks that became ready before level 7 keep their order.
  *
  * Rows, where `line` is (queue 0 priority):
+ *     KEY_GROUP_TURN 'l'                      -> the entry that raised the level past 7, if queues existed
  *     KEY_GROUP_TURN 'o' line turn            -> group: the order of the groups
  *     KEY_GROUP_TURN 'g' line group 0         -> turn
  *     KEY_GROUP_TURN 't' line group 0 rank id -> empty
@@ -13,6 +14,15 @@
 #define COORDD_COORD_PRIMITIVE_QUEUE_QUEUE_TURNS_H
 
 #include "coord/primitive/queue/queue.h"
+
+enum group_order { GROUP_ORDER_TURNS = 1, GROUP_ORDER_OLDEST };
+extern const char *const group_order_choices[];
+
+/* The rows are kept with either order, so that a change also applies to the backlog. */
+enum group_order turns_order(const struct queue *queue);
+/* A queue that never ran at level 7 keeps `oldest` as its default, even when its program declares it again. */
+void turns_level_raised(struct apply *apply, uint64_t old_level);
+void turns_load(struct queue *queue);
 
 /* Call these when a task with a group enters or leaves KEY_READY. */
 void turns_add(struct queue *queue, const struct task *task);

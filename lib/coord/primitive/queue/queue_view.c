@@ -6,6 +6,7 @@
 #include "coord/object/page.h"
 #include "coord/primitive/queue/queue_causes.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_turns.h"
 
 enum { MINUTE_MS = 60000, MINUTES_SHOWN = 16 };
 
@@ -232,6 +233,7 @@ struct queue_view *queue_shown(struct queue *queue)
     struct queue_view *view = arena_alloc(queue->apply->arena, sizeof *view);
     *view = figures_of(queue);
     view->totals = &view->row;
+    if (rule_holds(queue->apply, RULE_GROUP_ORDER_KEPT)) view->config.group_order = turns_order(queue);
     view->shown_config = &view->config;
     view->rates = rates_of(queue);
     return view;

@@ -102,8 +102,9 @@ static void deferred(struct apply *apply, struct slice tag)
     }
 }
 
-static void level_raised(struct apply *apply)
+static void level_raised(struct apply *apply, uint64_t old_level)
 {
+    (void)old_level;
     task_usage_begin_migration(apply);
     quota_begin_recount(apply);
 }
