@@ -147,7 +147,7 @@ void exchange_count_unsubmitted(struct exchange *exchange, const struct operatio
  * leases and operators can act on an overloaded node. */
 static inline bool call_is_vital(const struct operation *operation)
 {
-    return operation->kind == OPERATION_RENEWAL || operation->kind == OPERATION_CLUSTER;
+    return operation->effect == EFFECT_KEEPS || operation->kind == OPERATION_CLUSTER;
 }
 
 /* Returns true if a success of this operation must be undone when the client does not receive it. */

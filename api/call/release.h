@@ -5,8 +5,8 @@
 
 #include "coord/operation.h"
 
-/* Returns true if the command gives up something that its client holds, or reports on it. A transaction does
- * if it contains such a command and no other write. kv.delete counts, because it is how locks on keys are released. */
+/* Returns true if the command keeps or ends work (enum effect). A transaction does if it contains such a
+ * command and no other write. */
 bool command_releases(const struct operation *operation, const void *args);
 
 #endif

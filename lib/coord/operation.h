@@ -49,6 +49,17 @@ enum operation_flag {
         512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };
 
+/* What a write or a renewal does to its client's work. This decides what a busy node still accepts. */
+enum effect {
+    EFFECT_STARTS = 1, /* It asks for a grant, or creates work for others. */
+    EFFECT_KEEPS,      /* It renews a grant, so neither overload nor a client's limits reject it. */
+    /* It gives up a grant or reports finished work, for which others wait, so overload does not reject it.
+     * That includes kv.delete, which releases locks on keys. */
+    EFFECT_ENDS,
+    EFFECT_NEUTRAL, /* It changes data or settings, or is an operator's action. */
+    EFFECT_OF_PARTS /* Its nested operations decide. */
+};
+
 /* The permission that a client needs (access.h) on the objects that the operation's `on` names. */
 enum may {
     MAY_ANYBODY = 1, /* No permission. */
@@ -98,7 +109,8 @@ struct operation {    // NOLINT(clang-analyzer-optin.performance.Padding): order
     const char *method, *path;
     enum operation_kind kind;
     unsigned flags;
-    enum may may; /* 0 means that clients cannot call the operation. */
+    enum effect effect; /* Required for each command and renewal that clients can call. */
+    enum may may;       /* 0 means that clients cannot call the operation. */
     /* A template for the paths of the objects on which `may` is required:
      * - "/locks/{name}" inserts the argument `name`;
      * - "/kv/{prefix}*" covers all paths with that prefix;

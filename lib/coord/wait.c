@@ -352,6 +352,7 @@ static const struct operation operations[] = {
                        .may = MAY_OWN,
                        .kind = OPERATION_COMMAND,
                        .level = WAIT_ABORT_LEVEL,
+                       .effect = EFFECT_NEUTRAL,
                        .args = &wait_abort_record,
                        .apply = wait_abort,
                        .about = "Ends the wait of a request that its client has cancelled.",

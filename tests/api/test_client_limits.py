@@ -51,6 +51,17 @@ def test_requests_a_second_have_a_limit(own_node):
     until(lambda: re.search(r"client_requests_per_second=[1-9].* client=loopback", node.log_text()), "the log tells of it")
 
 
+def test_commands_that_renew_a_grant_are_exempt(own_node):
+    node = own_node("--client-bytes-per-second", "10000")
+    token = node.request("POST", "/v1/locks/a/acquire?ttl=5m")[2]["token"]
+    node.request("POST", "/v1/queues/q/tasks", {"payload": 1})
+    task = node.request("POST", "/v1/queues/q/claim?ttl=5m")[2]["tasks"][0]
+    assert node.request("PUT", "/v1/kv/a", b"x" * 900_000)[0] == 201
+    assert node.request("POST", f"/v1/locks/a/extend?token={token}&ttl=10m")[0] == 200
+    assert node.request("POST", f"/v1/queues/q/tasks/{task['id']}/progress", {"token": task["token"], "progress": 1})[0] == 200
+    assert node.request("POST", "/v1/locks/b/acquire")[0] == 429
+
+
 def test_bytes_a_second_have_a_limit(own_node):
     node = own_node("--client-bytes-per-second", "10000")
     with Raw(node.port) as client:

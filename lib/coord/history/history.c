@@ -153,6 +153,7 @@ static const struct operation operations[] = {
      .path = "/v1/cluster/history",
      .kind = OPERATION_COMMAND,
      .level = HISTORY_OPS_LEVEL,
+     .effect = EFFECT_NEUTRAL,
      .args = &put_record,
      .result = &history_record,
      .shown = &history_record,

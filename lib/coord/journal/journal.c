@@ -333,6 +333,7 @@ static const struct operation operations[] = {
      .path = "/v1/snapshot/outcome",
      .kind = OPERATION_COMMAND,
      .level = 7,
+     .effect = EFFECT_NEUTRAL,
      .args = &backup_report_record,
      .apply = report_backup,
      .about = "Records whether a backup was stored.",

@@ -275,8 +275,8 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[4] = {
     [OP_ENTER] = SIMPLE_COMMAND(
         300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
-        .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
-        .about = "Waits until all parties have arrived at a barrier.",
+        .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &enter_record,
+        .apply = enter, .about = "Waits until all parties have arrived at a barrier.",
         .description =
             "All parties of a round receive the same fencing token. Renew the lease until you leave, because "
             "the barrier breaks if it ends. Entering again with the same `id` leaves the previous round, and "
@@ -285,7 +285,7 @@ static const struct operation operations[4] = {
                     "senseless lease_not_found lease_over lease_full session_over"),
     [OP_LEAVE] = SIMPLE_COMMAND(
         301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave", barrier_record,
-        .flags = OPERATION_WAITS, .args = &leave_record, .apply = leave,
+        .flags = OPERATION_WAITS, .effect = EFFECT_ENDS, .args = &leave_record, .apply = leave,
         .about = "Leaves a barrier, and optionally waits until all parties have left.",
         .description = "The request fails with `barrier_broken` if a party's lease ended during the round, "
                        "or if the token belongs to neither the current round nor the last completed one.",

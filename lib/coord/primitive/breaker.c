@@ -277,20 +277,21 @@ SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
     SIMPLE_COMMAND(340, "breaker.ask", MAY_USE, "POST", "/breakers/{name}", "/ask", breaker_record,
-                   .args = &simple_name_record, .apply = ask, .plain = "state",
+                   .effect = EFFECT_STARTS, .args = &simple_name_record, .apply = ask, .plain = "state",
                    .about = "Checks whether a circuit breaker allows a call.",
                    .description = "A 200 response allows the call. If its state is `half_open`, the call is "
                                   "a probe, and you must report its result with the returned token.",
                    .outcomes = "ok breaker_open"),
     SIMPLE_COMMAND(341, "breaker.report", MAY_USE, "POST", "/breakers/{name}", "/report", breaker_record,
-                   .args = &report_record, .apply = report, .plain = "state",
+                   .effect = EFFECT_NEUTRAL, .args = &report_record, .apply = report, .plain = "state",
                    .about = "Reports the results of calls to a circuit breaker.",
                    .description =
                        "One report can cover many calls. Reports are ignored while the breaker is open.",
                    .outcomes = "ok"),
     SIMPLE_COMMAND(342, "breaker.put", MAY_MANAGE, "PUT", "/breakers/{name}", "", breaker_record,
-                   .flags = OPERATION_GROWS, .args = &put_record, .shown = &breaker_record, .apply = put,
-                   .plain = "state", .about = "Replaces all settings of a circuit breaker.",
+                   .flags = OPERATION_GROWS, .effect = EFFECT_NEUTRAL, .args = &put_record,
+                   .shown = &breaker_record, .apply = put, .plain = "state",
+                   .about = "Replaces all settings of a circuit breaker.",
                    .description = "Omitted settings return to their defaults. To change the state or single "
                                   "settings and keep the rest, use `breaker.patch`.",
                    .outcomes = "ok"),
@@ -304,8 +305,8 @@ static const struct operation operations[] = {
                 .outcomes = "ok"),
     SIMPLE_COMMAND_SINCE(
         5, 345, "breaker.patch", MAY_MANAGE, "PATCH", "/breakers/{name}", "", breaker_record,
-        .flags = OPERATION_GROWS, .args = &patch_record, .shown = &breaker_record, .apply = patch,
-        .plain = "state",
+        .flags = OPERATION_GROWS, .effect = EFFECT_NEUTRAL, .args = &patch_record, .shown = &breaker_record,
+        .apply = patch, .plain = "state",
         .about = "Changes the state or some settings of a circuit breaker, and keeps the other settings.",
         .description = "Use it with `turn` to open, hold open or close a breaker by hand. A null resets a "
                        "setting to its default. The breaker is created if it does not exist.",

@@ -107,20 +107,20 @@ static void timer(struct apply *apply, uint64_t at_ms, struct slice name)
 SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
-    SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
-                   .flags = OPERATION_GROWS | OPERATION_BATCHABLE, .args = &add_record, .apply = add,
-                   .plain = "value", .about = "Adds to a counter atomically, within optional bounds.",
-                   .description =
-                       "A counter that does not exist starts at 0. If the new value would be outside `min` "
+    SIMPLE_COMMAND(
+        260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
+        .flags = OPERATION_GROWS | OPERATION_BATCHABLE, .effect = EFFECT_NEUTRAL, .args = &add_record,
+        .apply = add, .plain = "value", .about = "Adds to a counter atomically, within optional bounds.",
+        .description = "A counter that does not exist starts at 0. If the new value would be outside `min` "
                        "and `max`, nothing changes and the error includes the current value. Send an "
                        "Idempotency-Key so that a retry does not add twice.",
-                   .outcomes = "ok out_of_bounds"),
+        .outcomes = "ok out_of_bounds"),
     SIMPLE_COMMAND(261, "counter.set", MAY_USE, "PUT", "/counters/{name}", "", counter_record,
-                   .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
-                   .about = "Sets the value of a counter.",
+                   .flags = OPERATION_GROWS, .effect = EFFECT_NEUTRAL, .args = &set_record, .apply = set,
+                   .plain = "value", .about = "Sets the value of a counter.",
                    .description = "The request also replaces the counter's TTL.", .outcomes = "ok"),
     SIMPLE_COMMAND(262, "counter.delete", MAY_USE, "DELETE", "/counters/{name}", "", counter_record,
-                   .args = &simple_name_record, .apply = delete_counter,
+                   .effect = EFFECT_NEUTRAL, .args = &simple_name_record, .apply = delete_counter,
                    .about = "Deletes a counter, so that it reads as 0.",
                    .description = "The response shows the counter as it was before the deletion.",
                    .outcomes = "ok"),

@@ -96,18 +96,19 @@ static bool has_opened(const void *latch)
 static const struct operation operations[] = {
     SIMPLE_COMMAND(
         280, "latch.set", MAY_USE, "PUT", "/latches/{name}", "", latch_record, .flags = OPERATION_GROWS,
-        .args = &set_record, .apply = set, .about = "Creates or resets a countdown latch.",
+        .effect = EFFECT_STARTS, .args = &set_record, .apply = set,
+        .about = "Creates or resets a countdown latch.",
         .description =
             "The latch stays closed until its count reaches 0. The request also replaces the latch's TTL.",
         .outcomes = "ok"),
     SIMPLE_COMMAND(281, "latch.down", MAY_USE, "POST", "/latches/{name}", "/down", latch_record,
-                   .args = &down_record, .apply = down,
+                   .effect = EFFECT_ENDS, .args = &down_record, .apply = down,
                    .about = "Counts a latch down, and opens it when the count reaches 0.",
                    .description = "Counting down an open latch changes nothing. Send an Idempotency-Key so "
                                   "that a retry does not count twice.",
                    .outcomes = "ok latch_not_found"),
     SIMPLE_COMMAND(282, "latch.delete", MAY_USE, "DELETE", "/latches/{name}", "", latch_record,
-                   .args = &simple_name_record, .apply = delete_latch,
+                   .effect = EFFECT_NEUTRAL, .args = &simple_name_record, .apply = delete_latch,
                    .about = "Deletes a latch, so that it reads as closed.",
                    .description = "Clients that are waiting for the latch continue to wait. The response "
                                   "shows the latch as it was before the deletion.",

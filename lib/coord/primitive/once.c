@@ -286,8 +286,9 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[6] = {
     [OP_BEGIN] = SIMPLE_COMMAND(
         240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
-        .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record, .apply = begin,
-        .undo = "once.fail", .about = "Claims a piece of work, unless it is running or already done.",
+        .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &begin_record,
+        .apply = begin, .undo = "once.fail",
+        .about = "Claims a piece of work, unless it is running or already done.",
         .description = "After a 201 response, renew the lease while you work, and then call `once.complete` "
                        "or `once.fail`. With `wait`, a request for running work waits until the work is done "
                        "or the caller can take it over.",
@@ -295,20 +296,20 @@ static const struct operation operations[6] = {
             "created already_done once_held senseless lease_not_found lease_over lease_full session_over"),
     SIMPLE_COMMAND(
         241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
-        .args = &complete_record, .apply = complete,
+        .effect = EFFECT_ENDS, .args = &complete_record, .apply = complete,
         .about = "Marks running work as done, and stores its result.",
         .description =
             "The work does not run again until its `window` or `period` has ended, or it is deleted. "
             "Repeating the request is safe. Work that is `lost` can still be completed with its token.",
         .outcomes = "ok stale_token"),
     SIMPLE_COMMAND(242, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
-                   .args = &fail_record, .apply = fail,
+                   .effect = EFFECT_ENDS, .args = &fail_record, .apply = fail,
                    .about = "Gives up running work, so that another client can begin it.",
                    .description = "This also reopens work that was begun with `at_most_once`. Repeating the "
                                   "request is safe until another client begins the work.",
                    .outcomes = "ok stale_token"),
     SIMPLE_COMMAND(243, "once.forget", MAY_MANAGE, "DELETE", "/once/{name}", "", once_record,
-                   .args = &forget_record, .apply = forget,
+                   .effect = EFFECT_NEUTRAL, .args = &forget_record, .apply = forget,
                    .about = "Reopens work that is done or lost, so that it can run again.",
                    .description = "The request fails while the work is running.",
                    .outcomes = "ok once_held precondition_failed"),

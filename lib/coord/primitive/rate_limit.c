@@ -257,8 +257,8 @@ SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
     SIMPLE_COMMAND(320, "limit.take", MAY_USE, "POST", "/limits/{name}", "/take", limit_record,
-                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &take_record, .apply = take,
-                   .plain = "left", .about = "Takes tokens from a rate limit's bucket.",
+                   .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &take_record,
+                   .apply = take, .plain = "left", .about = "Takes tokens from a rate limit's bucket.",
                    .description =
                        "A new bucket starts full. Every request carries the settings, and the latest request "
                        "determines them. If too few tokens are available, the request waits or fails with "
@@ -271,8 +271,8 @@ static const struct operation operations[] = {
     SIMPLE_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
                 .about = "Lists rate limits in name order, optionally by name prefix.", .outcomes = "ok"),
     SIMPLE_COMMAND_SINCE(5, 323, "limit.reset", MAY_USE, "POST", "/limits/{name}", "/reset", limit_record,
-                         .args = &simple_name_record, .apply = reset, .plain = "left",
-                         .about = "Refills a rate limit's bucket immediately.",
+                         .effect = EFFECT_NEUTRAL, .args = &simple_name_record, .apply = reset,
+                         .plain = "left", .about = "Refills a rate limit's bucket immediately.",
                          .description = "Requests that are already waiting keep their scheduled times. "
                                         "Resetting a full or unknown rate limit changes nothing.",
                          .outcomes = "ok"),

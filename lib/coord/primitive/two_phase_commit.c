@@ -226,22 +226,23 @@ SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
     SIMPLE_COMMAND(360, "commit.begin", MAY_USE, "POST", "/commits/{name}", "", commit_record,
-                   .flags = OPERATION_GROWS, .args = &begin_record, .apply = begin, .plain = "state",
-                   .about = "Begins a two-phase commit.",
+                   .flags = OPERATION_GROWS, .effect = EFFECT_STARTS, .args = &begin_record, .apply = begin,
+                   .plain = "state", .about = "Begins a two-phase commit.",
                    .description = "If the commit already exists with the same participants, the request "
                                   "returns it unchanged, so any participant can safely begin it.",
                    .outcomes = "created ok commit_exists senseless"),
     SIMPLE_COMMAND(361, "commit.vote", MAY_USE, "POST", "/commits/{name}", "/vote", commit_record,
-                   .args = &vote_record, .apply = vote, .plain = "state",
+                   .effect = EFFECT_ENDS, .args = &vote_record, .apply = vote, .plain = "state",
                    .about = "Records a participant's vote, which is final.",
                    .description = "The last `yes` commits, and any `no` aborts. A vote after the decision is "
                                   "not recorded. Always check `state` in the response.",
                    .outcomes = "ok commit_not_found no_participant vote_is_final"),
-    SIMPLE_COMMAND(
-        362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record, .args = &done_record,
-        .apply = done, .plain = "state", .about = "Reports that a participant has carried out the decision.",
-        .description = "coordd keeps the decision at least until every participant has reported this.",
-        .outcomes = "ok commit_not_found no_participant commit_undecided"),
+    SIMPLE_COMMAND(362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record,
+                   .effect = EFFECT_ENDS, .args = &done_record, .apply = done, .plain = "state",
+                   .about = "Reports that a participant has carried out the decision.",
+                   .description =
+                       "coordd keeps the decision at least until every participant has reported this.",
+                   .outcomes = "ok commit_not_found no_participant commit_undecided"),
     SIMPLE_GET(363, "commit.get", "/commits/{name}", commit_record, .args = &simple_name_record, .apply = get,
                .settled = is_settled, .plain = "state",
                .about = "Returns a two-phase commit, or waits for its decision.",

@@ -495,6 +495,7 @@ static const struct operation operations[] = {
                 .method = "POST",
                 .path = "/v1/txn",
                 .kind = OPERATION_COMMAND,
+                .effect = EFFECT_OF_PARTS,
                 .args = &txn_record,
                 .result = &done_record,
                 .refusal = &refused_record,
