@@ -39,7 +39,7 @@ bool tool_next_argument(const struct operation *operation, struct slice *rest,
 /* Returns true if the tool's result is a page of a list. */
 static inline bool tool_lists(const struct operation *operation)
 {
-    return record_field(operation->args, SLICE("cursor")) != NULL;
+    return operation->page != NULL;
 }
 
 /* Returns true if the tool reads one object. Its argument `cursor` then selects a part of a large field. */

@@ -145,14 +145,11 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
 {
     const struct record *shape = answer->shape, *args = call->work.operation->args;
     if (answer->outcome != OUTCOME_OK || !shape || shape != call->work.operation->result) return false;
-    const struct field *items = shape->fields, *revision = record_field(shape, SLICE("revision"));
+    const struct field *revision = record_field(shape, SLICE("revision"));
     const struct field *from = record_field(args, SLICE("cursor"));
-    struct list list;
     char *cursor;
-    if (items->type != FIELD_LIST || !from) return false;
-    memcpy(&list, (const char *)answer->data + items->offset, sizeof list);
-    /* A page without keys may still have prefixes, or only count its keys. */
-    bool has_results = list.count || record_number(shape, answer->data, "count");
+    if (!call->work.operation->page) return false;
+    bool has_results = !operation_page_is_empty(call->work.operation, answer->data);
     size_t more = has_results ? 0 : cursor_size(shape, answer->data, &cursor);
     if (!more || call->work.wait_expired || watches->stopped || call->work.skipped_pages == LOOKS_MAX) {
         if (call->work.skipped_pages && revision)

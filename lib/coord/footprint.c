@@ -30,7 +30,7 @@ static void add(struct footprint *footprint, const struct operation *operation, 
     footprint->operation = operation;
     if (operation->touches)
         operation->touches(footprint, args);
-    else if (operation->kind == OPERATION_QUERY && record_field(operation->args, SLICE("cursor")))
+    else if (operation->kind == OPERATION_QUERY && operation->page)
         footprint->rows += BUDGET_PAGE;
     if (operation->kind == OPERATION_COMMAND && !(operation->flags & OPERATION_GROWS))
         footprint->deleted = larger(footprint->deleted, deleted + 1);

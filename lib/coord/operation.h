@@ -121,6 +121,9 @@ struct operation {    // NOLINT(clang-analyzer-optin.performance.Padding): order
     const struct record *args;    /* The arguments. Each {part} of the path names one of these fields. */
     const struct record *result;  /* The body of a successful response, or NULL. */
     const struct record *refusal; /* Additional fields of its error responses, or NULL. */
+    /* For an operation with a `cursor`: the fields of the result that accumulate over its pages, as in
+     * "keys prefixes count". Lists are concatenated, and numbers are added. The main list comes first. */
+    const char *page;
     /* For an operation that writes settings, the record that GET returns, so that a client can send that
      * response back unchanged. Otherwise NULL. */
     const struct record *shown;
@@ -334,6 +337,10 @@ uint64_t operation_wait_ms(const struct operation *operation, const void *args);
  * prefix. The path is empty if the item could not be parsed (FIELD_EACH). */
 bool operation_object(const struct operation *operation, const char *object, const void *args, size_t item,
                       struct buffer *path, bool *prefix);
+/* Returns the field of `page` with that zero-based index, or NULL after the last one. */
+const struct field *operation_page_field(const struct operation *operation, size_t index);
+/* Returns true if the result adds nothing to any field of `page`. */
+bool operation_page_is_empty(const struct operation *operation, const void *result);
 /* Returns the nested operation with that zero-based index, or NULL after the last one. */
 const struct operation_item *operation_part(const struct operation *operation, const void *args,
                                             size_t index);

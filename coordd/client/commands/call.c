@@ -8,6 +8,8 @@
 #include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
+#include <jansson.h>
+
 enum { BODY_MAX = 3 << 19 /* 1.5 MiB, the same limit as on a node */, WAIT_MAX_MS = 600000 };
 
 static const struct usage generic_usage = {
@@ -253,6 +255,26 @@ static const struct column *columns(void *context, const char *list)
     return describe_list(call->operation, list, &list_columns) ? list_columns.columns : NULL;
 }
 
+/* Prints the lists of a page. A number is printed only if no rows show what it counts. */
+static void show_page(struct call *call, const json_t *page)
+{
+    const struct field *field;
+    bool shown = false;
+    for (size_t i = 0; (field = operation_page_field(call->operation, i)); i++) {
+        const json_t *value = table_value(page, field->name);
+        if (json_array_size(value)) {
+            if (shown) putchar('\n');
+            table_write(stdout, columns(call, field->name), value);
+            shown = true;
+        } else if (!shown && json_number_value(value) > 0) {
+            printf("%s  ", field->name);
+            table_write_value(stdout, value);
+            shown = true;
+        }
+    }
+    if (!shown) table_write(stdout, columns(call, describe_page(call->operation)), NULL);
+}
+
 static void show(struct call *call, const struct response *response)
 {
     const char *field = cli_option(call->args, "field");
@@ -261,11 +283,13 @@ static void show(struct call *call, const struct response *response)
         table_write_value(stdout, table_value(response->json, field));
     else if (call->args->json || !response->json)
         fwrite(response->body.data, 1, response->body.size, stdout);
-    else if (page) {
-        table_write(stdout, columns(call, page), table_value(response->json, page));
-        if (*cursor) cli_message(call->args, "the list continues; for the next page, add cursor=%s", cursor);
-    } else
+    else if (page)
+        show_page(call, response->json);
+    else
         table_write_object(stdout, response->json, columns, call);
+    bool hides_cursor = field ? strcmp(field, "cursor") != 0 : page && !call->args->json;
+    if (call->operation->page && *cursor && hides_cursor)
+        cli_message(call->args, "the list continues; for the next page, add cursor=%s", cursor);
 }
 
 /* An empty line would look like the field's real value. */

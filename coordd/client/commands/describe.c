@@ -198,10 +198,8 @@ void describe_operation(const struct operation *operation, struct buffer *out)
 
 const char *describe_page(const struct operation *operation)
 {
-    const struct record *result = operation->result;
-    for (size_t i = 0; result && record_field(result, SLICE("cursor")) && i < result->field_count; i++)
-        if (result->fields[i].type == FIELD_LIST) return result->fields[i].name;
-    return NULL;
+    const struct field *items = operation_page_field(operation, 0);
+    return items && items->type == FIELD_LIST ? items->name : NULL;
 }
 
 static bool add_column(struct list_columns *list_columns, size_t at, const struct record *record,

@@ -364,6 +364,7 @@ static const struct operation operations[] = {
      .path = "/v1/auth/issuers",
      .kind = OPERATION_QUERY,
      .level = ISSUER_LEVEL,
+     .page = "issuers",
      .args = &list_record,
      .result = &page_record,
      .apply = issuer_list,

@@ -314,6 +314,7 @@ static const struct operation operations[] = {
      .kind = OPERATION_QUERY,
      .flags = OPERATION_WAITS,
      .level = 3,
+     .page = "events",
      .args = &list_args_record,
      .result = &journal_record,
      .apply = list,

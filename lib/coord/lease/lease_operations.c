@@ -497,6 +497,7 @@ static const struct operation operations[] = {
                  .method = "GET",
                  .path = "/v1/leases",
                  .kind = OPERATION_QUERY,
+                 .page = "leases",
                  .args = &list_record,
                  .result = &list_result_record,
                  .apply = list,

@@ -294,7 +294,8 @@ static const struct operation operations[4] = {
                .apply = get, .about = "Returns a barrier with the parties that are waiting or inside.",
                .outcomes = "ok"),
     SIMPLE_LIST(303, "barrier.list", "/barriers", list_record, .plain = "barriers: name parties token",
-                .about = "Lists barriers in name order, optionally by name prefix.", .outcomes = "ok"),
+                .page = "barriers", .about = "Lists barriers in name order, optionally by name prefix.",
+                .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {{BARRIER_CHANGED, "changed", &state_record, NULL},

@@ -301,6 +301,7 @@ static const struct operation operations[] = {
                .description = "A breaker that does not exist is closed and has the default settings.",
                .outcomes = "ok"),
     SIMPLE_LIST(344, "breaker.list", "/breakers", list_record, .plain = "breakers: name state retry_after_ms",
+                .page = "breakers",
                 .about = "Lists circuit breakers in name order, optionally by name prefix.",
                 .outcomes = "ok"),
     SIMPLE_COMMAND_SINCE(

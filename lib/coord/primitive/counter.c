@@ -129,7 +129,8 @@ static const struct operation operations[] = {
                .description = "A counter that does not exist has the value 0 and the revision 0.",
                .outcomes = "ok"),
     SIMPLE_LIST(264, "counter.list", "/counters", list_record, .plain = "counters: name value",
-                .about = "Lists counters in name order, optionally by name prefix.", .outcomes = "ok"),
+                .page = "counters", .about = "Lists counters in name order, optionally by name prefix.",
+                .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {

@@ -120,7 +120,7 @@ static const struct operation operations[] = {
                    "With `wait` and without `since`, the response arrives when the latch is open, or is 412 "
                    "`precondition_failed` if the wait times out. A latch that does not exist is closed.",
                .outcomes = "ok"),
-    SIMPLE_LIST(284, "latch.list", "/latches", list_record, .plain = "latches: name count",
+    SIMPLE_LIST(284, "latch.list", "/latches", list_record, .plain = "latches: name count", .page = "latches",
                 .about = "Lists latches in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 

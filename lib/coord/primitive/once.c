@@ -316,7 +316,7 @@ static const struct operation operations[6] = {
     SIMPLE_GET(244, "once.get", "/once/{name}", once_record, .args = &simple_name_record, .apply = get,
                .plain = "state owner", .about = "Returns the state, owner and result of a piece of work.",
                .description = "Work that has never been begun is `open`.", .outcomes = "ok"),
-    SIMPLE_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner",
+    SIMPLE_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner", .page = "once",
                 .about = "Lists run-once work in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 

@@ -250,9 +250,9 @@ static const struct operation operations[] = {
                    "With `wait` and without `since`, the response arrives when the commit is decided, or is "
                    "412 `precondition_failed` if the wait times out. The state of an unknown commit is null.",
                .outcomes = "ok"),
-    SIMPLE_LIST(364, "commit.list", "/commits", list_record, .plain = "commits: name state",
-                .about = "Lists two-phase commits in name order, optionally by name prefix.",
-                .outcomes = "ok"),
+    SIMPLE_LIST(
+        364, "commit.list", "/commits", list_record, .plain = "commits: name state", .page = "commits",
+        .about = "Lists two-phase commits in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {

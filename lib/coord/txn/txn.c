@@ -67,13 +67,6 @@ static const struct answer *take_own(struct apply *apply, const struct answer *p
     return NULL;
 }
 
-static bool gives_pages(const struct operation *operation)
-{
-    for (size_t i = 0; i < operation->args->field_count; i++)
-        if (strcmp(operation->args->fields[i].name, "cursor") == 0) return true;
-    return false;
-}
-
 /* Operations on many keys have counted what they looked at. */
 static void count_work(struct apply *apply, const struct operation *operation, uint64_t spent_before,
                        const struct event *events)
@@ -82,7 +75,7 @@ static void count_work(struct apply *apply, const struct operation *operation, u
     if ((operation->flags & OPERATION_CHEAP) && rule_holds(apply, RULE_LONG_TXN_LISTS))
         budget_spend(apply, BUDGET_CHEAP_OPERATION);
     else
-        budget_spend(apply, gives_pages(operation) ? BUDGET_PAGE : BUDGET_OPERATION);
+        budget_spend(apply, operation->page ? BUDGET_PAGE : BUDGET_OPERATION);
     for (; events; events = events->link.next) budget_spend(apply, BUDGET_EVENT);
 }
 

@@ -192,6 +192,7 @@ static const struct operation operations[] = {
      .method = "GET",
      .path = "/v1/elections",
      .kind = OPERATION_QUERY,
+     .page = "elections",
      .args = &election_list_args_record,
      .result = &election_list_record,
      .apply = election_list,

@@ -400,6 +400,7 @@ static const struct operation operations[] = {
      .method = "GET",
      .path = "/v1/locks",
      .kind = OPERATION_QUERY,
+     .page = "locks",
      .args = &lock_list_args_record,
      .result = &lock_list_record,
      .apply = lock_list,

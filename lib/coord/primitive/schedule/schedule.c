@@ -352,6 +352,7 @@ static const struct operation operations[] = {
                  .method = "GET",
                  .path = "/v1/schedules",
                  .kind = OPERATION_QUERY,
+                 .page = "schedules",
                  .args = &schedule_list_args_record,
                  .result = &schedule_list_record,
                  .apply = schedule_list,
