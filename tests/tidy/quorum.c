@@ -108,6 +108,7 @@ static const struct operation operations[] = {
      .path = "/v1/quorums/{name}/enter",
      .kind = OPERATION_COMMAND,
      .flags = OPERATION_GROWS,
+     .effect = EFFECT_STARTS,
      .args = &enter_args,
      .result = &view_record,
      .apply = enter,

@@ -13,7 +13,8 @@ static const struct operation *const take = &thing_operations[0], *const get = &
 static const struct operation watch = {.kind = OPERATION_STREAM, .may = MAY_READ, .args = &thing_record};
 static const struct operation hold = {
     .kind = OPERATION_STREAM, .may = MAY_USE, .flags = OPERATION_WAITS, .args = &thing_record};
-static const struct operation renew = {.kind = OPERATION_RENEWAL, .may = MAY_USE, .args = &thing_record};
+static const struct operation renew = {
+    .kind = OPERATION_RENEWAL, .effect = EFFECT_KEEPS, .may = MAY_USE, .args = &thing_record};
 
 enum { FREE_BYTES = 1024 * 1024 };
 

@@ -139,6 +139,7 @@ static const struct operation operations[] = {
      .kind = OPERATION_QUERY,
      .args = &list_args_record,
      .result = &list_record,
+     .page = "things",
      .apply = list,
      .object = "/things/{prefix}*"},
     {.code = 3,
