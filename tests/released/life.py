@@ -106,6 +106,14 @@ class Life:
             self.do("PUT", f"/v1/kv/team/{'x' * 520}{end}", end * 1100)
         self.do("POST", "/v1/queues/team/tasks", {"payload": 1, "headers": {"trace": "t"}})
 
+    def begin_of_level_7(self):
+        """Task groups that take turns, and a quota on other objects."""
+        self.do("PUT", "/v1/quotas/objects", {"paths": ["/counters/*"], "max_bytes": 10_000})
+        self.do("PUT", "/v1/queues/turns", {"group_concurrency": 0})
+        for group in "aab":
+            self.do("POST", "/v1/queues/turns/tasks", {"payload": 1, "group": group})
+        self.facts["turns"] = "aba"
+
     def wait(self, asked):
         """For what others have; the clients that do."""
         waiting = [self.node.client() for _ in asked]
@@ -145,6 +153,8 @@ class Life:
             self.level_3_goes_on()
         if "/v1/quotas" in facts.get("looks", {}):
             assert self.node.request("PUT", "/v1/kv/team/large", "x" * 8000)[0] == 507
+        for group in facts.get("turns", ""):
+            assert self.do("POST", "/v1/queues/turns/claim")["tasks"][0]["group"] == group
 
     def level_3_goes_on(self):
         facts = self.facts
@@ -188,6 +198,7 @@ def make(binary, place):
         document = node.request("GET", "/v1/openapi.json")[2]
         life.begin()
         life.begin_of_level_6()
+        life.begin_of_level_7()
         node.stop()  # so that this lies in the state, and what follows in the log
         admin = Path(directory, "admin")
         admin.write_text("x" * 40)
