@@ -151,7 +151,7 @@ def test_refusals(calm):
 
 
 @needs_released
-@pytest.mark.parametrize("release", RELEASES[-2:])
+@pytest.mark.parametrize("release", RELEASES[4:])
 def test_changes_between_versions(tmp_path, release):
     with run(release, lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
         old, new, _ = cluster.roles()

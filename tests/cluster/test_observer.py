@@ -40,7 +40,7 @@ def test_an_observer_serves_and_is_not_promoted(cluster):
 
 @needs_released
 def test_a_released_cluster_does_not_take_an_observer_for_a_voter(tmp_path):
-    with run(RELEASES[-1], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
+    with run(RELEASES[5], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
         cluster.join("o1", "n1", "--observer")
         until(lambda: "--observer needs a member of version" in cluster["o1"].log_text(), "it says what it waits for")
         cluster.join("n2", "n1")

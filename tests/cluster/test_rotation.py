@@ -332,7 +332,7 @@ def test_a_restarted_node_links_after_certificates_changed_without_a_signal(tmp_
 @needs_released
 def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
     """The released nodes know only the second secret. A new node dials first, so it has to try both."""
-    with run(RELEASES[-1], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
+    with run(RELEASES[5], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
         replace(tmp_path / "newer", secrets.token_hex())
         node = cluster.make("n2", "--join", cluster.address("n1"), "--second-cluster-secret-file", str(cluster.secret))
         node.flags[node.flags.index("--cluster-secret-file") + 1] = str(tmp_path / "newer")
@@ -345,9 +345,9 @@ def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
 def test_the_secret_rotates_inside_tls_during_an_upgrade(tmp_path: Path) -> None:
     """The links of the released node have a MAC in each frame, and the link between the others is bound to TLS."""
     secured = Secured(tmp_path)
-    with run(RELEASES[-1], secured.cluster.start) as cluster:
+    with run(RELEASES[5], secured.cluster.start) as cluster:
         for _ in cluster_secret(secured):
-            for name, program in ("n1", binary()), ("n2", binary()), ("n3", RELEASES[-1]):
+            for name, program in ("n1", binary()), ("n2", binary()), ("n3", RELEASES[5]):
                 cluster.stop(name)
                 run(program, lambda name=name: cluster.restart(name))
                 secured.as_admin("PUT", "/v1/kv/a", name, at=name)
