@@ -2344,6 +2344,7 @@ type QueueConfig struct {
 	GroupOnFail       string  `json:"group_on_fail"`
 	Dedup             string  `json:"dedup"`
 	DeadLetter        string  `json:"dead_letter"`
+	GroupOrder        string  `json:"group_order"`
 }
 
 type QueueMinute struct {
@@ -2718,6 +2719,7 @@ type QueuePatchArgs struct {
 	GroupOnFail      string         `json:"group_on_fail,omitempty"`
 	Dedup            string         `json:"dedup,omitempty"`
 	DeadLetter       string         `json:"dead_letter,omitempty"`
+	GroupOrder       string         `json:"group_order,omitempty"`
 	Paused           *bool          `json:"paused,omitempty"`
 	Draining         *bool          `json:"draining,omitempty"`
 	IfMatch          *int64         `json:"if_match,omitempty"`
@@ -2780,6 +2782,7 @@ type QueuePutArgs struct {
 	GroupOnFail      string         `json:"group_on_fail,omitempty"`
 	Dedup            string         `json:"dedup,omitempty"`
 	DeadLetter       string         `json:"dead_letter,omitempty"`
+	GroupOrder       string         `json:"group_order,omitempty"`
 	Paused           *bool          `json:"paused,omitempty"`
 	Draining         *bool          `json:"draining,omitempty"`
 	IfMatch          *int64         `json:"if_match,omitempty"`

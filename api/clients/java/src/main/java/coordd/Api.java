@@ -2876,7 +2876,10 @@ public final class Api {
             @JsonName("timeout_ms") Duration timeout,
             @JsonName("group_on_fail") String groupOnFail,
             String dedup,
-            @JsonName("dead_letter") String deadLetter) {}
+            @JsonName("dead_letter") String deadLetter,
+            @JsonName("group_order") String groupOrder) {
+        public QueueConfig(Duration lease, long maxAttempts, long maxLosses, Duration backoff, Duration backoffMax, double backoffFactor, long backoffJitter, Duration retainDone, Duration retainCancelled, Duration retainDead, long retainMax, long concurrency, long groupConcurrency, long keyConcurrency, long rate, long groupRate, long keyRate, Duration ratePer, long rateBurst, long maxLen, Duration aging, Duration ttl, Duration timeout, String groupOnFail, String dedup, String deadLetter) { this(lease, maxAttempts, maxLosses, backoff, backoffMax, backoffFactor, backoffJitter, retainDone, retainCancelled, retainDead, retainMax, concurrency, groupConcurrency, keyConcurrency, rate, groupRate, keyRate, ratePer, rateBurst, maxLen, aging, ttl, timeout, groupOnFail, dedup, deadLetter, null); }
+    }
 
     public record QueueMinute(
             long enqueued,
@@ -3285,6 +3288,7 @@ public final class Api {
         public QueuePatchArgs groupOnFail(String groupOnFail) { return with("group_on_fail", groupOnFail); }
         public QueuePatchArgs dedup(String dedup) { return with("dedup", dedup); }
         public QueuePatchArgs deadLetter(String deadLetter) { return with("dead_letter", deadLetter); }
+        public QueuePatchArgs groupOrder(String groupOrder) { return with("group_order", groupOrder); }
         public QueuePatchArgs paused(boolean paused) { return with("paused", paused); }
         public QueuePatchArgs draining(boolean draining) { return with("draining", draining); }
         public QueuePatchArgs ifMatch(long ifMatch) { return with("if_match", ifMatch); }
@@ -3363,6 +3367,7 @@ public final class Api {
         public QueuePutArgs groupOnFail(String groupOnFail) { return with("group_on_fail", groupOnFail); }
         public QueuePutArgs dedup(String dedup) { return with("dedup", dedup); }
         public QueuePutArgs deadLetter(String deadLetter) { return with("dead_letter", deadLetter); }
+        public QueuePutArgs groupOrder(String groupOrder) { return with("group_order", groupOrder); }
         public QueuePutArgs paused(boolean paused) { return with("paused", paused); }
         public QueuePutArgs draining(boolean draining) { return with("draining", draining); }
         public QueuePutArgs ifMatch(long ifMatch) { return with("if_match", ifMatch); }
