@@ -1,13 +1,20 @@
-// The search and the menu of the manual. This is a classic script, because browsers load no modules from file: URLs.
+// The search, the menu and the copy buttons of the manual. This is a classic script, because browsers load no modules from file: URLs.
 "use strict";
 
 /** @typedef {{url: string, part: string, page: string, heading: string, text: string}} Section */
 
 const RESULTS_MAX = 20;
-const root = new URL(".", document.currentScript.src);
-const search = document.querySelector("[role=search]");
-const [input, results, summary, matches] = ["input", ".results", "[role=status]", ".matches"].map((each) => search.querySelector(each));
-const menu = document.getElementById("Menu");
+const COPIED_MS = 2000;
+/** @type {{[part: string]: number}} */
+const WEIGHTS = { Guide: 1.3, Benchmarks: 0.6 };
+
+/** Returns an element of page.html.
+ * @param {string} selector @returns {HTMLElement} */
+const element = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
+const root = new URL(".", /** @type {HTMLScriptElement} */ (document.currentScript).src);
+const input = /** @type {HTMLInputElement} */ (element("input"));
+const [search, results, summary, matches, menu] = ["[role=search]", ".results", "[role=status]", ".matches", "#Menu"].map(element);
 /** @type {Promise<Section[] | null> | null} */
 let loading = null;
 
@@ -17,7 +24,7 @@ function loadSections() {
   return (loading ??= new Promise((resolve) => {
     const script = document.createElement("script");
     script.src = new URL("search-index.js", root).href;
-    script.onload = () => resolve(window.manualSections);
+    script.onload = () => resolve(Reflect.get(window, "manualSections"));
     script.onerror = () => resolve((loading = null));
     document.head.append(script);
   }));
@@ -27,7 +34,7 @@ function loadSections() {
  * @param {string} text @returns {string} */
 const normalize = (text) => text.toLowerCase().replace(/[-_]/g, " ");
 
-/** Returns 0 unless the section has every word. Titles and headings count most, and the guide comes before the other parts.
+/** Returns 0 unless the section has every word. Titles and headings count most.
  * @param {Section} section @param {string[]} words @returns {number} */
 function score(section, words) {
   const [heading, page, text] = [section.heading, section.page, section.text].map(normalize);
@@ -37,7 +44,7 @@ function score(section, words) {
     (page.includes(term) ? titlePoints : 0) + Math.log2(text.split(term, 8).length);
   const each = words.map(points);
   if (each.includes(0)) return 0;
-  return each.reduce((sum, one) => sum + one, 2 * points(words.join(" "))) * (section.part === "Guide" ? 1.3 : 1);
+  return each.reduce((sum, one) => sum + one, 2 * points(words.join(" "))) * (WEIGHTS[section.part] ?? 1);
 }
 
 /** @param {Section} section @param {string[]} words @returns {HTMLElement} */
@@ -66,15 +73,44 @@ async function showResults() {
   else summary.textContent = found.length ? `Results: ${best.length} of ${found.length}` : `No results for “${query}”`;
 }
 
+/** Browsers offer no clipboard API over plain HTTP, so the fallback copies a selection.
+ * @param {HTMLElement} block @returns {Promise<boolean>} */
+async function copy(block) {
+  try {
+    await navigator.clipboard.writeText(block.innerText.trimEnd());
+    return true;
+  } catch {
+    getSelection()?.selectAllChildren(block);
+    return document.execCommand("copy");
+  }
+}
+
+/** @param {HTMLElement} block @returns {void} */
+function addCopyButton(block) {
+  const frame = Object.assign(document.createElement("div"), { className: "example" });
+  const button = Object.assign(document.createElement("button"), { textContent: "Copy", ariaLive: "polite" });
+  button.addEventListener("click", async () => {
+    button.textContent = (await copy(block)) ? "Copied" : "Copy failed";
+    setTimeout(() => (button.textContent = "Copy"), COPIED_MS);
+  });
+  block.replaceWith(frame);
+  frame.append(button, block);
+}
+
+for (const block of document.querySelectorAll("pre")) {
+  const isOutput = block.matches(".example + :has(.language-json, .language-text)");
+  if (!isOutput) addCopyButton(block);
+}
+
 search.hidden = false;
 input.addEventListener("input", showResults);
 input.addEventListener("focus", showResults);
 search.addEventListener("keydown", (event) => {
   if (results.hidden) return;
-  const stops = [input, ...matches.children], step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  const stops = [input, ...matches.querySelectorAll("a")], step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (step) {
     event.preventDefault();
-    stops[stops.indexOf(event.target) + step]?.focus();
+    stops[stops.findIndex((stop) => stop === event.target) + step]?.focus();
   } else if (event.key === "Enter" && event.target === input) {
     stops[1]?.click();
   } else if (event.key === "Escape") {
@@ -89,8 +125,8 @@ document.addEventListener("keydown", (event) => {
 });
 document.addEventListener("click", ({ target }) => {
   if (target !== input) results.hidden = true;
-  if (target.closest("a")) menu.togglePopover(false);
+  if (target instanceof Element && target.closest("a")) menu.togglePopover(false);
 });
 
 const current = menu.querySelector("[aria-current]");
-if (current) current.parentElement.scrollTop = current.offsetTop - innerHeight / 2;
+if (current instanceof HTMLElement) element("nav.pages").scrollTop = current.offsetTop - innerHeight / 2;

@@ -4,6 +4,7 @@ The regular expressions here read only the output of cmark-gfm, which escapes al
 """
 
 import html
+import itertools
 import json
 import posixpath
 import re
@@ -11,6 +12,7 @@ import subprocess
 from collections import Counter
 from string import Template
 
+from manual_code import highlight
 from manual_markdown import relative, section_of
 
 HEADING = re.compile(r'<h([1-6]) id="([^"]*)">(.*?)</h\1>')
@@ -22,6 +24,14 @@ def html_name(name: str) -> str:
 
 def text_of(markup: str) -> str:
     return " ".join(html.unescape(re.sub(r"<[^>]*>", "", markup)).split())
+
+
+def label_cells(table: re.Match[str]) -> str:
+    """On a phone, a table of sentences becomes a list, in which each cell shows the heading of its column."""
+    if 'class="prose"' not in table[0]:
+        return table[0]
+    labels = itertools.cycle(re.findall(r"<th\b.*", table[0]))
+    return re.sub(r"<td\b", lambda _: f'<td data-label="{html.escape(text_of(next(labels)))}"', table[0])
 
 
 def article(cmark: str, markdown: str) -> str:
@@ -39,6 +49,7 @@ def article(cmark: str, markdown: str) -> str:
     markup = re.sub(r"<h([1-6])>(.*?)</h\1>", add_anchor, markup.replace("<!-- raw HTML omitted -->", ""))
     markup = re.sub(r'<a href="([^":#]+\.md)(?=["#])', lambda link: f'<a href="{html_name(link[1])}', markup)
     markup = re.sub(r"<td>(?=(.*))", lambda cell: '<td class="prose">' if len(text_of(cell[1])) > 40 else cell[0], markup)
+    markup = re.sub(r"(?s)<table>.*?</table>", label_cells, highlight(markup))
     return re.sub(r"<(pre|table)>", r'<\1 tabindex="0">', markup)  # They scroll sideways, also with the keyboard.
 
 

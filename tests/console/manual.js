@@ -34,6 +34,35 @@ export async function theManualIsNavigatedAndSearched(t) {
   await page.locator("nav.pages").waitFor({ state: "hidden" });
 }
 
+export async function theSearchPutsTheRightPageFirst(t) {
+  const page = await openManual(t, "");
+  const pages = { cron: "schedules", mutex: "locks", celery: "libraries/python/celery", link_flapping: "reference/problems" };
+  for (const [query, path] of Object.entries(pages)) {
+    await page.getByLabel("Search the manual").fill(query);
+    await page.locator(`.matches a:first-child[href*="/guide/${path}.html"]`).waitFor();
+  }
+}
+
+export async function anExampleIsHighlightedAndCopied(t) {
+  const page = await openManual(t, "locks.html");
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  const sources = (await (await fetch(`${t.nodes.n1}/guide/locks.md`)).text()).match(/(?<=```sh\n).*?(?=\n```)/gs);
+  const clipboard = await page.evaluateHandle(() => navigator.clipboard);
+  for (const index of [0, 1]) {
+    await click(page.locator(".example:has(.language-sh)").nth(index), "Copy");
+    assert.equal((await clipboard.evaluate((each) => each.readText())).trimEnd(), sources[index]);
+    await page.evaluate(() => delete Navigator.prototype.clipboard); // The second round acts like plain HTTP.
+  }
+  const colour = (selector) => page.locator(selector).first().evaluate((each) => getComputedStyle(each).color);
+  assert.notEqual(await colour("pre .string"), await colour("pre"));
+}
+
+export async function theTableOfAlertsFitsAPhone(t) {
+  const page = await openManual(t, "monitoring.html");
+  await page.setViewportSize({ width: 360, height: 740 });
+  assert.ok(await page.locator("table", { hasText: "CoorddProblem" }).evaluate((table) => table.scrollWidth <= table.clientWidth));
+}
+
 export async function campaignEveryPageOfTheManualFitsAPhone(t) {
   const page = await openManual(t, "");
   await page.setViewportSize({ width: 360, height: 740 });

@@ -4,10 +4,12 @@ import { execSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+/** @param {string} command */
 const run = (command) => execSync(command, { stdio: "inherit" });
 const tsc = join("node_modules", ".bin", "tsc");
 
-/** Returns one script that runs a module of dist/cjs, and contains all modules of the library that it imports. */
+/** Returns one script that runs a module of dist/cjs, and contains all modules of the library that it imports.
+ * @param {string} entry @returns {string} */
 function bundle(entry) {
   const paths = new Set([entry]);
   const modules = [];
