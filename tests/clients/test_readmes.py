@@ -17,6 +17,8 @@ def test_the_examples_run(name, tmp_path):
     pattern = rf"^```{language.FENCE}\n(.*?)^```\n(?:\n?```text\n(.*?)^```\n)?"
     blocks = re.findall(pattern, language.README.read_text(), re.S | re.M)
     assert blocks, f"{language.README} has no examples in {name}"
+    first_lock, = re.findall(pattern, (TOP / "api/clients/README.md").read_text(), re.S | re.M)
+    blocks.append(first_lock)
     (tmp_path / "examples").mkdir()
     commands = language.examples(tmp_path / "examples", [source for source, _ in blocks])
 
