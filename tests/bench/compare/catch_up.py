@@ -1,4 +1,4 @@
-"""Measures how long an empty node needs to catch up, compares it with etcd, and writes the results into ../README.md.
+"""Measures how long an empty node needs to catch up, compares it with etcd, and writes the results into ../deployments.md.
 
     /usr/bin/python3 tests/bench/compare/catch_up.py [--build DIRECTORY] [--megabytes N] [--print-only]
 
@@ -108,7 +108,7 @@ def main():
     text = f"{figures.where(figures.commit())}\n\n{figures.table(head, rows)}"
     print(text)
     if not options.print_only:
-        figures.write("catch-up", text)
+        figures.write("catch-up", text, figures.DEPLOYMENTS)
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ from pathlib import Path
 
 README = Path(__file__).resolve().parents[1] / "README.md"
 SCALING = README.with_name("scaling.md")
+DEPLOYMENTS = README.with_name("deployments.md")
 
 
 def commit():

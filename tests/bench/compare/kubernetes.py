@@ -1,4 +1,4 @@
-"""Compares coordd and etcd as the store of a large Kubernetes cluster, and writes the results into ../README.md.
+"""Compares coordd and etcd as the store of a large Kubernetes cluster, and writes the results into ../deployments.md.
 
     /usr/bin/python3 tests/bench/compare/kubernetes.py [--build DIRECTORY] [--etcd BINARY] [--scale FRACTION] [--print-only]
 """
@@ -149,7 +149,7 @@ def main():
     text = f"{figures.where(figures.commit())}\n\n{table(results, version)}"
     print(text)
     if options.scale == 1 and not options.print_only:
-        figures.write("kubernetes", text)
+        figures.write("kubernetes", text, figures.DEPLOYMENTS)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Compares coordd with etcd on links between zones and regions, and writes the results into ../README.md.
+"""Compares coordd with etcd on links between zones and regions, and writes the results into ../deployments.md.
 
     /usr/bin/python3 tests/bench/compare/network.py [--build DIRECTORY] [--links NAME...] [--systems NAME...] [--print-only]
 
@@ -177,7 +177,7 @@ def main():
     text = f"{figures.where(figures.commit())}\n\n{figures.table(['Measurement', *columns], rows)}"
     print(text)
     if not options.print_only:
-        figures.write("network", text)
+        figures.write("network", text, figures.DEPLOYMENTS)
 
 
 if __name__ == "__main__":

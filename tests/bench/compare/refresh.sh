@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Repeats all measurements of ../README.md and ../scaling.md with the current commit: refresh.sh [--build DIRECTORY]
+# Repeats all measurements of ../README.md, ../deployments.md and ../scaling.md with the current commit: refresh.sh [--build DIRECTORY]
 set -euo pipefail
 # A disk can flush slowly for a while after gigabytes were written and deleted, so the scripts that report maximum latencies run first.
 for script in growth overload ../secured/run compare history kubernetes catch_up network idle; do
