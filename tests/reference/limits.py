@@ -3,6 +3,7 @@
 import re
 from collections import defaultdict
 
+from tests.reference.limit_notes import NOTES
 from tests.reference.markup import described, page, paragraph, table
 from tests.reference.named_limits import NAMED_LIMITS
 from tests.reference.source import code, constant
@@ -90,7 +91,7 @@ def limits_page(document):
     sections = []
     for heading, limits in NAMED_LIMITS.items():
         rows = [(described(about, name), amount(constant(path, name), unit)) for path, name, unit, about in limits]
-        sections += [f"## {heading}", table(("Limit", "Value"), rows)]
+        sections += [f"## {heading}", table(("Limit", "Value"), rows), *NOTES.get(heading, ())]
     return page(
         "Size and count limits",
         paragraph("""This page lists the fixed limits on sizes, counts and durations. The limits that you can change are
