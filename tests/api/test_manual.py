@@ -1,6 +1,7 @@
 """A node serves its own manual at /llms.txt and /guide/."""
 
 import functools
+import html
 import http.client
 import json
 import os
@@ -79,6 +80,13 @@ def test_every_link_of_the_html_pages_and_of_the_search_leads_to_its_anchor(node
         links |= {urljoin(page, target) for target in targets}
     for path, anchor in map(urldefrag, links):
         assert text_at(path) and (not anchor or text_at(path).count(f' id="{anchor}"') == 1), f"{path}#{anchor}"
+
+
+def test_highlighting_keeps_the_text_of_every_example(node):
+    for name, source in PAGES.items():
+        blocks = re.findall(r"(?s)<pre.*?</pre>", get(node, f"/guide/{name}", BROWSER)[2])
+        shown = {html.unescape(re.sub(r"<[^>]*>", "", block)) for block in blocks}
+        assert set(re.findall(r"(?ms)^```[^\n]*\n(.*?)^```", source)) <= shown, name
 
 
 def test_a_browser_can_cache_the_files(node):
