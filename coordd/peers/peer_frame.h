@@ -16,6 +16,9 @@
  *   A zero there means level 1.
  * - 236 process u64, if the address has at most 115 bytes: a number that differs for each process.
  *
+ * With a secret inside TLS, the nonce is the first 12 bytes of the TLS binding, followed by "tls1" if the sender's
+ * cluster tolerates a proxy (peer_session.h), or else by "tls0". Versions before 0.8 send 16 random bytes.
+ *
  * The magic, the version field and the layout of the refusal must stay the same in every protocol version. */
 #ifndef COORDD_PEER_FRAME_H
 #define COORDD_PEER_FRAME_H

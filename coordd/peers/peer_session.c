@@ -5,7 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SEALED_HEAD = PEER_HEAD_SIZE + PEER_MAC_SIZE, BINDING_LEVEL = 7 };
+enum { SEALED_HEAD = PEER_HEAD_SIZE + PEER_MAC_SIZE, NONCE_MARK_SIZE = 4 };
+enum { NONCE_BINDING_SIZE = PEER_NONCE_SIZE - NONCE_MARK_SIZE };
+static const uint8_t strict_mark[NONCE_MARK_SIZE] = {'t', 'l', 's', '0'};
+static const uint8_t tolerant_mark[NONCE_MARK_SIZE] = {'t', 'l', 's', '1'};
 
 static bool has_secret(const struct peer_session *session)
 {
@@ -27,6 +30,21 @@ static struct slice both_greetings(const struct peer_session *session)
     return slice_of(session->greetings, sizeof session->greetings - (session->bound ? 0 : PEER_BINDING_SIZE));
 }
 
+static uint64_t cluster_level(const struct peer_session *session)
+{
+    return session->world->floor ? *session->world->floor : 0;
+}
+
+/* Every new cluster passes through level 1, so that level is no evidence of an upgrade from an old version. */
+static void describe_connection(const struct peer_session *session, uint8_t nonce[PEER_NONCE_SIZE])
+{
+    uint8_t binding[PEER_BINDING_SIZE];
+    if (!has_secret(session) || !session->tls || !peer_tls_binding(session->tls, binding)) return;
+    bool tolerant = cluster_level(session) > 1 && cluster_level(session) < PEERS_BINDING_LEVEL;
+    memcpy(nonce, binding, NONCE_BINDING_SIZE);
+    memcpy(nonce + NONCE_BINDING_SIZE, tolerant ? tolerant_mark : strict_mark, NONCE_MARK_SIZE);
+}
+
 void peer_session_begin(struct peer_session *session, const uint8_t nonce[PEER_NONCE_SIZE])
 {
     const struct peers_identity *identity = session->world->identity;
@@ -38,6 +56,7 @@ void peer_session_begin(struct peer_session *session, const uint8_t nonce[PEER_N
                                  .from = identity->node,
                                  .to = session->expected};
     memcpy(mine.nonce, nonce, sizeof mine.nonce);
+    describe_connection(session, mine.nonce);
     snprintf(mine.name, sizeof mine.name, "%s", identity->name);
     snprintf(mine.address, sizeof mine.address, "%s", session->world->advertise);
     peer_greeting_encode(&mine, &session->out);
@@ -119,8 +138,8 @@ static const char *name_objection(const struct peer_session *session)
 
 bool peer_session_too_old(const struct peer_session *session)
 {
-    const uint64_t *floor = session->world->floor;
-    return floor && session->theirs.level && session->theirs.level < *floor;
+    uint64_t level = session->proxied ? PEERS_BINDING_LEVEL - 1 : session->theirs.level;
+    return level && level < cluster_level(session);
 }
 
 /* Whoever has no cluster yet is told of it by any member that calls it: it may stand in the place of one
@@ -180,16 +199,39 @@ static void add_proof(struct peer_session *session)
     buffer_add(&session->out, proof, sizeof proof);
 }
 
-/* Both sides must decide alike, so this reads its own level from the greeting, which a long name leaves without one.
- * Returns false if OpenSSL fails. */
-static bool bind_if_supported(struct peer_session *session)
+static bool has_mark(const struct peer_greeting *greeting, const uint8_t mark[NONCE_MARK_SIZE])
 {
+    return memcmp(greeting->nonce + NONCE_BINDING_SIZE, mark, NONCE_MARK_SIZE) == 0;
+}
+
+static bool describes_connection(const struct peer_greeting *greeting)
+{
+    return has_mark(greeting, strict_mark) || has_mark(greeting, tolerant_mark);
+}
+
+/* Both sides must decide alike, so this reads its own level from the greeting, which a long name leaves without one. */
+static void begin_proving(struct peer_session *session)
+{
+    const struct peer_greeting *theirs = &session->theirs;
     struct peer_greeting mine;
     struct slice sent =
         slice_of(session->greetings + (session->dials ? 0 : PEER_GREETING_SIZE), PEER_GREETING_SIZE);
-    session->bound = session->tls && peer_greeting_decode(sent, &mine) && mine.level >= BINDING_LEVEL &&
-                     session->theirs.level >= BINDING_LEVEL;
-    return !session->bound || peer_tls_binding(session->tls, session->greetings + 2 * PEER_GREETING_SIZE);
+    bool can_bind = session->tls && peer_greeting_decode(sent, &mine) && mine.level >= PEERS_BINDING_LEVEL &&
+                    theirs->level >= PEERS_BINDING_LEVEL;
+    session->proxied = can_bind && describes_connection(&mine) && describes_connection(theirs) &&
+                       memcmp(mine.nonce, theirs->nonce, NONCE_BINDING_SIZE) != 0;
+    session->bound = can_bind && !session->proxied;
+    if (session->proxied && (peer_session_too_old(session) ||
+                             !(has_mark(&mine, tolerant_mark) || has_mark(theirs, tolerant_mark)))) {
+        refuse(session, PEER_REFUSES_SECRET,
+               "a proxy terminates TLS between the nodes: let it forward TCP unchanged");
+    } else if (session->bound &&
+               !peer_tls_binding(session->tls, session->greetings + 2 * PEER_GREETING_SIZE)) {
+        peer_session_end(session, "the TLS connection has no channel binding");
+    } else {
+        session->stage = PEER_PROVING;
+        if (session->dials) add_proof(session);
+    }
 }
 
 static size_t take_greeting(struct peer_session *session, struct slice bytes)
@@ -224,14 +266,10 @@ static size_t take_greeting(struct peer_session *session, struct slice bytes)
         return bytes.size;
     }
     memcpy(session->greetings + (session->dials ? PEER_GREETING_SIZE : 0), bytes.data, bytes.size);
-    if (!has_secret(session)) {
+    if (has_secret(session))
+        begin_proving(session);
+    else
         agree(session);
-    } else if (bind_if_supported(session)) {
-        session->stage = PEER_PROVING;
-        if (session->dials) add_proof(session);
-    } else {
-        peer_session_end(session, "the TLS connection has no channel binding");
-    }
     return bytes.size;
 }
 

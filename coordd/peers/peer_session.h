@@ -16,6 +16,11 @@
  * TLS connection, so they fail if a third party relays them between two connections, and frames need no MAC. The
  * proofs always cover the greetings, so they also fail if a third party lowers a level.
  *
+ * A session is *proxied* instead of bound if the nonces show two different TLS connections (peer_frame.h). Versions
+ * before 0.7 worked through such a proxy, so an upgrade must not break the link. The session then keeps the MAC, and
+ * counts as one with a peer of level 6. It is accepted only if one side's cluster level is from 2 to 6, and neither
+ * side's is higher. Such a cluster accepts unbound sessions from older nodes anyway.
+ *
  * Invariants:
  * 1. Nothing that the peer sends is trusted until it has passed all checks. Until then, the session allocates
  *    no memory for it.
@@ -66,7 +71,7 @@ struct peer_session {
     SSL *tls;          /* the underlying TLS connection, or NULL */
     size_t secret;     /* index into world->secrets, modulo their count */
     enum peer_stage stage;
-    bool was_up, bound;
+    bool was_up, bound, proxied;
     struct peer_greeting theirs;
     /* The dialling side's greeting, the accepting side's, and the TLS binding if the session is bound. */
     uint8_t greetings[2 * PEER_GREETING_SIZE + PEER_BINDING_SIZE];

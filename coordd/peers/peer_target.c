@@ -159,6 +159,10 @@ void target_up(struct peers *peers, struct peer_link *link)
     target->good_size = peer_link_address(link, &target->good);
     LOG(INFO, "connected to a peer", {"name", link->session.theirs.name}, {"peer", target->address},
         {"node", log_hex(link->session.theirs.from)});
+    if (link->session.proxied)
+        LOG(WARN, "a proxy terminates peer TLS: the cluster level cannot rise above 6",
+            {"name", link->session.theirs.name}, {"peer", target->address},
+            {"do", "let the proxy forward TCP unchanged"});
 }
 
 bool target_met(struct peers *peers, const struct peer_link *link)
@@ -271,8 +275,8 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
         if (!peer_link_up(link) || link->session.theirs.from != node) continue;
         state.up = true;
         state.twin = false;
+        state.proxied |= link->session.proxied;
         state.error[0] = 0;
-        return state;
     }
     state.refused = strcmp(state.error, PEER_LINK_REFUSED) == 0;
     return state;

@@ -26,6 +26,7 @@ enum {
      * memory queues less, but at least half as much. */
     PEERS_QUEUE_MAX = 16 * 1024 * 1024,
     PEERS_BUSY_BYTES = 4096, /* see peers_is_busy */
+    PEERS_BINDING_LEVEL = 7, /* From this cluster level on, no proxy may terminate TLS (peer_session.h). */
     PEERS_TARGETS_MAX = 4 * RAFT_MEMBERS_MAX
 };
 
@@ -165,6 +166,7 @@ static inline uint64_t peers_patience_ms(uint64_t heartbeat_ms)
 /* The status of the link to a followed node, as shown to operators. */
 struct peer_link_state {
     bool up;
+    bool proxied; /* A connection is up that would end at PEERS_BINDING_LEVEL. */
     /* The peer refused because another process with our node ID is connected to it. `error` has its
      * address. */
     bool twin;

@@ -342,12 +342,13 @@ def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
 
 
 @needs_released
-def test_the_secret_rotates_inside_tls_during_an_upgrade(tmp_path: Path) -> None:
-    """The links of the released node have a MAC in each frame, and the link between the others is bound to TLS."""
+@pytest.mark.parametrize("level", [6, 7])
+def test_the_secret_rotates_inside_tls_during_an_upgrade(tmp_path: Path, level: int) -> None:
+    """The links of version 0.6 have a MAC in each frame. All others are bound to TLS, but version 0.7 has other nonces."""
     secured = Secured(tmp_path)
-    with run(RELEASES[5], secured.cluster.start) as cluster:
+    with run(RELEASES[level - 1], secured.cluster.start) as cluster:
         for _ in cluster_secret(secured):
-            for name, program in ("n1", binary()), ("n2", binary()), ("n3", RELEASES[5]):
+            for name, program in ("n1", binary()), ("n2", binary()), ("n3", RELEASES[level - 1]):
                 cluster.stop(name)
                 run(program, lambda name=name: cluster.restart(name))
                 secured.as_admin("PUT", "/v1/kv/a", name, at=name)

@@ -76,6 +76,13 @@ void health_tick(struct node *node)
         SYMPTOM(&report, &node->turn, FINDING_CLUSTER_SPLIT,
                 "rejects requests, because the peers in its --initial-cluster or --join belong to another "
                 "cluster.");
+    const struct raft_member *proxied = peer_info_proxied_member(node);
+    if (proxied)
+        SYMPTOM(
+            &report, &node->turn, FINDING_LEVEL_HELD,
+            "holds the feature level back, because a proxy terminates TLS on its link to %s. Let the proxy "
+            "forward TCP unchanged.",
+            proxied->name);
     self_watch_tick(node, &view, &report);
     symptoms_publish(node, &report);
 }

@@ -26,7 +26,7 @@
 
 static bool supports(const struct node *node, uint64_t id, uint64_t level)
 {
-    if (id == node->identity.node) return node->settings.level >= level;
+    if (id == node->identity.node) return peer_info_own_level(node) >= level;
     const struct peer_info *peer = peer_info_find(node, id);
     return peer && peer->level >= level && peers_state(node->peers, id).up;
 }

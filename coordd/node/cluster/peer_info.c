@@ -47,11 +47,28 @@ static struct peer_info *slot_of(struct node *node, uint64_t id)
     return oldest;
 }
 
+const struct raft_member *peer_info_proxied_member(const struct node *node)
+{
+    if (!node->raft || node->cluster.levels.cluster >= PEERS_BINDING_LEVEL) return NULL;
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    for (size_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *member = &config->members[i];
+        if (member->node != node->identity.node && peers_state(node->peers, member->node).proxied)
+            return member;
+    }
+    return NULL;
+}
+
+uint64_t peer_info_own_level(const struct node *node)
+{
+    return peer_info_proxied_member(node) ? PEERS_BINDING_LEVEL - 1 : node->settings.level;
+}
+
 struct peer_info peer_info_of(const struct node *node, uint64_t id)
 {
     struct peer_info found = {.node = id};
     if (id == node->identity.node) {
-        found.level = node->settings.level;
+        found.level = peer_info_own_level(node);
         found.stopping = node->stopping;
         found.scrub_age_ms = node->disk.scrubbing.age_ms;
         snprintf(found.version, sizeof found.version, "%s", COORDD_VERSION);

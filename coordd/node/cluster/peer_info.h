@@ -68,6 +68,10 @@ struct peer_info peer_info_of(const struct node *node, uint64_t id);
 const struct cluster_link *peer_info_link(const struct node *node, uint64_t from, uint64_t to);
 /* Returns the feature level for which records that go to this peer are encoded. */
 uint64_t peer_info_level(const struct node *node, uint64_t to);
+/* Returns a member that this node reaches through a proxy that terminates TLS, or NULL. */
+const struct raft_member *peer_info_proxied_member(const struct node *node);
+/* Returns the highest level that this node supports without losing such a link. */
+uint64_t peer_info_own_level(const struct node *node);
 /* Whether the storage of this node or of a connected peer is full. */
 bool peer_info_is_full(const struct node *node, uint64_t id);
 /* Returns the etcd URL of this node, or the last one that a peer has announced, even if that peer is

@@ -15,6 +15,7 @@ static SSL *connections[2][2]; /* Two connections, each with its dialling and it
 static struct peers_identity identities[2];
 static struct peer_world worlds[2];
 static struct peer_session sessions[2];
+static uint64_t cluster_levels[2];
 
 static void connect_in_memory(SSL *ends[2])
 {
@@ -61,7 +62,8 @@ static void begin(size_t side, const char *name, uint64_t level, SSL *connection
                                        .advertise = "there:1",
                                        .secrets = secrets,
                                        .secret_count = 1,
-                                       .level = level};
+                                       .level = level,
+                                       .floor = &cluster_levels[side]};
     sessions[side] = (struct peer_session){.world = &worlds[side], .dials = !side, .tls = connection};
     peer_session_begin(&sessions[side], (uint8_t[PEER_NONCE_SIZE]){(uint8_t)side});
 }
@@ -90,6 +92,7 @@ static void expect(enum result result)
         assert_int_equal(deliver(&sessions[i], &sessions[1 - i]), 1);
     }
     for (size_t i = 0; i < 2; i++) peer_session_free(&sessions[i]);
+    cluster_levels[0] = cluster_levels[1] = 0;
 }
 
 static void only_two_new_nodes_in_tls_omit_the_mac(void **state)
@@ -132,6 +135,74 @@ static void a_relay_cannot_lower_the_levels(void **state)
     }
 }
 
+static void begin_in_cluster(uint64_t dialling_level, uint64_t accepting_level, bool proxied)
+{
+    cluster_levels[0] = dialling_level;
+    cluster_levels[1] = accepting_level;
+    begin(0, "n1", 8, connections[0][0]);
+    begin(1, "n2", 8, connections[proxied][1]);
+}
+
+static void only_a_cluster_of_an_old_level_tolerates_a_proxy(void **state)
+{
+    (void)state;
+    for (uint64_t high = 1; high <= 8; high++)
+        for (uint64_t low = 1; low <= high; low++) {
+            enum result result = high >= 2 && high <= 6 ? WITH_MAC : REJECTED;
+            begin_in_cluster(low, high, true);
+            expect(result);
+            begin_in_cluster(high, low, true);
+            expect(result);
+            begin_in_cluster(low, high, false);
+            expect(WITHOUT_MAC);
+        }
+}
+
+static void a_proxied_session_needs_the_secret_and_ends_when_the_level_rises(void **state)
+{
+    (void)state;
+    begin_in_cluster(6, 6, true);
+    worlds[0].secrets = &secrets[1];
+    expect(REJECTED);
+    begin_in_cluster(6, 6, true);
+    expect(WITH_MAC);
+    for (uint64_t level = 6; level <= 7; level++) {
+        cluster_levels[0] = level;
+        assert_int_equal(peer_session_too_old(&sessions[0]), level == 7);
+    }
+    cluster_levels[0] = 0;
+}
+
+/* '1' claims that the cluster tolerates a proxy, and '2' makes the nonce look like that of version 0.7. */
+static void a_relay_cannot_change_the_marks_of_the_nonces(void **state)
+{
+    (void)state;
+    for (unsigned mark = '1'; mark <= '2'; mark++) {
+        begin_in_cluster(1, 1, true);
+        for (size_t i = 0; i < 2; i++) {
+            struct peer_greeting greeting;
+            assert_true(peer_greeting_decode(buffer_slice(&sessions[i].out), &greeting));
+            greeting.nonce[PEER_NONCE_SIZE - 1] = (uint8_t)mark;
+            sessions[i].out.size = 0;
+            peer_greeting_encode(&greeting, &sessions[i].out);
+        }
+        expect(REJECTED);
+    }
+}
+
+/* The nonces of version 0.7 are random, so only the proofs can reveal a relay. */
+static void a_session_with_random_nonces_is_bound(void **state)
+{
+    (void)state;
+    for (size_t proxied = 0; proxied < 2; proxied++) {
+        cluster_levels[0] = cluster_levels[1] = 6;
+        begin(0, "n1", 7, NULL);
+        sessions[0].tls = connections[0][0];
+        begin(1, "n2", 8, connections[proxied][1]);
+        expect(proxied ? REJECTED : WITHOUT_MAC);
+    }
+}
+
 static void the_second_secret_is_accepted_only_while_it_is_configured(void **state)
 {
     (void)state;
@@ -150,6 +221,10 @@ int main(void)
         cmocka_unit_test(only_two_new_nodes_in_tls_omit_the_mac),
         cmocka_unit_test(a_relayed_proof_is_rejected),
         cmocka_unit_test(a_relay_cannot_lower_the_levels),
+        cmocka_unit_test(only_a_cluster_of_an_old_level_tolerates_a_proxy),
+        cmocka_unit_test(a_proxied_session_needs_the_secret_and_ends_when_the_level_rises),
+        cmocka_unit_test(a_relay_cannot_change_the_marks_of_the_nonces),
+        cmocka_unit_test(a_session_with_random_nonces_is_bound),
         cmocka_unit_test(the_second_secret_is_accepted_only_while_it_is_configured),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
