@@ -57,7 +57,7 @@ def project(tmp_path):
     project = Project(tmp_path)
     files = {"CMakeLists.txt": CMAKE, "record.sh": RECORD, "tests/deploy/run.sh": DEPLOY, "deploy/setup.sh": "",
              "tests/sim/CMakeLists.txt": "recorded(sim.seeds full compute)\n", "tests/skips.txt": "", "build/ran": "",
-             "tests/support/toolchains.py": "import os\nprint(os.environ['PATH'])\n"}
+             "tests/runner/prerequisites.sh": "", "tests/support/toolchains.py": "import os\nprint(os.environ['PATH'])\n"}
     for name, text in (files | {name: (TOP / name).read_text() for name in COPIED}).items():
         project.append(name, text)
     return project

@@ -1,6 +1,7 @@
 """.ci/run succeeds only if every test ran, or was skipped for a listed reason."""
 
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -38,6 +39,20 @@ def test_each_test_runs_once_and_only_computation_accompanies_the_timing_tests_e
     assert len(set(project.ran)) == len(project.ran) == 16
     assert set(project.ran[-6:]) == {"build cluster.a.timing", "build sim.seeds", "build unit.slow", "build-asan unit.slow",
                                      "build-asan unit.a", "build-tsan unit.a"}
+
+
+def test_all_missing_prerequisites_are_named_before_anything_is_installed(project):
+    project.append("tests/runner/prerequisites.sh", (TOP / "tests/runner/prerequisites.sh").read_text())
+    project.append("tests/released/versions.txt", "0123abcd\n")
+    project.append("deploy/setup.sh", "echo installing")
+    for program in "bash", "dirname":
+        (project.top / "build" / program).symlink_to(shutil.which(program))
+    status, output = project.run('ulimit -n 1000; PATH="$PWD/build" bash .ci/run')
+    assert status == 1 and output.endswith("0 passed, 1 failed\n") and "installing" not in output and not project.ran, output
+    assert all(missing in output for missing in ("micromamba", "git history", "namespaces", "open files")), output
+
+    (project.top / "build/micromamba").symlink_to(shutil.which("true"))
+    assert "micromamba" not in project.run('PATH="$PWD/build" bash .ci/run')[1]
 
 
 def test_the_quick_tier_leaves_out_long_tests_and_keeps_the_flags_of_the_quickstart(project):
