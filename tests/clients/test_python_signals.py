@@ -118,8 +118,9 @@ def test_an_interrupted_call_raises_the_exception_and_leaves_nothing_held(c, job
         eventually(lambda: not holders(c) and not session._taken, "all locks are free")
     eventually(lambda: not c.call("group.members", {"group": "g", "eligible": True})["members"], "all members have left")
     eventually(lambda: all(each["state"] != "running" for each in c.call("once.list", {"limit": 1000})["once"]), "all runs end")
-    assert not any(turns._queue for turns in c._sockets._turns.values()) and not c._engine.tenures
-    assert not coordd._standby.standby._table.overdue(sys.float_info.max)
+    eventually(lambda: not any(turns._queue for turns in list(c._sockets._turns.values())), "no call waits for a connection")
+    eventually(lambda: not c._engine.tenures, "the library has dropped its grants")
+    eventually(lambda: not coordd._standby.standby._table.overdue(sys.float_info.max), "the standby has dropped them too")
 
 
 def test_an_interrupted_coroutine_leaves_nothing_held(c):
