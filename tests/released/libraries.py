@@ -7,16 +7,14 @@ import os
 import shutil
 import subprocess
 import sys
-import tempfile
-from pathlib import Path
 
 from tests.clients.drivers import register_typescript
+from tests.released.tree import HERE, patched_tree
 from tests.support import pip
 from tests.support.cache import CACHE
 from tests.support.node import TOP, binary
 from tests.support.npm import PINNED_AT
 
-HERE = Path(__file__).resolve().parent
 # The examples and the Go tests of a release are among the files of its libraries.
 FROM_THE_RELEASE = "*.md", "*_test.go"
 # These test the server or the project's tools, and use no library.
@@ -42,19 +40,11 @@ def share_downloads(tree):
 
 
 def main(commit, *arguments):
-    archive = subprocess.run(["git", "-c", "safe.directory=*", "-C", TOP, "archive", commit], capture_output=True, check=False)
-    if archive.returncode:
-        print(f"SKIPPED: the git history lacks commit {commit}")
-        return 0
-    with tempfile.TemporaryDirectory() as directory:
-        tree = Path(directory)
-        subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
+    with patched_tree(commit) as tree:
         replace_libraries(tree)
         share_downloads(tree)
         shutil.copy(HERE / "libraries_plugin.py", tree)
-        for correction in sorted((HERE / commit).glob("*.patch")):
-            subprocess.run(["patch", "--quiet", "--batch", "--fuzz=0", "-p1", "-d", tree, "-i", correction], check=True)
-        variables = {"TEST_COORDD": binary(), "PYTHONPATH": directory, "NPM_CONFIG_BEFORE": PINNED_AT,
+        variables = {"TEST_COORDD": binary(), "PYTHONPATH": str(tree), "NPM_CONFIG_BEFORE": PINNED_AT,
                      "TEST_TYPESCRIPT": "" if register_typescript.MISSING else str(register_typescript.package())}
         print("Running pytest", flush=True)  # This line makes count.py require a summary.
         return subprocess.call([sys.executable, "-B", "-m", "pytest", "-q", "-p", "libraries_plugin", "tests/clients",
