@@ -79,6 +79,7 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
         pending_answer(node->pending, each, apply->index, apply->lease_changes.first);
     if (apply->unfinished) pending_continues(node->pending, apply->unfinished);
     pending_applied(node->pending, apply->index);
+    places_applied(node, apply, command);
     handle_node_commands(node, apply, command);
 }
 

@@ -62,6 +62,7 @@ void node_close(struct node *node)
     if (node->contents.log) raftlog_close(node->contents.log);
     incarnation_close(node);
     if (node->directory) datadir_close(node->directory);
+    places_free(node);
     read_index_free(node);
     reads_free(node);
     jwt_callers_free(node);

@@ -1,7 +1,8 @@
 /* Distinguishes an outage of the cluster from a partition of this node. A waiting client should leave a partitioned
  * node, but must be able to wait through an outage. There are two signs of an outage:
  * - So many voters refuse connections that no quorum can exist without this node. Waiters then keep their places.
- * - A client whose wait this node has ended comes back, so it has found no better node. */
+ * - A client whose wait this node has ended comes back, so it has found no better node. With an idempotency
+ *   key, it gets its place back (request/places.h). */
 #ifndef COORDD_NODE_OUTAGE_H
 #define COORDD_NODE_OUTAGE_H
 

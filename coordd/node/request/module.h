@@ -15,6 +15,7 @@
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/known_ttls.h"
 #include "coordd/node/request/loss_probe.h"
+#include "coordd/node/request/places.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
@@ -42,6 +43,7 @@ struct request_module {
     struct costs costs;
     struct link_window link_window;
     struct known_ttls known_ttls;
+    struct places places;
     struct postponed postponed;
     struct time_barrier time_barrier;
     struct authorization authorization;

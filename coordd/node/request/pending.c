@@ -347,6 +347,12 @@ void pending_gone(struct pending *pending, uint64_t number)
     if (wait) end_wait(pending, wait);
 }
 
+bool pending_is_undisturbed(const struct pending *pending, uint64_t index, uint64_t session)
+{
+    const struct wait *wait = map_get(&pending->by_index, index);
+    return wait && wait->origin == session && !wait->gone && !wait->cancelling;
+}
+
 bool pending_waiters_are_connected(const struct pending *pending)
 {
     return pending->waiter_count && !pending->gone_count;

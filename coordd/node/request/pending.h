@@ -87,6 +87,8 @@ void pending_continues(struct pending *pending, uint64_t index);
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel);
 
 void pending_gone(struct pending *pending, uint64_t number);
+/* Whether the call at `index` waits under that session, with a connected client and no cancellation. */
+bool pending_is_undisturbed(const struct pending *pending, uint64_t index, uint64_t session);
 /* Returns true if there are calls that may wait, and no call's client has disconnected. */
 bool pending_waiters_are_connected(const struct pending *pending);
 

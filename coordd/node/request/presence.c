@@ -44,6 +44,7 @@ static bool is_in_contact(const struct node *node)
 static uint64_t connected_session(const struct node *node)
 {
     if (node->request.presence.client_left || !pending_waiters_are_connected(node->pending)) return 0;
+    if (node->request.places.by_index.count) return 0;
     return cluster_supports_presence(node) ? node->request.session.id : 0;
 }
 

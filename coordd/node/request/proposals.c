@@ -435,6 +435,25 @@ void proposals_forget_sent(struct node *node)
         fail_proposal(node, proposal, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
+/* A marker takes each command's position, because the same leader may return and would wait at a gap. One more
+ * marker follows, because the leader may already have the original commands. */
+void proposals_withdraw_sent(struct node *node)
+{
+    struct proposals *proposals = &node->request.proposals;
+    CHAIN_EACH (proposal, &proposals->sent, link) {
+        if (!proposal->call) continue;
+        if (proposal->position && proposal->session == node->request.session.id) {
+            add_marker(node);
+            struct proposal *marker = proposals->queued.first;
+            mark_sent(node, marker, proposal->term, proposal->position);
+            CHAIN_REMOVE(&proposals->sent, marker, link);
+            CHAIN_INSERT(&proposals->sent, proposal, marker, link);
+        }
+        fail_proposal(node, proposal, OUTCOME_OUTCOME_UNKNOWN, "");
+    }
+    if (proposals->sent.first) add_marker(node);
+}
+
 void proposals_free(struct node *node)
 {
     queue_waiting(node);

@@ -60,6 +60,8 @@ void proposals_term_applied(struct node *node, uint64_t term);
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all);
 /* Fails all sent commands, because their outcome can no longer be observed. */
 void proposals_forget_sent(struct node *node);
+/* Fails the sent commands of clients likewise, for a session that continues. */
+void proposals_withdraw_sent(struct node *node);
 /* Whether there is nothing to send, or sending is not possible now. */
 bool proposals_idle(const struct node *node);
 uint64_t proposals_next_ms(const struct node *node);

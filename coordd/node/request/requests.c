@@ -54,7 +54,7 @@ static void submit_command(struct node *node, struct call *call)
              !command_releases(call->work.operation, call->work.args))
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
                        "too many requests are waiting to be committed; retry later");
-    else
+    else if (!places_resume(node, call))
         proposals_add_call(node, call);
 }
 
@@ -91,7 +91,8 @@ void requests_calls(struct node *node, struct call_chain calls)
         authorize_prepare(node, call);
         if (is_withheld(node, call) || levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        call->work.needs_fresh_check = authorize_needs_read_index(node, call);
+        call->work.needs_fresh_check =
+            authorize_needs_read_index(node, call) || places_need_read_round(node, call);
         if (call->work.needs_fresh_check)
             read_index_add_call(node, call);
         else if (!time_barrier_holds(node, call))
@@ -111,7 +112,8 @@ void requests_rerun_reads(struct node *node, struct call_chain calls)
 }
 
 /* The node cannot cancel a wait through the log now. It abandons its session instead, and the cluster ends the
- * waits and the grants of hold streams with that session, as it does for a node that has died. */
+ * waits and the grants of hold streams with that session, as it does for a node that has died. If the whole
+ * cluster may be without a leader, the node leaves that decision to the other members (places.h). */
 static void end_waits(struct node *node, struct verdict verdict)
 {
     bool keeps_stale = readiness_of_service(node, SERVICE_STALE_READS).outcome == OUTCOME_OK;
@@ -120,6 +122,7 @@ static void end_waits(struct node *node, struct verdict verdict)
     proposals_refuse(node, verdict.outcome, verdict.detail, true);
     bool drops_hold = read_index_reject(node, verdict.outcome, verdict.detail, true);
     if (!node->pending->waiter_count && !drops_hold) return;
+    if (verdict.outcome == OUTCOME_NO_LEADER && !drops_hold && places_keep(node)) return;
     proposals_forget_sent(node);
     pending_stop_sent(node->pending);
     session_end(node);
@@ -177,6 +180,7 @@ void requests_propose_cancels(struct node *node)
 {
     enum { CANCEL_BATCH = 1024 };
     struct wait_cancel_args cancel;
+    places_turn(node);
     for (size_t i = 0; i < CANCEL_BATCH && pending_next_cancel(node->pending, node->now_ms, &cancel); i++)
         proposals_add_own(node, operation_wait_cancel, &cancel);
 }

@@ -13,6 +13,7 @@
 #include "coord/txn/txn_read.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ending_leases.h"
+#include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
@@ -392,6 +393,11 @@ void judge_denied(uint64_t number)
         sim_fail("request %llu was answered \"nothing was changed\" after it was executed",
                  (unsigned long long)number);
     map_put(&judge.denied, number, &judge);
+}
+
+void judge_resumed(uint64_t first, uint64_t retry)
+{
+    map_put(&judge.executed, retry, map_get(&judge.executed, first));
 }
 
 static void check_read(const struct call *call, uint64_t acked_before)

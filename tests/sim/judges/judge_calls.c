@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "coordd/watch/watch_internal.h"
+#include "tests/sim/judges/ledger.h"
 
 struct taken_call {
     CHAIN_LINK(taken_call) link;
@@ -25,6 +26,15 @@ void judge_calls_taken(struct sim_node *sim, struct call_chain calls)
     }
 }
 
+static void note_if_resumed(const struct call *call)
+{
+    const struct asked *first =
+        call->work.admitted && call->work.index ? ledger_asked_at(call->work.index) : NULL;
+    if (!first || first->number == call->number) return;
+    ledger_resume(first, ledger_asked(call->number));
+    judge_resumed(first->number, call->number);
+}
+
 void judge_calls_delivered(struct sim_node *sim, struct call_chain calls)
 {
     CHAIN_EACH (call, &calls, link) {
@@ -34,6 +44,7 @@ void judge_calls_delivered(struct sim_node *sim, struct call_chain calls)
             sim_fail("%s responds twice to request %llu", sim->name, (unsigned long long)call->number);
         if (taken->request_hash != hash_of(&call->request))
             sim_fail("%s has changed request %llu", sim->name, (unsigned long long)call->number);
+        note_if_resumed(call);
         CHAIN_REMOVE(&sim->unanswered, taken, link);
         free(taken);
     }
@@ -77,6 +88,7 @@ void judge_calls_held(const struct sim_node *sim)
 {
     size_t held[CALL_WAITS] = {0}, named[CALL_WAITS] = {0};
     count_all(sim->node, held);
+    CHAIN_EACH (taken, &sim->unanswered, link) note_if_resumed(taken->call);
     CHAIN_EACH (taken, &sim->unanswered, link) named[taken->call->work.wait]++;
     for (int wait = 0; wait < CALL_WAITS; wait++)
         if (held[wait] != named[wait])

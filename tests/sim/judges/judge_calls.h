@@ -7,6 +7,8 @@
 
 void judge_calls_taken(struct sim_node *sim, struct call_chain calls);
 void judge_calls_delivered(struct sim_node *sim, struct call_chain calls);
+/* The response that the log gives to request `first` now belongs to its retry (judge.c). */
+void judge_resumed(uint64_t first, uint64_t retry);
 /* Call this after each turn. */
 void judge_calls_held(const struct sim_node *sim);
 

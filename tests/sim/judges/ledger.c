@@ -75,6 +75,20 @@ struct asked *ledger_asked_at(uint64_t index)
     return map_get(&by_entry, index);
 }
 
+void ledger_resume(const struct asked *first, struct asked *retry)
+{
+    if (!retry->retry_key || retry->retry_key != first->retry_key || retry->operation != first->operation)
+        sim_fail("request %llu has resumed the wait of a different request", (number)retry->number);
+    retry->index = first->index;
+    retry->session = first->session;
+    retry->mended = first->mended;
+    map_put(&by_entry, retry->index, retry);
+    for (struct grant *grant = held; grant; grant = grant->next_held) {
+        if (grant->asked == first) grant->asked = retry;
+        if (grant->first == first) grant->first = retry;
+    }
+}
+
 /* --- things --- */
 
 struct thing *ledger_thing(struct slice path)

@@ -52,6 +52,8 @@ struct thing {
 };
 
 void ledger_ask(unsigned who, const struct call *call);
+/* A retry has taken over the wait of `first` without an entry (places.h). */
+void ledger_resume(const struct asked *first, struct asked *retry);
 struct asked *ledger_asked(uint64_t call);
 struct asked *ledger_asked_at(uint64_t index); /* whose command that entry is; NULL: nobody's */
 void ledger_entry(const struct apply *apply, const struct command *command);

@@ -1,4 +1,4 @@
-/* A follower and its leader for test_proposals.c, with a fake network and a fake log between them. */
+/* A follower and its leader, with a fake network and a fake log between them. */
 #ifndef COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 #define COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 
@@ -119,14 +119,14 @@ static void go_on(struct world *world, uint64_t ms, enum wire_kind lost)
     }
 }
 
-static size_t session_renewals(const struct node *node)
+static inline size_t session_renewals(const struct node *node)
 {
     size_t count = 0;
     CHAIN_EACH (request, &node->request.read_index.requests, link) count += request->kind == READ_SESSION;
     return count;
 }
 
-static size_t count_of(const char *operation)
+static inline size_t count_of(const char *operation)
 {
     size_t count = 0;
     for (uint64_t index = 1; index <= fake.log.last; index++) {

@@ -46,6 +46,7 @@ void fake_node_open(struct node *node, uint64_t id)
 
 void fake_node_close(struct node *node)
 {
+    places_free(node);
     read_index_free(node);
     reads_free(node);
     proposals_free(node);
@@ -99,6 +100,7 @@ void fake_node_apply(struct node *node, uint64_t term, struct command *command, 
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         pending_answer(node->pending, answer, index, apply->lease_changes.first);
     pending_applied(node->pending, index);
+    places_applied(node, apply, command);
 }
 
 /* --- a whole node --- */
