@@ -41,7 +41,7 @@ static void dispatch_call(struct node *node, uint64_t from, const struct wire_ca
 {
     const struct operation *operation = operation_by_code(wire->code);
     if (operation && (operation->flags & OPERATION_AT_LEADER))
-        read_index_receive_call(node, from, operation, wire);
+        question_remote_query(node, from, operation, wire);
     else
         cluster_request_receive(node, from, wire);
 }
@@ -72,17 +72,17 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         follower_streams_open_session(node, from, data);
         break;
     case WIRE_READ_INDEX:
-        read_index_receive(node, from, data);
+        question_remote_leases(node, from, data);
         break;
     case WIRE_READ_INDEX_REPLY:
     case WIRE_RENEWAL_REPLY:
-        read_index_receive_reply(node, data);
+        questions_receive_reply(node, data);
         break;
     case WIRE_RENEW:
-        read_index_receive_renewal(node, from, data);
+        question_remote_renewal(node, from, data);
         break;
     case WIRE_RENEWED:
-        read_index_receive_renewed(node, data);
+        question_renewal_receive(node, data);
         break;
     case WIRE_TTLS_WANTED:
         known_ttls_receive_wanted(node, from, data);
@@ -95,7 +95,7 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         dispatch_call(node, from, data);
         break;
     case WIRE_ANSWER:
-        if (!read_index_receive_response(node, data)) cluster_request_receive_response(node, data);
+        if (!question_read_receive(node, data)) cluster_request_receive_response(node, data);
         break;
     default:
         break;

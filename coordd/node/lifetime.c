@@ -63,7 +63,7 @@ void node_close(struct node *node)
     incarnation_close(node);
     if (node->directory) datadir_close(node->directory);
     places_free(node);
-    read_index_free(node);
+    questions_free(node);
     reads_free(node);
     jwt_callers_free(node);
     health_free(node);

@@ -44,7 +44,7 @@ uint64_t wakeup_next_ms(struct node *node)
     earliest(&until_ms, watches_next_ms(node->watches));
     earliest(&until_ms, proposals_next_ms(node));
     earliest(&until_ms, admission_next_ms(node));
-    earliest(&until_ms, read_index_next_ms(node));
+    earliest(&until_ms, questions_next_ms(node));
     if (node->request.time_barrier.retry_ms > now_ms)
         earliest(&until_ms, node->request.time_barrier.retry_ms);
     if (node->disk.snapshot_receiver.complete) earliest(&until_ms, now_ms + INSTALL_RETRY_MS);

@@ -51,7 +51,7 @@ static void start_leading(struct node *node, uint64_t term)
     entry_time_start_leading(node, state_mark(node->contents.state).time_ms);
     heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
     observations_reset(node);
-    read_index_restart(node);
+    questions_restart(node);
     follower_streams_start_leading(node);
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->apply.index)},
         {"leases", log_number(lease_clock_count(node->leases))},
@@ -83,7 +83,7 @@ static void step_down(struct node *node)
     expiry_stop_leading(node);
     lease_clock_stop_leading(node->leases);
     heartbeats_stop_leading(node->heartbeats);
-    read_index_restart(node);
+    questions_restart(node);
 }
 
 void leadership_open(struct node *node)
@@ -121,7 +121,7 @@ static void record_leader_change(struct node *node)
     node->leader.seen_term = node->status.term;
     node->leader.changed_ms = node->now_ms;
     if (node->status.leader) node->leader.exited_leader = 0;
-    read_index_restart(node);
+    questions_restart(node);
     if (!node->status.leader)
         LOG(INFO, "no leader is known", {"term", log_number(node->status.term)});
     else if (node->status.leader != node->identity.node)

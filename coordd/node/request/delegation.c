@@ -1,7 +1,6 @@
 /* See delegation.h. */
 #include "coordd/node/request/delegation.h"
 
-#include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/level.h"
 #include "coordd/node/context.h"
@@ -31,29 +30,25 @@ static bool leader_supports_it(const struct node *node)
     return peer_info_level(node, node->status.leader) == LEVEL_NEWEST;
 }
 
-bool delegation_is_possible(const struct node *node, const struct read_request *request)
+bool delegation_is_possible(const struct node *node, const struct call *call)
 {
-    const struct call *call = request->call;
-    if (request->kind != READ_CALL || call->work.operation->kind != OPERATION_RENEWAL) return false;
-    return !node->leader.term && !request->declined && leader_supports_it(node) &&
-           call->request.size <= RESPONSE_BYTES_MAX &&
+    return leader_supports_it(node) && call->request.size <= RESPONSE_BYTES_MAX &&
            !has_invalid_item(call->work.operation->args, call->work.args);
 }
 
 /* The renewals of the session show that the leader hears this node. */
 bool delegation_covers(const struct node *node, const struct call *call)
 {
-    uint64_t replied_ms = node->request.read_index.replied_ms;
+    uint64_t replied_ms = node->request.questions.replied_ms;
     return call->work.operation->kind == OPERATION_RENEWAL && !node->disk.saving.blocked && replied_ms &&
            node->now_ms < replied_ms + SESSION_TTL_MS * 3 / 4 && leader_supports_it(node);
 }
 
-void delegation_send(struct node *node, const struct read_request *request)
+void delegation_send(struct node *node, uint64_t number, const struct call *call, bool counted)
 {
-    const struct call *call = request->call;
-    struct wire_renew wire = {request->number, call->work.operation->code,
+    struct wire_renew wire = {number, call->work.operation->code,
                               node_encode_args(node, call->work.operation, call->work.args),
-                              call->work.caller, request->counted};
+                              call->work.caller, counted};
     node_send(node, node->status.leader, WIRE_RENEW, &wire);
 }
 
@@ -81,12 +76,11 @@ struct call *delegation_decode(struct node *node, uint64_t from, const struct wi
 }
 
 /* The follower decides a denial itself, because it may have to verify a JWT again with newer keys. */
-void delegation_respond(struct node *node, const struct read_request *request, const struct answer *answer)
+void delegation_respond(struct node *node, uint64_t to, uint64_t number, const struct operation *operation,
+                        const struct answer *answer)
 {
-    CHECK(request->kind == READ_REMOTE_RENEWAL);
-    const struct operation *operation = request->call->work.operation;
     struct buffer data = {0};
-    struct wire_renewed wire = {.answer = {.number = request->remote_number,
+    struct wire_renewed wire = {.answer = {.number = number,
                                            .outcome = answer->outcome,
                                            .revision = node->apply.index,
                                            .detail = answer->detail},
@@ -101,8 +95,8 @@ void delegation_respond(struct node *node, const struct read_request *request, c
         wire.answer.data = buffer_slice(&data);
     }
     if (denied || !known_shape || data.size > RESPONSE_BYTES_MAX)
-        decline(node, request->from, request->remote_number, denied ? node->apply.index : 0);
+        decline(node, to, number, denied ? node->apply.index : 0);
     else
-        node_send(node, request->from, WIRE_RENEWED, &wire);
+        node_send(node, to, WIRE_RENEWED, &wire);
     buffer_free(&data);
 }

@@ -10,8 +10,8 @@
 static bool awaits_commits(const struct node *node)
 {
     struct watches_counts watches = watches_counts(node->watches);
-    CHAIN_EACH (request, &node->request.read_index.requests, link)
-        if (request->kind != READ_SESSION) return true;
+    CHAIN_EACH (request, &node->request.questions.all, link)
+        if (request->kind != &session_question) return true;
     return watches.streams || watches.kept || node->pending->lasting.count ||
            node->pending->by_number.count || node->request.proposals.count || !node->request.session.id;
 }

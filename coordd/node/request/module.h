@@ -19,6 +19,9 @@
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
+#include "coordd/node/request/question_read.h"
+#include "coordd/node/request/question_remote.h"
+#include "coordd/node/request/question_renewal.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/reads.h"
 #include "coordd/node/request/receipts.h"
@@ -35,7 +38,9 @@ struct request_module {
     struct presence presence;
     struct receipts receipts;
     struct idle_follower idle_follower;
-    struct read_index read_index;
+    struct questions questions;
+    struct forwarding forwarding;
+    struct delegating delegating;
     struct loss_probe loss_probe;
     struct renewals renewals;
     struct reads reads;

@@ -1,8 +1,8 @@
 /* See renewals.h. */
 #include "coordd/node/request/renewals.h"
 
+#include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
@@ -13,21 +13,10 @@
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 
-bool renewals_has_call(const struct read_request *request)
+void renewals_classify(struct question *question, const struct call *call)
 {
-    return request->call && request->call->work.operation->kind == OPERATION_RENEWAL;
-}
-
-bool renewals_is_batch(const struct read_request *request)
-{
-    return renewals_has_call(request) && request->call->request.size >= BATCH_BYTES_MIN;
-}
-
-static bool is_single(const struct read_request *request)
-{
-    if (request->kind == READ_SESSION) return true;
-    if (request->kind == READ_REMOTE) return request->renews;
-    return renewals_has_call(request) && !renewals_is_batch(request);
+    question->is_single_renewal = call->request.size < BATCH_BYTES_MIN;
+    question->batch_bytes = question->is_single_renewal ? 0 : call->request.size;
 }
 
 void renewals_begin_turn(struct node *node, uint64_t busy_ms)
@@ -47,15 +36,15 @@ void renewals_review_pause(struct node *node)
 {
     struct renewals *renewals = &node->request.renewals;
     if (!renewals->pause_until_ms) return;
-    CHAIN_EACH (at, &node->request.read_index.requests, link)
-        if (is_single(at) && at->arrived_ms <= renewals->delayed_ms) return;
+    CHAIN_EACH (at, &node->request.questions.all, link)
+        if (at->is_single_renewal && at->arrived_ms <= renewals->delayed_ms) return;
     renewals->pause_until_ms = 0;
 }
 
-bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase)
+bool renewals_postpone(struct node *node, const struct question *question, enum batch_phase phase)
 {
     uint64_t *until_us = &node->request.renewals.until_us[phase];
-    if (!renewals_is_batch(request)) return false;
+    if (!question->batch_bytes) return false;
     if (node->request.renewals.pause_until_ms) return true;
     if (!*until_us) {
         *until_us = steady_us() + BATCH_BUDGET_US;
@@ -66,19 +55,19 @@ bool renewals_postpone(struct node *node, const struct read_request *request, en
     return true;
 }
 
-bool renewals_may_begin(struct node *node, const struct read_request *request, size_t *window_bytes)
+bool renewals_admit(struct node *node, struct question *question, struct question_window *window)
 {
-    bool begun = node->leader.term ? request->round : request->sent_ms;
-    if (!renewals_is_batch(request)) return !begun;
-    bool fits = *window_bytes < BATCH_WINDOW_BYTES;
-    *window_bytes += request->call->request.size;
-    return !begun && fits && !renewals_postpone(node, request, BATCH_BEGIN);
+    if (!question->batch_bytes) return true;
+    bool fits = window->batch_bytes < BATCH_WINDOW_BYTES;
+    window->batch_bytes += question->batch_bytes;
+    window->is_full |= window->batch_bytes >= BATCH_WINDOW_BYTES;
+    return question->state == QUESTION_QUEUED && fits && !renewals_postpone(node, question, BATCH_BEGIN);
 }
 
 bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 {
-    CHAIN_EACH (at, &node->request.read_index.requests, link)
-        if (renewals_is_batch(at) && at->arrived_ms <= by_ms) return true;
+    CHAIN_EACH (at, &node->request.questions.all, link)
+        if (at->batch_bytes && at->arrived_ms <= by_ms) return true;
     return false;
 }
 
@@ -89,21 +78,48 @@ void renewals_collect(const struct node *node, const struct call *call, struct a
         call->work.operation->renews(apply, call->work.args);
 }
 
-void renewals_announce(struct node *node, struct read_request *request)
+void renewals_find_leases(struct node *node, struct lease_question *request, const struct call *call)
 {
-    request->announced = arena_alloc(&request->arena, request->count * sizeof *request->announced);
+    struct apply apply;
+    question_begin_read(node, &apply);
+    renewals_collect(node, call, &apply);
+    size_t count = apply.answers.first ? 0 : apply.renewal_count;
+    uint64_t *leases = arena_alloc(apply.arena, count * sizeof *leases);
+    struct slice *notes = arena_alloc(apply.arena, count * sizeof *notes);
+    bool has_notes = false;
+    for (size_t i = 0; i < count; i++) {
+        leases[i] = apply.renewals[i].lease;
+        notes[i] = apply.renewals[i].note;
+        has_notes |= notes[i].size > 0;
+    }
+    lease_question_set(request, (struct list){leases, count}, !apply.answers.first);
+    if (has_notes) lease_question_set_notes(request, notes);
+    arena_reset(&node->arena);
+}
+
+void renewals_announce(struct node *node, struct question *question)
+{
+    struct lease_question *request = lease_question_of(question);
+    if (!request->renews) return;
+    request->announced = arena_alloc(&question->arena, request->count * sizeof *request->announced);
     for (size_t i = 0; i < request->count; i++)
         request->announced[i] = contacts_add_renewal(node, request->leases[i]);
 }
 
-bool renewals_may_renew(struct node *node, struct read_request *request, size_t position, uint64_t lease)
+/* A single node has no followers to announce renewals to, so it does not look up their leases in advance. */
+void renewals_prepare_round(struct node *node, struct lease_question *request, const struct call *call)
+{
+    if (!node_is_alone(node)) renewals_find_leases(node, request, call);
+    renewals_announce(node, &request->question);
+}
+
+bool renewals_may_renew(struct node *node, struct lease_question *request, size_t position, uint64_t lease)
 {
     bool requested = request->renews && position < request->count && request->leases[position] == lease;
     if (requested && request->announced[position]) return true;
     if (lease_clock_state(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
-    request->round = 0;
-    node_run_again(node);
+    question_repeat_round(node, &request->question);
     return false;
 }
 
@@ -118,98 +134,73 @@ static bool any_is_delayed(struct node *node, const struct apply *apply, uint64_
 /* Reads take their time from this node's wall clock, which can differ from the entry time by a second.
  * Workers derive a deadline from a renewal, so it uses the leader's entry time, on which the timers run.
  * `time_ms` is 0 if that time is unknown. */
-static void respond(const struct node *node, const struct call *call, struct apply *apply, uint64_t time_ms)
+static const struct answer *respond(const struct node *node, const struct call *call, struct apply *apply,
+                                    uint64_t time_ms)
 {
     uint64_t applied_ms = state_mark(node->contents.state).time_ms;
     if (time_ms) apply->time_ms = time_ms > applied_ms ? time_ms : applied_ms;
     call->work.operation->renewed(apply, call->work.args, apply->renewals, apply->renewal_count);
+    CHECK(apply->answers.first);
+    return apply->answers.first;
 }
 
-/* Returns false if the renewal must wait for a log entry or for another round. */
-static bool renew_on_leader(struct node *node, struct read_request *request, struct apply *apply)
+const struct answer *renewals_run(struct node *node, struct lease_question *request, const struct call *call,
+                                  bool counted)
 {
-    struct call *call = request->call;
-    renewals_collect(node, call, apply);
-    if (apply->answers.first) return true;
-    for (size_t i = 0; i < apply->renewal_count; i++)
-        if (!renewals_may_renew(node, request, i, apply->renewals[i].lease)) return false;
-    if (any_is_delayed(node, apply, call->work.arrived_ms)) return false;
-    for (size_t i = 0; i < apply->renewal_count; i++) {
-        struct renewal *renewal = &apply->renewals[i];
+    struct apply apply;
+    question_begin_read(node, &apply);
+    renewals_collect(node, call, &apply);
+    if (apply.answers.first) return apply.answers.first;
+    for (size_t i = 0; i < apply.renewal_count; i++)
+        if (!renewals_may_renew(node, request, i, apply.renewals[i].lease)) return NULL;
+    if (any_is_delayed(node, &apply, call->work.arrived_ms)) return NULL;
+    for (size_t i = 0; i < apply.renewal_count; i++) {
+        struct renewal *renewal = &apply.renewals[i];
         renewal->renewed = lease_clock_renew(node->leases, renewal->lease, call->work.arrived_ms);
-        if (request->counted) continue;
+        if (counted) continue;
         node->view.renewals += renewal->renewed;
         /* Only group heartbeats carry a note. */
         node->view.heartbeats += renewal->renewed && renewal->note.size;
         if (renewal->renewed)
             heartbeats_hear(node->heartbeats, renewal->lease, call->work.arrived_ms, renewal->note);
     }
-    respond(node, call, apply, entry_time_known_ms(node));
-    return true;
+    return respond(node, call, &apply, entry_time_known_ms(node));
 }
 
-/* Completes a renewal with the leader's reply. Returns false if the current rows show that the call is
- * about different leases from those that the leader renewed. */
-static bool complete_on_follower(struct node *node, struct read_request *request, struct apply *apply)
+const struct answer *renewals_complete(struct node *node, const struct lease_question *request)
 {
-    struct call *call = request->call;
-    renewals_collect(node, call, apply);
-    if (apply->answers.first) return true;
-    bool same = request->renews && apply->renewal_count == request->count;
+    const struct call *call = request->question.call;
+    struct apply apply;
+    question_begin_read(node, &apply);
+    renewals_collect(node, call, &apply);
+    if (apply.answers.first) return apply.answers.first;
+    bool same = request->renews && apply.renewal_count == request->count;
     for (size_t i = 0; same && i < request->count; i++) {
-        same = apply->renewals[i].lease == request->leases[i];
-        apply->renewals[i].renewed = request->remaining_ms[i] != 0;
+        same = apply.renewals[i].lease == request->leases[i];
+        apply.renewals[i].renewed = request->remaining_ms[i] != 0;
     }
-    if (same) {
-        respond(node, call, apply, request->time_ms);
-        return true;
-    }
-    return false;
-}
-
-void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer)
-{
-    struct lease_change *changes = arena_alloc(&node->turn, request->count * sizeof *changes);
-    struct lease_change_chain chain = {0};
-    for (size_t i = 0; i < request->count; i++) {
-        changes[i] = (struct lease_change){.lease = request->leases[i], .ttl_ms = request->remaining_ms[i]};
-        CHAIN_APPEND(&chain, &changes[i], link);
-    }
-    pending_reply_with_ttls(node->pending, request->call, answer,
-                            request->delegated ? request->index : node->apply.index, chain.first);
-}
-
-bool renewals_done(struct node *node, struct read_request *request, struct apply *apply)
-{
-    return node->leader.term ? renew_on_leader(node, request, apply)
-                             : complete_on_follower(node, request, apply);
+    return same ? respond(node, call, &apply, request->time_ms) : NULL;
 }
 
 /* This is step 3 in lib/coord/lease/README.md. */
-bool renewals_serve_remote(struct node *node, struct read_request *request)
+bool renewals_serve_remote(struct node *node, struct lease_question *request)
 {
+    uint64_t arrived_ms = request->question.arrived_ms;
     bool waits = false;
     for (size_t i = 0; request->renews && i < request->count; i++)
         if (!renewals_may_renew(node, request, i, request->leases[i])) return false;
     for (size_t i = 0; request->renews && i < request->count; i++)
-        waits |= lease_handoff_delays_renewal(node, request->leases[i], request->arrived_ms);
+        waits |= lease_handoff_delays_renewal(node, request->leases[i], arrived_ms);
     if (waits) return false;
     for (size_t i = 0; i < request->count; i++) {
-        bool holds =
-            !request->renews || lease_clock_renew(node->leases, request->leases[i], request->arrived_ms);
+        bool holds = !request->renews || lease_clock_renew(node->leases, request->leases[i], arrived_ms);
         node->view.renewals += request->renews && holds;
         node->view.heartbeats += request->renews && holds && request->notes && request->notes[i].size;
         if (request->renews && holds)
-            heartbeats_hear(node->heartbeats, request->leases[i], request->arrived_ms,
+            heartbeats_hear(node->heartbeats, request->leases[i], arrived_ms,
                             request->notes ? request->notes[i] : slice_of(NULL, 0));
         request->remaining_ms[i] =
             holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
     }
-    struct wire_read_index_reply reply = {request->remote_number,
-                                          node->apply.index,
-                                          {request->remaining_ms, request->count},
-                                          entry_time_known_ms(node)};
-    bool timed = request->renews && level_of(node->rows) >= RENEWAL_REPLY_LEVEL;
-    node_send(node, request->from, timed ? WIRE_RENEWAL_REPLY : WIRE_READ_INDEX_REPLY, &reply);
     return true;
 }

@@ -1,9 +1,9 @@
-/* Lease renewals: which leases a request renews, and with what result. read_index.c carries the requests. */
+/* Lease renewals: which leases a request renews, and with what result. question.h carries the requests. */
 #ifndef COORDD_NODE_REQUEST_RENEWALS_H
 #define COORDD_NODE_REQUEST_RENEWALS_H
 
 #include "coord/apply.h"
-#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/question_leases.h"
 
 struct node;
 
@@ -27,32 +27,36 @@ struct renewals {
 void renewals_begin_turn(struct node *node, uint64_t busy_ms);
 /* Ends the pause if it is no longer needed. Call it after the requests of this turn have been added. */
 void renewals_review_pause(struct node *node);
-/* Whether the request is a client's renewal, which a follower may have delegated. */
-bool renewals_has_call(const struct read_request *request);
-bool renewals_is_batch(const struct read_request *request);
-/* Returns true if the request is a large batch and must wait for the next turn. */
-bool renewals_postpone(struct node *node, const struct read_request *request, enum batch_phase phase);
-/* Returns true if the request may begin now. Call it for the requests in their order of arrival, also for those
- * that have begun, with the same `window_bytes`, which starts at 0. */
-bool renewals_may_begin(struct node *node, const struct read_request *request, size_t *window_bytes);
+/* Marks the question of a client's renewal as a single renewal or a large batch. */
+void renewals_classify(struct question *question, const struct call *call);
+/* Returns true if the question is a large batch and must wait for the next turn. */
+bool renewals_postpone(struct node *node, const struct question *question, enum batch_phase phase);
+/* The function `admit` of a struct question_kind. */
+bool renewals_admit(struct node *node, struct question *question, struct question_window *window);
 /* Whether a large batch that had arrived by that time is still incomplete. */
 bool renewals_await_batch(const struct node *node, uint64_t by_ms);
 
 /* Puts the leases that the call renews into `apply`, or an error response if the call may not renew them. */
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply);
-/* The leader announces the request's leases with the read round that it has just opened. */
-void renewals_announce(struct node *node, struct read_request *request);
+/* Takes the request's leases from this node's rows. These may be stale, so they are checked again after the round. */
+void renewals_find_leases(struct node *node, struct lease_question *request, const struct call *call);
+/* The leader announces the leases that a struct lease_question renews with the round that it has just opened. */
+void renewals_announce(struct node *node, struct question *question);
+/* Finds the leases and announces them. */
+void renewals_prepare_round(struct node *node, struct lease_question *request, const struct call *call);
 /* Whether the request's round allows the leader to renew `lease`, which is at `position` among its leases.
  * If not, the request gets another round. That happens when an entry has changed the leases since the round
  * began. A single node needs no announcement. */
-bool renewals_may_renew(struct node *node, struct read_request *request, size_t position, uint64_t lease);
-/* Completes a client's renewal, on the leader or with the leader's reply. Returns false if the renewal must
- * wait for a log entry or for another round, or must be sent to the leader again. */
-bool renewals_done(struct node *node, struct read_request *request, struct apply *apply);
-/* Responds to the client of a follower with the TTLs that the leader has just reported. */
-void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer);
-/* The leader renews the leases of a follower's request, if it is a renewal, and replies with their TTLs.
+bool renewals_may_renew(struct node *node, struct lease_question *request, size_t position, uint64_t lease);
+/* The leader runs a client's renewal. Returns the response in node->arena, or NULL if the renewal must wait for a
+ * log entry or for another round. */
+const struct answer *renewals_run(struct node *node, struct lease_question *request, const struct call *call,
+                                  bool counted);
+/* A follower builds the response from the leader's reply, in node->arena. Returns NULL if the current rows show that
+ * the call is about different leases from those that the leader renewed. */
+const struct answer *renewals_complete(struct node *node, const struct lease_question *request);
+/* The leader renews the leases of a follower's request, if it is a renewal, and fills in their TTLs.
  * Returns false while the request must wait. */
-bool renewals_serve_remote(struct node *node, struct read_request *request);
+bool renewals_serve_remote(struct node *node, struct lease_question *request);
 
 #endif

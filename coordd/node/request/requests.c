@@ -171,7 +171,7 @@ void requests_keep_session(struct node *node)
     if (!node->request.session.id) {
         if (session_begin_request(node)) request_session(node);
     } else if (session_begin_renewal(node)) {
-        read_index_renew_session(node);
+        question_renewal_add_session(node);
     }
 }
 

@@ -313,8 +313,8 @@ static void note_situations(struct sim_node *sim, const struct node *node)
     if (sim->seen_session && !node->request.session.id) mark(MARK_SESSION_LOST);
     if (sim->seen_session != node->request.session.id)
         sim_trace("%s: session L%llx", sim->name, (unsigned long long)node->request.session.id);
-    CHAIN_EACH (question, &node->request.read_index.requests, link)
-        if (question->kind == READ_UNRESOLVED) mark(MARK_ANSWER_ASKED_FOR_LEASE);
+    CHAIN_EACH (question, &node->request.questions.all, link)
+        if (question->kind->wait == CALL_AWAITS_TTLS) mark(MARK_ANSWER_ASKED_FOR_LEASE);
     const struct proposal *queued = node->request.proposals.queued.first;
     if (queued && queued->session && !queued->term) mark(MARK_PROPOSAL_SENT_AGAIN);
     sim->seen_expiring = expiring;

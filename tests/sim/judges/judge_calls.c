@@ -76,10 +76,8 @@ static void count_all(const struct node *node, size_t *held)
     count_chain(held, node->request.postponed.calls, CALL_AWAITS_RETRY);
     count_chain(held, node->pending->answered, CALL_UNHELD);
     CHAIN_EACH (unresolved, &node->pending->unresolved, link) count(held, unresolved->call, CALL_AWAITS_TTLS);
-    CHAIN_EACH (request, &node->request.read_index.requests, link) {
-        count(held, request->kind == READ_CALL ? request->call : NULL, CALL_AWAITS_READ_ROUND);
-        if (request->unresolved) count(held, request->unresolved->call, CALL_AWAITS_TTLS);
-    }
+    CHAIN_EACH (question, &node->request.questions.all, link)
+        count(held, question->call, question->kind->wait);
     CHAIN_EACH (request, &node->cluster.requests.list, link)
         if (request->state != CLUSTER_DONE) count(held, request->call, CALL_AWAITS_CLUSTER);
 }

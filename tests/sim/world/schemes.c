@@ -254,8 +254,8 @@ bool schemes_wait(void)
 /* The client of one of its requests waits to be told how long its lease lasts. */
 static bool is_asking(const struct node *node)
 {
-    CHAIN_EACH (question, &node->request.read_index.requests, link)
-        if (question->kind == READ_UNRESOLVED && question->sent_ms && !question->confirmed) return true;
+    CHAIN_EACH (question, &node->request.questions.all, link)
+        if (question->kind->wait == CALL_AWAITS_TTLS && question->state == QUESTION_SENT) return true;
     return false;
 }
 

@@ -122,7 +122,7 @@ static void go_on(struct world *world, uint64_t ms, enum wire_kind lost)
 static inline size_t session_renewals(const struct node *node)
 {
     size_t count = 0;
-    CHAIN_EACH (request, &node->request.read_index.requests, link) count += request->kind == READ_SESSION;
+    CHAIN_EACH (request, &node->request.questions.all, link) count += request->kind == &session_question;
     return count;
 }
 

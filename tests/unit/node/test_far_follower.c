@@ -53,15 +53,15 @@ static void exchange(void)
     follower.now_ms = follower.saved_ms += DELEGATION_WAIT_MS;
     read_index_send(&follower);
     const void *request = fake_take_frame(0, WIRE_READ_INDEX), *renewal = fake_take_frame(0, WIRE_RENEW);
-    if (request) read_index_receive(&world.leader, follower_id(), request);
-    if (renewal) read_index_receive_renewal(&world.leader, follower_id(), renewal);
+    if (request) question_remote_leases(&world.leader, follower_id(), request);
+    if (renewal) question_remote_renewal(&world.leader, follower_id(), renewal);
     run_connected(3 * (uint64_t)TURN_MS);
     follower.now_ms = follower.saved_ms += 3 * (uint64_t)TURN_MS;
     const void *reply = fake_take_frame(0, WIRE_READ_INDEX_REPLY),
                *renewed = fake_take_frame(0, WIRE_RENEWED);
     if (!reply) reply = fake_take_frame(0, WIRE_RENEWAL_REPLY);
-    if (reply) read_index_receive_reply(&follower, reply);
-    if (renewed) read_index_receive_renewed(&follower, renewed);
+    if (reply) questions_receive_reply(&follower, reply);
+    if (renewed) question_renewal_receive(&follower, renewed);
     pending_clock(follower.pending, follower.leases, follower.now_ms);
     read_index_respond(&follower);
     read_index_add_calls(&follower, reads_serve(&follower));
@@ -119,8 +119,8 @@ static void a_lock_that_a_missing_entry_has_released_is_not_renewed(void **state
 static void the_leader_declines_a_call_that_is_no_renewal(void **state)
 {
     (void)state;
-    read_index_receive_renewal(&world.leader, follower_id(),
-                               &(struct wire_renew){.number = 1, .code = operation_lease_expire->code});
+    question_remote_renewal(&world.leader, follower_id(),
+                            &(struct wire_renew){.number = 1, .code = operation_lease_expire->code});
     const struct wire_renewed *reply = fake_take_frame(0, WIRE_RENEWED);
     assert_true(reply && !reply->answer.outcome);
 }
@@ -184,8 +184,7 @@ static bool leader_answers_query(void)
 {
     const struct operation *get = operation_by_name(SLICE("kv.get"));
     struct slice args = node_encode_args(&follower, get, words_args(&world.arena, get, "key=k"));
-    read_index_receive_call(&world.leader, follower_id(), get,
-                            &(struct wire_call){.number = 1, .args = args});
+    question_remote_query(&world.leader, follower_id(), get, &(struct wire_call){.number = 1, .args = args});
     run_connected(5 * (uint64_t)TURN_MS);
     return fake_take_frame(0, WIRE_ANSWER);
 }
@@ -213,7 +212,7 @@ static size_t answer_forwarded_queries(size_t bytes)
         if (fake.network.frames[i].kind != WIRE_CALL) continue;
         const struct wire_call *query = fake_decode(&fake.network.frames[i]);
         struct wire_answer answer = {.number = query->number, .outcome = OUTCOME_OK, .data = {data, bytes}};
-        read_index_receive_response(&follower, &answer);
+        question_read_receive(&follower, &answer);
     }
     fake_take_frame(0, WIRE_CALL);
     return count;
@@ -229,8 +228,7 @@ static void unexpectedly_large_responses_take_bounded_memory_and_are_all_served(
     assert_int_equal(answer_forwarded_queries(1), 1);
     for (size_t i = 0; i < QUERIES; i++) calls[i] = submit("group.members", "group=large");
     assert_int_equal(answer_forwarded_queries(BYTES), QUERIES);
-    CHAIN_EACH (request, &follower.request.read_index.requests, link)
-        held_bytes += arena_size(&request->call_arena);
+    CHAIN_EACH (request, &follower.request.questions.all, link) held_bytes += arena_size(&request->received);
     assert_in_range(held_bytes, BYTES, 2 * FORWARDED_RESULT_MAX);
     do {
         read_index_respond(&follower);

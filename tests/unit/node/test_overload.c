@@ -319,13 +319,19 @@ static void every_grant_can_be_released_under_overload(void **state)
 
 /* --- reads and renewals --- */
 
-static struct call *send_renewal(uint64_t lease)
+static struct call *send_batch(uint64_t lease, size_t bytes)
 {
     char arguments[32];
     snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
     struct call *call = new_call(&world.leader, "lease.renew", arguments);
+    call->request.size = bytes;
     read_index_add_call(&world.leader, call);
     return call;
+}
+
+static struct call *send_renewal(uint64_t lease)
+{
+    return send_batch(lease, 0);
 }
 
 static uint64_t create_lease(void)
@@ -430,10 +436,8 @@ static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **s
     world.leader.saved_ms = lease_clock_next_ms(world.leader.leases) - TURN_MS;
     lease_clock_renew(world.leader.leases, other, world.leader.saved_ms);
     world.leader.now_ms = world.leader.saved_ms = lease_clock_next_ms(world.leader.leases) - TURN_MS;
-    for (size_t i = 0; i < CALLS_MAX - 1; i++) {
-        batches[i] = send_renewal(i == CALLS_MAX - 2 ? due : other);
-        batches[i]->request.size = BATCH_BYTES_MIN;
-    }
+    for (size_t i = 0; i < CALLS_MAX - 1; i++)
+        batches[i] = send_batch(i == CALLS_MAX - 2 ? due : other, BATCH_BYTES_MIN);
     const struct call *single = send_renewal(other);
     for (uint64_t ms = 0; ms < AMPLE_MS && !single->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
     assert_int_equal(single->response.outcome, OUTCOME_OK);
@@ -445,7 +449,7 @@ static void batches_take_turns_and_their_leases_do_not_expire_meanwhile(void **s
 static size_t begun_count(void)
 {
     size_t count = 0;
-    CHAIN_EACH (at, &world.leader.request.read_index.requests, link) count += at->round != 0;
+    CHAIN_EACH (at, &world.leader.request.questions.all, link) count += at->state == QUESTION_IN_ROUND;
     return count;
 }
 
@@ -456,10 +460,7 @@ static void only_a_few_large_batches_are_in_flight(void **state)
     struct call *batches[CALLS_MAX];
     (void)state;
     step_us = 0;
-    for (size_t i = 0; i < CALLS_MAX; i++) {
-        batches[i] = send_renewal(lease);
-        batches[i]->request.size = BATCH_WINDOW_BYTES / 2;
-    }
+    for (size_t i = 0; i < CALLS_MAX; i++) batches[i] = send_batch(lease, BATCH_WINDOW_BYTES / 2);
     read_index_send(&world.leader);
     read_index_send(&world.leader);
     assert_int_equal(begun_count(), 2);

@@ -53,11 +53,11 @@ static void run_through_leader(struct call *call)
     read_index_add_call(&follower, call);
     read_index_send(&follower);
     const void *request = fake_take_frame(0, WIRE_READ_INDEX), *query = fake_take_frame(0, WIRE_CALL);
-    if (request) read_index_receive(&world.leader, follower_id(), request);
-    if (query) read_index_receive_call(&world.leader, follower_id(), call->work.operation, query);
+    if (request) question_remote_leases(&world.leader, follower_id(), request);
+    if (query) question_remote_query(&world.leader, follower_id(), call->work.operation, query);
     run_connected(3 * (uint64_t)TURN_MS);
-    if (request) read_index_receive_reply(&follower, fake_take_frame(0, WIRE_READ_INDEX_REPLY));
-    if (query) read_index_receive_response(&follower, fake_take_frame(0, WIRE_ANSWER));
+    if (request) questions_receive_reply(&follower, fake_take_frame(0, WIRE_READ_INDEX_REPLY));
+    if (query) question_read_receive(&follower, fake_take_frame(0, WIRE_ANSWER));
     apply_committed(&follower);
     node_publish_state(&follower);
     read_index_respond(&follower);

@@ -36,8 +36,8 @@ static void turn(struct node *node, uint64_t at_ms)
 
 static void tell(struct node *node, uint64_t number, uint64_t left_ms)
 {
-    read_index_receive_reply(
-        node, &(struct wire_read_index_reply){.number = number, .remaining_ms = {&left_ms, 1}});
+    questions_receive_reply(node,
+                            &(struct wire_read_index_reply){.number = number, .remaining_ms = {&left_ms, 1}});
 }
 
 /* A frame may be lost, so it is sent again; what is left counts from the first sending, as the answer may be
@@ -45,7 +45,7 @@ static void tell(struct node *node, uint64_t number, uint64_t left_ms)
 static void what_is_left_counts_from_the_first_sending(void **state)
 {
     struct node *node = *state;
-    read_index_renew_session(node);
+    question_renewal_add_session(node);
     turn(node, 10000);
     uint64_t number = sent.number;
     turn(node, 10200);
@@ -68,10 +68,10 @@ static void requests_are_repeated_only_after_a_probe_has_overtaken_them(void **s
     enum { REQUESTS = 20, PROBES = 10 };
     struct node *node = *state;
     uint64_t probes[PROBES];
-    for (size_t i = 0; i < REQUESTS; i++) read_index_renew_session(node);
+    for (size_t i = 0; i < REQUESTS; i++) question_renewal_add_session(node);
     turn(node, 10000);
     for (size_t i = 0; i < PROBES; i++) {
-        turn(node, read_index_next_ms(node));
+        turn(node, questions_next_ms(node));
         assert_int_equal(sent.leases.count, 0);
         probes[i] = sent.number;
     }
@@ -89,10 +89,10 @@ static void requests_are_repeated_only_after_a_probe_has_overtaken_them(void **s
 static void a_question_that_begins_anew_has_another_number(void **state)
 {
     struct node *node = *state;
-    read_index_renew_session(node);
+    question_renewal_add_session(node);
     turn(node, 10000);
     uint64_t number = sent.number;
-    read_index_restart(node); /* no leader was known for a while */
+    questions_restart(node); /* no leader was known for a while */
     turn(node, 13000);
     assert_int_equal(sent_count, 2);
     tell(node, number, 9990);

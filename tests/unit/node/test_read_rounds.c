@@ -82,11 +82,11 @@ static void a_deposed_leader_renews_no_lease(void **state)
 static void a_deposed_leader_gives_a_follower_no_read_index(void **state)
 {
     (void)state;
-    read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 1});
+    question_remote_leases(&world.leader, follower_id(), &(struct wire_read_index){.number = 1});
     run_connected(AMPLE_MS);
     assert_non_null(fake_take_frame(0, WIRE_READ_INDEX_REPLY));
     depose_leader_unnoticed();
-    read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 2});
+    question_remote_leases(&world.leader, follower_id(), &(struct wire_read_index){.number = 2});
     run_connected(AMPLE_MS);
     assert_null(fake_take_frame(0, WIRE_READ_INDEX_REPLY));
 }
@@ -113,8 +113,8 @@ static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(vo
     const struct operation *create = operation_by_name(SLICE("lease.create"));
     uint64_t index = node_propose(&world.leader, create, words_args(&world.arena, create, "ttl=2s"), 0, 0);
     uint64_t lease = index << LEASE_ENTRY_BITS;
-    read_index_receive(&world.leader, follower_id(),
-                       &(struct wire_read_index){1, true, {&lease, 1}, {NULL, 0}});
+    question_remote_leases(&world.leader, follower_id(),
+                           &(struct wire_read_index){1, true, {&lease, 1}, {NULL, 0}});
     turn();
     run_connected(TURN_MS);
     assert_true(lease_exists(lease));

@@ -16,12 +16,12 @@ static void the_last_look_is_in_a_turn_that_comes_at_once(void **state)
                         .work.arrived_ms = 3000,
                         .work.wait_expired = true};
     (void)state;
-    read_index_open(&node, 0);
+    questions_open(&node, 0);
     requests_rerun_reads(&node, one_call(&call));
-    assert_ptr_equal(node.request.read_index.requests.first->call, &call);
+    assert_ptr_equal(node.request.questions.all.first->call, &call);
     assert_int_equal(call.work.arrived_ms, 10000);
     assert_int_equal(wakeup_next_ms(&node), 0);
-    read_index_free(&node);
+    questions_free(&node);
 }
 
 int main(void)

@@ -41,13 +41,13 @@ void fake_node_open(struct node *node, uint64_t id)
     node->watches = watches_new(node->pending, node->leases);
     pending_clock(node->pending, node->leases, node->now_ms);
     proposals_open(node);
-    read_index_open(node, 0);
+    questions_open(node, 0);
 }
 
 void fake_node_close(struct node *node)
 {
     places_free(node);
-    read_index_free(node);
+    questions_free(node);
     reads_free(node);
     proposals_free(node);
     jwt_callers_free(node);
