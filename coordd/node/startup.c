@@ -230,9 +230,7 @@ struct node *startup_new(const struct node_settings *settings)
     proposals_open(node);
     /* Request numbers start at a random value, so that a late reply to the previous process does not match
      * a request of this one. */
-    uint64_t last_number = random_number() >> 16;
-    questions_open(node, last_number);
-    cluster_request_open(node, last_number);
+    questions_open(node, random_number() >> 16);
     pending_clock(node->pending, node->leases, node->now_ms);
     deferred_work_reset(node);
     return node;

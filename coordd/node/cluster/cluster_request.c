@@ -285,7 +285,7 @@ static bool is_overdue(const struct node *node, const struct cluster_request *re
 static void ask(struct node *node, struct cluster_request *request)
 {
     if (request->term != node->status.term)
-        request->number = ++node->cluster.requests.last_number;
+        request->number = questions_take_number(node);
     else if (node->now_ms < request->ask_ms ||
              (is_query(request) && !loss_probe_check(node, request->asked_ms)))
         return;
@@ -343,7 +343,7 @@ static void forward(struct node *node, struct cluster_request *request, uint64_t
     request->sees_removal = operation == operation_cluster_remove && !missing && node_member(node, id);
     if (request->sees_removal) request->what.member = *node_member(node, id);
     enter(node, request, CLUSTER_FORWARDED);
-    request->number = ++node->cluster.requests.last_number;
+    request->number = questions_take_number(node);
     struct wire_call wire = {request->number, operation->code,
                              node_encode_args(node, operation, request->call->work.args), id, request->term};
     node_send(node, node->status.leader, checks_id ? WIRE_CHANGE : WIRE_CALL, &wire);
@@ -411,11 +411,6 @@ static void await_response(struct node *node, struct cluster_request *request)
 }
 
 /* --- the list --- */
-
-void cluster_request_open(struct node *node, uint64_t last_number)
-{
-    node->cluster.requests.last_number = last_number;
-}
 
 /* `term` is the term that this node must lead in, or 0 for any. A joining node repeats its request, so that is not kept. */
 static void begin(struct node *node, struct cluster_request request, const void *args, uint64_t term)

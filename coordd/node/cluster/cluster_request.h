@@ -34,11 +34,8 @@ struct cluster_request {
 
 struct cluster_requests {
     CHAIN(, cluster_request) list;
-    uint64_t last_number;
 };
 
-/* Forwarded requests are numbered from last_number + 1. */
-void cluster_request_open(struct node *node, uint64_t last_number);
 /* Call this when a call is first taken, before it waits for anything. */
 void cluster_request_note_member(const struct node *node, struct call *call);
 void cluster_request_take(struct node *node, struct call *call);

@@ -224,6 +224,11 @@ void questions_open(struct node *node, uint64_t last_number)
     node->request.questions.last_number = last_number;
 }
 
+uint64_t questions_take_number(struct node *node)
+{
+    return ++node->request.questions.last_number;
+}
+
 void questions_free(struct node *node)
 {
     CHAIN_EACH (question, &node->request.questions.all, link) question_end(node, question);

@@ -94,6 +94,8 @@ struct questions {
 
 /* Questions are numbered from last_number + 1. */
 void questions_open(struct node *node, uint64_t last_number);
+/* Returns a number that no question has, for any other frame that the leader responds to. */
+uint64_t questions_take_number(struct node *node);
 void questions_free(struct node *node);
 /* Opens read rounds, or sends frames. `pauses` means that other work waits for some questions to end. */
 void questions_send(struct node *node, bool pauses);

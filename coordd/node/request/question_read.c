@@ -10,7 +10,6 @@
 #include "coordd/watch/watch.h"
 
 _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
-#define FORWARDED_BIT (UINT64_C(1) << 62)
 
 /* --- what the three kinds share --- */
 
@@ -148,7 +147,7 @@ static void prepare_query(struct node *node, struct question *question)
 static bool send_query(struct node *node, struct question *question)
 {
     const struct call_work *work = &question->call->work;
-    struct wire_call wire = {.number = question->number | FORWARDED_BIT,
+    struct wire_call wire = {.number = question->number,
                              .code = work->operation->code,
                              .args = node_encode_args(node, work->operation, work->args)};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
@@ -201,7 +200,7 @@ static bool has_room_for_response(struct node *node)
  * room are discarded, and the queries are sent again through the corrected window. */
 bool question_read_receive(struct node *node, const struct wire_answer *wire)
 {
-    struct leader_query *query = question_find(node, &query_kind, wire->number ^ FORWARDED_BIT);
+    struct leader_query *query = question_find(node, &query_kind, wire->number);
     if (!query) return false;
     size_t size = wire->data.size + 8192;
     node->request.forwarding.response_bytes = larger(size, node->request.forwarding.response_bytes * 7 / 8);
