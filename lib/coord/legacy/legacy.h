@@ -9,10 +9,14 @@ struct census;
 struct group;
 struct lock;
 struct lock_request;
+struct many_args;
+struct many_result;
 struct member;
 struct member_past;
 struct queue;
 struct queue_window;
+struct redrive;
+struct task_scan;
 
 /* --- old_group.c --- */
 
@@ -45,5 +49,16 @@ bool lock_fit_together_below_3(struct lock *lock, struct slice place, const stru
 
 /* Returns the statistics of the last `minutes` minutes, with the share of the oldest minute rounded down. */
 const struct queue_window *queue_window_below_2(struct queue *queue, uint64_t minutes);
+
+/* --- old_queue_bulk.c --- */
+
+/* These functions process one page of a scan that has no upper bound, so tasks that change can be missed or
+ * repeated. At later levels, they still continue the cursors that they have returned. */
+void queue_purge_below_8(struct queue *queue, const struct many_args *args, struct task_scan *scan,
+                         struct many_result *result);
+void redrive_state_below_8(struct redrive *redrive, const struct many_args *args, struct task_scan *scan,
+                           struct many_result *result);
+bool redrive_dead_letters_below_8(struct redrive *redrive, const struct many_args *args,
+                                  struct task_scan *scan, struct many_result *result);
 
 #endif

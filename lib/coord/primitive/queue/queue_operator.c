@@ -3,16 +3,13 @@
 #include "coord/access/access_later.h"
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/queue_redrive.h"
 
-struct many_args {
-    struct slice queue, id, group, cursor;
-    uint64_t state, limit;
-    uint64_t which; /* of redrive: enum redriven */
-    bool dry_run, force;
-};
+enum { BUDGET_COPIES = 10000 }; /* The cost of redriving a dead-letter queue in a transaction. */
+
 #define COMMON_FIELDS                                                                                        \
     FIELD(3, TEXT, many_args, group, "group", .max = QUEUE_KEY_MAX,                                          \
           .about = "Select only the tasks of this task group."),                                             \
@@ -51,11 +48,6 @@ static const struct field redrive_fields[] = {
 };
 const struct record queue_redrive_record = RECORD("queue_redrive", many_args, redrive_fields);
 
-struct many_result {
-    struct slice queue, cursor;
-    uint64_t count, kept;
-    bool more;
-};
 #define RESULT_FIELDS(text, phrase, phrase_kept)                                                             \
     FIELD(1, NAME, many_result, queue, "queue", .about = "Name of the queue."),                              \
         FIELD(2, UINT, many_result, count, text, .about = phrase),                                           \
@@ -88,70 +80,7 @@ static struct many_result *result_of(struct apply *apply, const struct many_args
     return result;
 }
 
-/* True, with the cursor, when so much was done that the task is left for another entry. */
-static bool is_enough(const struct many_args *args, struct task_scan *scan, const struct task *before,
-                      struct many_result *result)
-{
-    bool too_large = before->id && budget_moved_over(scan->apply, MOVED_STOP);
-    if (result->count + result->kept < args->limit && scan->looked <= QUEUE_SCANNED_MAX && !too_large)
-        return false;
-    result->more = true;
-    result->cursor = task_cursor(scan->apply, before);
-    return true;
-}
-
 /* --- purge --- */
-
-/* It was cancelled just now, and kept for others that have gone since. */
-static bool is_free_by_now(const struct apply *apply, const struct task *task)
-{
-    return task_is_terminal(task->state) && task->order == apply->index &&
-           rule_holds(apply, RULE_NEEDED_AGAIN);
-}
-
-static void purge(struct queue *queue, struct task *task, struct many_result *result)
-{
-    uint64_t id = task->id;
-    if (result->kept && is_free_by_now(queue->apply, task)) result->kept--;
-    if (!task_is_terminal(task->state)) task_cancel(queue, task, SLICE("purged"));
-    bool there = task_get(queue->apply, id, task);
-    if (there && task_is_needed(task)) {
-        result->kept++;
-        return;
-    }
-    if (there) task_forget(queue, task);
-    result->count++;
-}
-
-static void count(const struct task *task, struct many_result *result)
-{
-    if (task_is_terminal(task->state) && task_is_needed(task))
-        result->kept++;
-    else
-        result->count++;
-}
-
-static bool is_to_go(const struct many_args *args, const struct apply *apply, const struct task *task)
-{
-    bool seen = task_is_terminal(task->state) && task->order == apply->index && task_is_needed(task);
-    return !seen && (args->state || task->state != TASK_CLAIMED) &&
-           (!args->group.size || slice_equal(args->group, task->group));
-}
-
-static void purge_all(struct queue *queue, const struct many_args *args, struct task_scan *scan,
-                      struct many_result *result)
-{
-    struct task task, before = {0};
-    while (task_scan_next(scan, &task)) {
-        if (is_enough(args, scan, &before, result)) return;
-        before = task;
-        if (!is_to_go(args, queue->apply, &task)) continue;
-        if (args->dry_run)
-            count(&task, result);
-        else
-            purge(queue, &task, result);
-    }
-}
 
 void queue_purge(struct apply *apply, const void *arguments)
 {
@@ -167,7 +96,7 @@ void queue_purge(struct apply *apply, const void *arguments)
         return;
     }
     struct many_result *result = result_of(apply, args);
-    purge_all(&queue, args, &scan, result);
+    queue_purge_below_8(&queue, args, &scan, result);
     if (!args->dry_run) {
         queue_hand_out(&queue);
         queue_save(&queue);
@@ -224,39 +153,22 @@ bool task_revive(struct queue *queue, struct task *task, uint64_t *looked)
     return true;
 }
 
-static void count_redriven(struct many_result *result, bool redriven)
+void redrive_count(struct many_result *result, bool redriven)
 {
     result->count += redriven;
     result->kept += !redriven;
 }
 
-/* Redrives a dead or scheduled task within its own queue. */
-static void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result)
+void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result)
 {
     if (task->state == TASK_SCHEDULED)
         try_now(redrive->queue, task, result);
     else
-        count_redriven(result, dead_letter_redrive_original(redrive, task));
-}
-
-static bool is_in_group(const struct many_args *args, const struct task *task)
-{
-    return !args->group.size || slice_equal(args->group, task->group);
-}
-
-static void redrive_state(struct redrive *redrive, const struct many_args *args, struct task_scan *scan,
-                          struct many_result *result)
-{
-    struct task task, before = {0};
-    while (task_scan_next(scan, &task)) {
-        if (is_enough(args, scan, &before, result)) return;
-        before = task;
-        if (is_in_group(args, &task)) redrive_in_place(redrive, &task, result);
-    }
+        redrive_count(result, dead_letter_redrive_original(redrive, task));
 }
 
 /* Returning a copy redrives a task of the source queue, so it needs the same right as a redrive there. */
-static bool may_return_to(struct apply *apply, struct slice source)
+bool redrive_may_return_to(struct apply *apply, struct slice source)
 {
     return access_allows(apply, MAY_MANAGE, access_path(apply->arena, "/queues/", source));
 }
@@ -280,79 +192,15 @@ static bool redrive_one(struct redrive *redrive, const struct many_args *args, s
         return false;
     }
     if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) source = dead_letter_source(redrive, &task);
-    if (source.size && !may_return_to(apply, source)) return false;
+    if (source.size && !redrive_may_return_to(apply, source)) return false;
     if (source.size)
-        count_redriven(result, dead_letter_redrive_copy(redrive, &task));
+        redrive_count(result, dead_letter_redrive_copy(redrive, &task));
     else if (task.state == TASK_SCHEDULED && !task.attempts && args->force &&
              rule_holds(apply, RULE_DELAY_SKIPPED)) {
         task_enter(redrive->queue, &task, TASK_READY);
         result->count++;
     } else if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED)
         redrive_in_place(redrive, &task, result);
-    return true;
-}
-
-/* --- redrive of a dead-letter queue --- */
-
-struct selected {
-    uint64_t id;
-    bool is_copy;
-};
-
-/* Scans the live tasks and then the dead ones. The done tasks between them are skipped. */
-static bool next_live_or_dead(struct task_scan *scan, struct slice queue, struct task *task)
-{
-    if (!task_scan_next(scan, task)) return false;
-    if (task->state != TASK_DONE) return task->state <= TASK_DEAD;
-    uint64_t looked = scan->looked;
-    CHECK(task_scan_begin(scan, scan->apply, queue, TASK_DEAD, (struct slice){0}));
-    scan->looked = looked;
-    return task_scan_next(scan, task);
-}
-
-/* Selects the copies and the queue's own dead tasks. It changes no task, so that a request without the right
- * to one of the source queues has no effect. Returns false after responding with that error. */
-static bool select_tasks(struct redrive *redrive, const struct many_args *args, struct task_scan *scan,
-                         struct list *batch, struct many_result *result)
-{
-    struct selected *items = arena_alloc(scan->apply->arena, args->limit * sizeof *items);
-    struct task task, before = {0};
-    *batch = (struct list){items, 0};
-    while (next_live_or_dead(scan, args->queue, &task)) {
-        bool too_large =
-            before.id && budget_moved_over(scan->apply, MOVED_DEFER); /* The rest is for the redrives. */
-        if (batch->count == args->limit || scan->looked > QUEUE_SCANNED_MAX || too_large) {
-            result->more = true;
-            result->cursor = task_cursor(scan->apply, &before);
-            break;
-        }
-        before = task;
-        if (!is_in_group(args, &task)) continue;
-        struct slice source = dead_letter_source(redrive, &task);
-        if (source.size && !may_return_to(scan->apply, source)) return false;
-        if (source.size || task.state == TASK_DEAD)
-            items[batch->count++] = (struct selected){task.id, source.size > 0};
-    }
-    return true;
-}
-
-static bool redrive_dead_letters(struct redrive *redrive, const struct many_args *args,
-                                 struct task_scan *scan, struct many_result *result)
-{
-    struct list batch;
-    struct task task, before = {0};
-    if (!select_tasks(redrive, args, scan, &batch, result)) return false;
-    const struct selected *items = batch.items;
-    scan->looked = 0; /* From here on it counts dependencies, of which each task can have 1,000. */
-    for (size_t i = 0; i < batch.count; i++) {
-        if (!task_get(scan->apply, items[i].id, &task)) continue;
-        if (is_enough(args, scan, &before, result)) break;
-        before = task;
-        if (items[i].is_copy)
-            count_redriven(result, dead_letter_redrive_copy(redrive, &task));
-        else
-            redrive_in_place(redrive, &task, result);
-    }
     return true;
 }
 
@@ -380,11 +228,11 @@ void queue_redrive(struct apply *apply, const void *arguments)
     if (args->id.size) {
         if (!redrive_one(&redrive, args, result)) return;
     } else if (with_copies) {
-        if (!redrive_dead_letters(&redrive, args, &scan, result)) return;
+        if (!redrive_dead_letters_below_8(&redrive, args, &scan, result)) return;
     } else {
-        redrive_state(&redrive, args, &scan, result);
+        redrive_state_below_8(&redrive, args, &scan, result);
     }
-    if (with_copies) budget_spend(apply, QUEUE_SCANNED_MAX);
+    if (with_copies) budget_spend(apply, BUDGET_COPIES);
     dead_letter_redrive_end(&redrive);
     queue_hand_out(&queue);
     queue_save(&queue);

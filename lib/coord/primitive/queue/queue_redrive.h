@@ -6,9 +6,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_REDRIVE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_REDRIVE_H
 
-#include "coord/primitive/queue/queue.h"
-
-enum { QUEUE_SCANNED_MAX = 10000 }; /* The most tasks that one purge or redrive inspects. */
+#include "coord/primitive/queue/queue_bulk.h"
 
 struct redrive {
     struct queue *queue; /* The queue that the request names. */
@@ -21,6 +19,11 @@ struct redrive {
 
 /* Makes a dead task ready, or blocked, with a new retry budget. Returns false if it must stay dead. */
 bool task_revive(struct queue *queue, struct task *task, uint64_t *looked);
+/* Redrives a dead or scheduled task within its own queue. */
+void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result);
+void redrive_count(struct many_result *result, bool redriven);
+/* Returns false after responding that the caller may not return copies to this queue. */
+bool redrive_may_return_to(struct apply *apply, struct slice source);
 
 /* --- queue_dead_letter.c --- */
 
