@@ -461,8 +461,10 @@ static const struct operation operations[] = {
      .apply = queue_purge,
      .touches = queue_touches_tasks,
      .about = "Deletes tasks, and cancels those that have not finished.",
-     .description = "Claimed tasks are purged only with `state=claimed`. While `more` is true, repeat the "
-                    "request with the returned `cursor`.",
+     .description =
+         "Claimed tasks are purged only with `state=claimed`. While `more` is true, repeat the "
+         "request with the returned `cursor`. Tasks that are enqueued after the first request are not "
+         "purged. With `state`, tasks that change state after the first request are not purged either.",
      .outcomes = "ok queue_not_found senseless"},
     {.code = 162,
      .name = "queue.redrive",
@@ -482,7 +484,8 @@ static const struct operation operations[] = {
                     "becomes ready in the source queue and its dead-letter copy is cancelled. A call on the "
                     "dead-letter queue also requires the `manage` permission on the source queues. Tasks "
                     "whose copy is claimed or completed are skipped and counted in `kept`. While `more` is "
-                    "true, repeat the request with the returned `cursor`.",
+                    "true, repeat the request with the returned `cursor`. Tasks that die after the first "
+                    "request are not redriven.",
      .outcomes = "ok queue_not_found task_not_found task_over senseless"},
     {.code = 169,
      .name = "queue.patch",

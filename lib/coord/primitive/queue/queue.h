@@ -544,6 +544,8 @@ void dependants_deferred(struct apply *apply, struct slice rest); /* Handles WOR
 /* Releases the parents of a terminal task, so that they can be deleted. If there are few, this happens
  * immediately and stores the task. Otherwise it is deferred. */
 void parents_let_go(struct apply *apply, struct task *task);
+/* Releases all parents immediately, and stores the task. The caller must end the task if it is not terminal. */
+void parents_let_all_go(struct apply *apply, struct task *task);
 void parents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_PARENTS. */
 
 /* --- claims: queue_claim.c --- */

@@ -15,7 +15,7 @@ enum { BUDGET_COPIES = 10000 }; /* The cost of redriving a dead-letter queue in 
           .about = "Select only the tasks of this task group."),                                             \
         FIELD(4, UINT, many_args, limit, "limit", .min = 1, .max = QUEUE_MANY_MAX,                           \
               .initial = QUEUE_MANY_MAX, .about = "Maximum number of tasks to process in this request."),    \
-        FIELD(5, TEXT, many_args, cursor, "cursor", .max = 60,                                               \
+        FIELD(5, TEXT, many_args, cursor, "cursor", .max = 200, .max_first = 60, .max_level = 8,             \
               .about = "Cursor from the previous response, to continue where that request stopped.")
 
 static const struct field purge_fields[] = {
@@ -82,21 +82,68 @@ static struct many_result *result_of(struct apply *apply, const struct many_args
 
 /* --- purge --- */
 
+/* A dry run removes no task, so rounds would count tasks twice. */
+static struct bulk_plan purge_plan(const struct many_args *args)
+{
+    if (args->state) return (struct bulk_plan){.states = {(uint8_t)args->state}};
+    return (struct bulk_plan){
+        {TASK_BLOCKED, TASK_SCHEDULED, TASK_READY, TASK_DONE, TASK_DEAD, TASK_CANCELLED, TASK_EXPIRED},
+        args->dry_run ? 0 : TASK_READY};
+}
+
+static bool was_claimed_at_start(const struct bulk_position *at, const struct task *task)
+{
+    const struct attempt *attempts = task->history.items;
+    for (size_t i = 0; i < task->history.count; i++)
+        if (attempts[i].token < at->start && attempts[i].ended_ms > at->start_ms) return true;
+    return false;
+}
+
+/* Whether an earlier pass has cancelled the task and counted it as kept. */
+static bool was_kept(const struct bulk_walk *walk, const struct task *task)
+{
+    return walk->plan.round_ends && task->state == TASK_CANCELLED && task->order >= walk->at.start &&
+           slice_equal(task->cancel_reason, SLICE("purged"));
+}
+
+static void purge_page(struct queue *queue, struct bulk_walk *walk)
+{
+    struct many_result *result = walk->result;
+    struct task task;
+    while (bulk_next(walk, &task)) {
+        if (was_claimed_at_start(&walk->at, &task)) continue;
+        if (was_kept(walk, &task)) {
+            /* Only the counts of this response can still be corrected. */
+            if (task.order != walk->apply->index || task_is_needed(&task)) continue;
+            if (result->kept) result->kept--;
+        }
+        bool deleted = walk->args->dry_run ? !task_is_terminal(task.state) || !task_is_needed(&task)
+                                           : bulk_remove(walk, queue, &task, SLICE("purged"));
+        result->count += deleted;
+        result->kept += !deleted;
+        walk->at.again = 1;
+    }
+}
+
 void queue_purge(struct apply *apply, const void *arguments)
 {
     const struct many_args *args = arguments;
+    struct many_result *result = result_of(apply, args);
     struct queue queue;
+    struct bulk_walk walk;
     struct task_scan scan;
     if (!queue_require(&queue, apply, args->queue)) return;
-    if (!task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
+    if (rule_holds(apply, RULE_BULK_SET_FIXED) && bulk_begin(&walk, apply, purge_plan(args), args, result)) {
+        purge_page(&queue, &walk);
+    } else if (task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
+        queue_purge_below_8(&queue, args, &scan, result);
+    } else {
         refuse(apply, OUTCOME_SENSELESS,
                DETAIL(apply, OLD_PURGE_CURSOR,
                       "cursor is not valid for this purge; pass the cursor of the previous response, with "
                       "the same state"));
         return;
     }
-    struct many_result *result = result_of(apply, args);
-    queue_purge_below_8(&queue, args, &scan, result);
     if (!args->dry_run) {
         queue_hand_out(&queue);
         queue_save(&queue);
@@ -204,11 +251,63 @@ static bool redrive_one(struct redrive *redrive, const struct many_args *args, s
     return true;
 }
 
+/* Claimed copies cannot be redriven. They come last, so that their workers have time to release them. */
+static struct bulk_plan redrive_plan(enum task_state state, bool with_copies)
+{
+    if (!with_copies) return (struct bulk_plan){.states = {(uint8_t)state}};
+    return (struct bulk_plan){{TASK_SCHEDULED, TASK_READY, TASK_DEAD, TASK_CLAIMED}, TASK_DEAD};
+}
+
+/* Redrives the copies and the queue's own dead tasks. Returns the name of a source queue that the caller may not
+ * manage, or an empty slice. */
+static struct slice redrive_with_copies(struct redrive *redrive, struct bulk_walk *walk)
+{
+    struct task task;
+    while (bulk_next(walk, &task)) {
+        struct slice source = dead_letter_source(redrive, &task);
+        bool unchanged = task.order <= walk->at.start;
+        if (!source.size) {
+            if (task.state == TASK_DEAD && unchanged) redrive_in_place(redrive, &task, walk->result);
+        } else if (!redrive_may_return_to(walk->apply, source)) {
+            return source;
+        } else if (dead_letter_redrive_copy(redrive, &task)) {
+            walk->result->count++;
+            walk->at.again = 1;
+        } else if (unchanged || task.state == TASK_CLAIMED) { /* Each round would count the others. */
+            walk->result->kept++;
+        }
+    }
+    return (struct slice){0};
+}
+
+/* Returns false after responding with an error. The request then has no effect. */
+static bool redrive_page(struct redrive *redrive, struct bulk_walk *walk, bool with_copies)
+{
+    struct apply *apply = walk->apply;
+    struct task task;
+    redrive->looked = &walk->looked;
+    if (!with_copies) {
+        while (bulk_next(walk, &task)) redrive_in_place(redrive, &task, walk->result);
+        return true;
+    }
+    if (!apply->restricted || apply->in_txn) return !redrive_with_copies(redrive, walk).size;
+    struct apply before = *apply;
+    rows_savepoint(apply->rows);
+    struct slice forbidden = redrive_with_copies(redrive, walk);
+    if (!forbidden.size) {
+        rows_savepoint_end(apply->rows, true);
+        return true;
+    }
+    apply_roll_back(apply, &before); /* This also drops the error response. */
+    return redrive_may_return_to(apply, forbidden);
+}
+
 void queue_redrive(struct apply *apply, const void *arguments)
 {
     const struct many_args *args = arguments;
     struct queue queue;
-    struct task_scan scan;
+    struct bulk_walk walk;
+    struct task_scan scan = {0};
     struct redrive redrive = {.queue = &queue, .looked = &scan.looked, .force = args->force};
     struct many_result *result = result_of(apply, args);
     if (!queue_require(&queue, apply, args->queue)) return;
@@ -218,7 +317,9 @@ void queue_redrive(struct apply *apply, const void *arguments)
     }
     bool with_copies = !args->which && dead_letter_is_target(&queue);
     enum task_state state = args->which == REDRIVE_SCHEDULED ? TASK_SCHEDULED : TASK_DEAD;
-    if (!task_scan_begin(&scan, apply, args->queue, with_copies ? 0 : state, args->cursor)) {
+    bool fixed = rule_holds(apply, RULE_BULK_SET_FIXED) &&
+                 bulk_begin(&walk, apply, redrive_plan(state, with_copies), args, result);
+    if (!fixed && !task_scan_begin(&scan, apply, args->queue, with_copies ? 0 : state, args->cursor)) {
         refuse(apply, OUTCOME_SENSELESS,
                DETAIL(apply, OLD_REDRIVE_CURSOR,
                       "cursor is not valid for this redrive; pass the cursor of the previous response, with "
@@ -227,6 +328,8 @@ void queue_redrive(struct apply *apply, const void *arguments)
     }
     if (args->id.size) {
         if (!redrive_one(&redrive, args, result)) return;
+    } else if (fixed) {
+        if (!redrive_page(&redrive, &walk, with_copies)) return;
     } else if (with_copies) {
         if (!redrive_dead_letters_below_8(&redrive, args, &scan, result)) return;
     } else {
