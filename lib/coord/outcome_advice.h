@@ -78,9 +78,10 @@ ADVICE(STORAGE_QUOTA, "The write would exceed the storage quota that `detail` na
        "Delete data in its paths, such as keys and dead tasks, or raise the quota's `max_bytes`.")
 ADVICE(QUOTA_NOT_FOUND, "No storage quota has this name.", "Check the name, or create the quota.")
 ADVICE(DELETE_INCOMPLETE,
-       "The deletion of a large range stopped at a guard, or lost its fence or its permission. The keys that "
-       "it had reached stay deleted.",
-       "Resolve the cause that `detail` names, and repeat the request to delete the remaining keys.")
+       "The deletion of a large range stopped at a guard, or lost its fence or its permission. The deletion "
+       "of a queue stops if another queue starts to depend on one of its tasks. The keys or tasks that it "
+       "had reached stay deleted.",
+       "Resolve the cause that `detail` names, and repeat the request to delete the rest.")
 ADVICE(TXN_REFUSED,
        "An operation in the transaction failed, so nothing was changed. `branch` and `position` identify the "
        "operation.",

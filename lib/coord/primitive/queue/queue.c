@@ -119,24 +119,26 @@ static const struct operation operations[] = {
                  .object = "/queues/{prefix}*",
                  .about = "Lists queues by name prefix.",
                  .outcomes = "ok"},
-    [OP_DELETE] =
-        {.code = 143,
-         .name = "queue.delete",
-         .may = MAY_MANAGE,
-         .on = "/queues/{queue}",
-         .method = "DELETE",
-         .path = "/v1/queues/{queue}",
-         .kind = OPERATION_COMMAND,
-         .effect = EFFECT_NEUTRAL,
-         .args = &queue_delete_record,
-         .result = &queue_deleted_record,
-         .apply = queue_delete,
-         .touches = queue_touches_tasks,
-         .about = "Deletes a queue and its tasks.",
-         .description =
-             "The request fails if the queue has unfinished tasks, unless `force` is set. A queue with more "
-             "than 1,000 tasks, or with tasks that are part of a dependency, must be purged first.",
-         .outcomes = "ok queue_not_found queue_not_empty"},
+    [OP_DELETE] = {.code = 143,
+                   .name = "queue.delete",
+                   .may = MAY_MANAGE,
+                   .on = "/queues/{queue}",
+                   .method = "DELETE",
+                   .path = "/v1/queues/{queue}",
+                   .kind = OPERATION_COMMAND,
+                   .effect = EFFECT_NEUTRAL,
+                   .args = &queue_delete_record,
+                   .result = &queue_deleted_record,
+                   .apply = queue_delete,
+                   .touches = queue_touches_tasks,
+                   .about = "Deletes a queue and its tasks.",
+                   .description =
+                       "The request fails if the queue has unfinished tasks, unless `force` is set, or if an "
+                       "unfinished task of another queue depends on one of its tasks. A queue with more than "
+                       "1,000 tasks or with dependencies is deleted in steps, which continue if the client "
+                       "disconnects. Until the last step responds, the queue is paused and draining, and its "
+                       "settings cannot be changed. A transaction cannot delete such a queue.",
+                   .outcomes = "ok queue_not_found queue_not_empty delete_incomplete"},
     [OP_ENQUEUE] =
         {.code = 144,
          .name = "queue.enqueue",
@@ -432,7 +434,7 @@ static const struct operation operations[] = {
      .apply = queue_resume,
      .touches = queue_touches_tasks,
      .about = "Resumes a queue that is paused or draining.",
-     .outcomes = "ok queue_not_found"},
+     .outcomes = "ok queue_not_found queue_not_empty"},
     {.code = 160,
      .name = "queue.drain",
      .may = MAY_MANAGE,

@@ -171,6 +171,7 @@ static inline bool ready_before(struct ready_place one, struct ready_place other
 
 struct queue_row {
     const struct queue_config *config; /* NULL means the defaults. */
+    bool deleting;                     /* A deletion is in progress (queue_deletion.c). */
     bool has_copies;                   /* The queue has received dead-letter copies. */
     bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
     uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
@@ -267,6 +268,11 @@ struct queue_minute *queue_now(struct queue *queue);
 uint64_t queue_minutes_forget(struct queue *queue);
 void queue_check_kept(struct rows *rows, uint64_t count);
 bool queue_minute_get(struct apply *apply, struct slice queue, uint64_t minute, struct queue_minute *figures);
+
+/* --- queue_deletion.c --- */
+/* Responds with an error and returns true if the queue is being deleted. */
+bool queue_rejects_while_deleting(const struct queue *queue);
+void queue_deletion_deferred(struct apply *apply, struct slice rest); /* Handles WORK_DELETE. */
 
 /* --- queue_worker.c --- */
 void worker_load(struct apply *apply, struct slice queue, struct slice worker, struct worker_row *row);
@@ -628,6 +634,7 @@ enum queue_work {
     WORK_HAND_OUT = 'h',   /* Deferred work that dispatches the tasks of a queue (queue). */
     WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
     WORK_DEPENDANTS = 'd', /* Deferred (parent, 1 byte of state, last child processed). */
+    WORK_DELETE = 'x',     /* Deferred (queue 0, the numbers of a deletion). */
     WORK_LETTER = 'c',     /* Deferred (id): creates the dead-letter copy. */
     WORK_CONTENTS = 'b',   /* Deferred (id): deletes the body and the result of a deleted task. */
     WORK_PARENTS = 'p'     /* Deferred (child, position of the next parent). */

@@ -227,6 +227,7 @@ static void put(struct apply *apply, const struct put_args *args, bool names_dea
     struct slice wrong = senseless(apply, args);
     struct queue queue;
     queue_load(&queue, apply, args->queue);
+    if (queue_rejects_while_deleting(&queue)) return;
     bool is_new = !queue.exists, ages = args->config.aging_ms != queue.config.aging_ms;
     if (!object_settings_match(apply, args->if_match, queue.row.set_revision, queue.row.revision)) return;
     if (!may_send_to(&queue, args->config.dead_letter)) return;
@@ -282,6 +283,7 @@ static void turn(struct apply *apply, const struct queue_name_args *args, bool p
     struct queue queue;
     if (!queue_require(&queue, apply, args->queue)) return;
     if (queue.row.paused != pause || queue.row.draining != drain) {
+        if (queue_rejects_while_deleting(&queue)) return;
         queue.row.paused = pause;
         queue.row.draining = drain;
         queue.row.set_revision = apply->index;

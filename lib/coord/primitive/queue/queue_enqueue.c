@@ -309,7 +309,9 @@ enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct
     *detail = slice_of(NULL, 0);
     bool letter =
         spec->is_letter && rule_holds(queue->apply, RULE_DEAD_LETTERS_IN_DRAIN); /* nobody sends it again */
-    if (queue->row.draining && !letter) return OUTCOME_QUEUE_DRAINING;
+    if (queue->row.deleting)
+        *detail = SLICE("the queue is being deleted; retry when the deletion has finished");
+    if (queue->row.deleting || (queue->row.draining && !letter)) return OUTCOME_QUEUE_DRAINING;
     if (!read_parents(queue->apply, spec->after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
     if (is_there(queue, spec, parents, &owner)) return answer_duplicate(queue, spec, &owner, made, detail);
     if (queue->config.max_len && length(&queue->row) >= queue->config.max_len) return OUTCOME_QUEUE_FULL;

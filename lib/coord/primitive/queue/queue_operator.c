@@ -188,7 +188,8 @@ bool task_revive(struct queue *queue, struct task *task, uint64_t *looked)
 {
     struct list parents;
     uint64_t state;
-    if (task->parents || !needs_again(queue->apply, task, &parents, looked) || !take_key(queue, task))
+    if (queue->row.deleting || task->parents || !needs_again(queue->apply, task, &parents, looked) ||
+        !take_key(queue, task))
         return false;
     for (size_t i = 0; i < parents.count; i++)
         after_add(queue->apply, task, ((const uint64_t *)parents.items)[i], &state);

@@ -59,6 +59,7 @@ static const struct field queue_fields[] = {
     FIELD(37, UINT, queue_row, last.id, "last_id", .level = 4),
     FIELD(50, RECORD, queue_row, dead_letter_by, "dead_letter_by", .record = &caller_record, .level = 5),
     FIELD(51, BOOL, queue_row, has_copies, "has_copies", .level = 5),
+    FIELD(52, BOOL, queue_row, deleting, "deleting", .level = 8),
     FIELD(60, UINT, queue_row, set_revision, "set_revision", .level = 3),
     FIELD(70, UINT, queue_row, bytes, "bytes", .level = 6),
     FIELD(71, BOOL, queue_row, had_claim_any, "had_claim_any", .level = 7),
