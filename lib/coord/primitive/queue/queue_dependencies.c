@@ -174,6 +174,11 @@ static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, 
     return end == body.after.count;
 }
 
+void parents_let_all_go(struct apply *apply, struct task *task)
+{
+    CHECK(let_some_go(apply, task, 0, UINT32_MAX));
+}
+
 static void want_parents(struct apply *apply, uint64_t child, uint64_t from)
 {
     work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_PARENTS, numbers(apply, child, from)));

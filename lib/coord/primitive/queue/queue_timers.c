@@ -246,6 +246,9 @@ void queue_deferred(struct apply *apply, struct slice tag)
     case WORK_RENEW:
         queue_apply_limits_deferred(apply, rest);
         return;
+    case WORK_DELETE:
+        queue_deletion_deferred(apply, rest);
+        return;
     case WORK_LETTER:
         dead_letter_deferred(apply, rest);
         return;
