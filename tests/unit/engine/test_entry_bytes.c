@@ -181,7 +181,7 @@ static void tasks_that_fail_in_one_request_stay_until_they_are_copied(void **sta
     claim_doomed_tasks("{}", &token);
     run("queue.patch", "{\"queue\":\"q\",\"retain_dead\":0}");
     fail_all(token);
-    assert_int_equal(run("queue.delete", "{\"queue\":\"q\",\"force\":true}"), OUTCOME_QUEUE_NOT_EMPTY);
+    assert_int_equal(run("queue.delete", "{\"queue\":\"q\",\"force\":true}"), 0); /* It waits. */
     run("queue.purge", "{\"queue\":\"q\"}");
     run("due", "{}");
     finish_work();
@@ -435,7 +435,7 @@ static void a_list_of_tasks_with_large_rows_ends_its_page_early(void **state)
         run("queue.list_tasks", "{\"queue\":\"q\",\"group\":\"none\",%s}", orders[i]);
         SAYS("\"cursor\":\"");
     }
-    run("queue.purge", "{\"queue\":\"q\",\"group\":\"none\"}");
+    run("queue.purge", "{\"queue\":\"q\",\"state\":\"claimed\",\"group\":\"none\"}");
     SAYS("\"more\":true");
 }
 

@@ -284,9 +284,10 @@ static void a_part_of_the_dead_is_redriven(void **state)
 
 /* --- delete --- */
 
-static void a_queue_with_too_many_tasks_is_purged_first(void **state)
+static void below_level_8_a_large_queue_is_purged_first(void **state)
 {
     struct coord_world *world = *state;
+    level_begin(world->rows, 7);
     enqueue_alike(world, 1000, "");
     enqueue(world, "q", "");
     assert_int_equal(DO("queue.delete", "{'queue':'q'}"), OUTCOME_QUEUE_NOT_EMPTY);
@@ -341,7 +342,7 @@ int main(void)
         TEST(a_dry_run_changes_nothing),
         TEST(what_is_redriven_has_its_budget_again),
         TEST(a_part_of_the_dead_is_redriven),
-        TEST(a_queue_with_too_many_tasks_is_purged_first),
+        TEST(below_level_8_a_large_queue_is_purged_first),
         TEST(a_removed_queue_stays_removed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
