@@ -10,8 +10,14 @@
 #include "coord/primitive/queue/queue_causes.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/schedule/schedule.h"
+#include "coord/thresholds.h"
 
 enum { WORST_MAX = 5, BUDGET_INSPECTED = 4 /* The cost of inspecting one object in a transaction. */ };
+
+enum {
+    ROWS_PER_OBJECT = 25, /* The rows that may be read for each of thresholds.summary_objects. */
+    BACKLOG_ROWS = 4      /* The further cost of ranking a queue that has ready tasks. */
+};
 
 /* From this level on, the response reports what its lists omit, and stalled queues rank first. */
 enum { RANKING_LEVEL = 6 };
@@ -81,11 +87,9 @@ struct summary {
 static const struct field summary_fields[] = {
     FIELD(1, RECORD, summary, counts, "counts", .record = &counts_record,
           .about = "Number of objects of each kind."),
-    FIELD(
-        2, TEXTS, summary, at_least, "at_least",
-        .about =
-            "Names of the `counts` that are lower bounds, because only the first 1,000 objects of that kind "
-            "were inspected. The sums and lists in this response then cover only those objects."),
+    FIELD(2, TEXTS, summary, at_least, "at_least",
+          .about = "Names of the `counts` that are lower bounds, because not all objects of that kind were "
+                   "inspected. The sums and lists in this response then cover only those objects."),
     FIELD(3, RECORD, summary, tasks, "tasks", .record = &tasks_record,
           .about = "Number of tasks by state, summed over the queues."),
     FIELD(4, RECORD, summary, members, "members", .record = &members_record,
@@ -158,6 +162,7 @@ struct survey {
     struct tasks tasks;
     struct members members;
     bool old_ranking; /* The result of a transaction must not depend on the version of the node. */
+    uint64_t rows;    /* The rows that were read for the current kind. */
     uint64_t ranked_queues, ranked_groups;
     struct ranking queues[2], locks, groups; /* Queues are ranked by waiting time and by dead tasks. */
 };
@@ -170,9 +175,10 @@ static bool inspect_lock(struct survey *survey, struct slice name)
     return lock.row.waiters > 0; /* The rows of waiters also include remembered places. */
 }
 
-static uint64_t backlog_score(const struct survey *survey, struct queue *queue)
+static uint64_t backlog_score(struct survey *survey, struct queue *queue)
 {
     if (!queue->row.counts[TASK_READY]) return 0;
+    survey->rows += BACKLOG_ROWS;
     uint64_t waited_ms = queue_oldest_ms(queue, TASK_READY);
     if (survey->old_ranking) return waited_ms + 1;
     if (queue_backlog_is_dead_letters(queue)) return 0;
@@ -247,12 +253,23 @@ static const struct kind kinds[KINDS] = {
     {"/commits/", KEY_COMMIT, .kept = KEY_COMMIT_KEPT},
 };
 
-/* The count_* functions return false if *count is only a lower bound. */
-static bool count_leases(struct apply *apply, uint64_t *count)
+/* A kind that is only counted stops at a number of visible objects. A ranked kind continues, so that neither
+ * deleted nor healthy objects hide a troubled one. Every replica runs a transaction, so it reads fewer rows. */
+static bool is_at_limit(struct survey *survey, const struct kind *kind, uint64_t inspected, uint64_t count)
 {
+    uint64_t most = thresholds.summary_objects;
+    if (survey->apply->in_txn) return inspected >= most;
+    return budget_moved_over(survey->apply, MOVED_STOP) || survey->rows++ >= ROWS_PER_OBJECT * most ||
+           (!kind->inspect && count == most);
+}
+
+/* The count_* functions return false if *count is only a lower bound. */
+static bool count_leases(struct survey *survey, const struct kind *kind, uint64_t *count)
+{
+    struct apply *apply = survey->apply;
     struct lease_row row = {0};
     for (size_t inspected = 0; lease_next(apply->rows, apply->arena, row.id, &row); inspected++) {
-        if (inspected == SUMMARY_INSPECTED_MAX) return false;
+        if (is_at_limit(survey, kind, inspected, *count)) return false;
         budget_spend(apply, BUDGET_INSPECTED);
         *count += lease_is_client_visible(&row) &&
                   (!apply->restricted ||
@@ -268,7 +285,11 @@ static bool count_named(struct survey *survey, const struct kind *kind, uint64_t
         (kind->nested ? page_new_nested : page_new)(survey->apply, &all, key_of(kind->rows), 1);
     struct slice name;
     while (page_next(page, &name)) {
-        if (page->inspected > SUMMARY_INSPECTED_MAX) return false;
+        if (is_at_limit(survey, kind, page->inspected - 1, *count)) return false;
+        if (!survey->apply->in_txn) { /* The limit on rows replaces the limit of a page. */
+            survey->rows += page->inspected - 1;
+            page->inspected = 0;
+        }
         budget_spend(survey->apply, BUDGET_INSPECTED);
         *count += !kind->inspect || kind->inspect(survey, name);
     }
@@ -282,7 +303,8 @@ static bool count_kind(struct survey *survey, const struct kind *kind, uint64_t 
     if (apply->restricted && !identity_may_some(apply->identity, MAY_READ, parent)) return true;
     bool sees_all = !apply->restricted || identity_may(apply->identity, MAY_READ, parent, true);
     apply->listed = sees_all ? (struct slice){0} : parent;
-    if (kind->rows == KEY_LEASE) return count_leases(apply, count);
+    survey->rows = 0;
+    if (kind->rows == KEY_LEASE) return count_leases(survey, kind, count);
     if (sees_all && kind->rows == KEY_KEY) {
         *count = kv_space(apply).keys;
     } else if (sees_all && kind->rows == KEY_SCHEDULE) {
@@ -345,7 +367,9 @@ static const struct operation operations[] = {
          "Counts the objects of each kind, and lists the queues, locks and groups that most need attention.",
      .description =
          "The response covers only objects that the caller may read. The request is cheap enough to poll, "
-         "because it inspects at most 1,000 objects of each kind.",
+         "because it inspects at most 25,000 queues (5,000 if all have ready tasks), groups and contended "
+         "locks, and counts at most 1,000 objects of other kinds one by one. In a transaction, it inspects "
+         "1,000 of each kind.",
      .outcomes = "ok"},
 };
 
