@@ -9,7 +9,6 @@ enum { SHOWN = 50, SCAN_STEP = 1000 /* rows per refresh */ };
 
 struct breaker_totals {
     uint64_t by_state[BREAKER_STATES]; /* the result of the last complete scan */
-    uint64_t scanned[BREAKER_STATES];  /* the counts of the scan in progress */
 };
 
 struct breaker_gauges {
@@ -17,12 +16,12 @@ struct breaker_gauges {
     uint64_t in_state[BREAKER_STATES]; /* 1 for the current state, and 0 for the others */
 };
 
-/* The caller holds the mutex. Breakers that are not closed rank first, because alerts depend on them. */
+/* Breakers that are not closed rank first, because alerts depend on them. */
 static void set_state(struct breaker_gauges *breaker, uint64_t state)
 {
     if (!breaker) return;
     breaker->name.exists = true;
-    breaker->name.weight = state != BREAKER_CLOSED;
+    breaker->name.trouble = state != BREAKER_CLOSED;
     for (size_t i = 0; i < BREAKER_STATES; i++) breaker->in_state[i] = state == i + 1;
 }
 
@@ -32,51 +31,26 @@ static void count(struct figures_kept *kept, const struct event *event)
     set_state(busiest_use(kept->names, name), record_number(event->shape, event->data, "state"));
 }
 
-static void scan(struct figures_kept *kept, struct rows *rows)
+/* A snapshot can close or remove a breaker without an event. A breaker without a row is closed, and ranks last. */
+static void read_breaker(struct apply *apply, struct slice name, void *object)
 {
-    struct breaker_totals *published = kept->all, totals = *published;
-    struct slice key, row;
-    if (!kept->from.size) kept->from = key_of(KEY_BREAKER);
-    for (size_t i = 0; i < SCAN_STEP; i++) {
-        if (!rows_next(rows, &kept->from, 1, &key, &row)) {
-            memcpy(totals.by_state, totals.scanned, sizeof totals.by_state);
-            memset(totals.scanned, 0, sizeof totals.scanned);
-            kept->from.size = 0;
-            break;
-        }
-        uint64_t state = breaker_row_state(row);
-        totals.scanned[state - 1]++;
-        if (state == BREAKER_CLOSED && busiest_known(kept->names) >= SHOWN) continue;
-        struct slice name = slice_of(kept->from.bytes + 1, key.size - 1);
-        pthread_mutex_lock(&kept->mutex);
-        set_state(busiest_use(kept->names, name), state);
-        pthread_mutex_unlock(&kept->mutex);
-    }
-    pthread_mutex_lock(&kept->mutex);
-    *published = totals;
-    pthread_mutex_unlock(&kept->mutex);
-}
-
-/* A snapshot can close or remove a breaker without an event. A breaker without a row is closed. */
-static void refresh_shown(struct figures_kept *kept, struct rows *rows)
-{
-    void *shown[SHOWN];
-    size_t shown_count = busiest_shown(kept->names, shown, SHOWN);
-    for (size_t i = 0; i < shown_count; i++) {
-        struct breaker_gauges *breaker = shown[i];
-        struct key key = key_with(KEY_BREAKER, slice_of(breaker->name.name, breaker->name.size));
-        struct slice row;
-        uint64_t state = rows_get(rows, key_slice(&key), &row) ? breaker_row_state(row) : BREAKER_CLOSED;
-        pthread_mutex_lock(&kept->mutex);
-        set_state(breaker, state);
-        pthread_mutex_unlock(&kept->mutex);
-    }
+    struct breaker_gauges *breaker = object;
+    struct key key = key_with(KEY_BREAKER, name);
+    struct slice row;
+    bool stored = rows_get(apply->rows, key_slice(&key), &row);
+    breaker->name.extent = stored;
+    breaker->name.state = stored ? (uint8_t)breaker_row_state(row) : 0;
+    set_state(breaker, stored ? breaker->name.state : BREAKER_CLOSED);
 }
 
 static void look(struct figures_kept *kept, struct rows *rows)
 {
-    scan(kept, rows);
-    refresh_shown(kept, rows);
+    struct breaker_totals *totals = kept->all;
+    _Static_assert(sizeof totals->by_state < sizeof kept->counted, "the scan counts each state");
+    (void)rows;
+    pthread_mutex_lock(&kept->mutex);
+    memcpy(totals->by_state, kept->counted + 1, sizeof totals->by_state);
+    pthread_mutex_unlock(&kept->mutex);
 }
 
 #define BY_STATE .count = BREAKER_STATES, .label = "state", .values = breaker_state_choices
@@ -103,5 +77,8 @@ const struct figures_kind breaker_figures = {
     .each = each,
     .all = all,
     .count = count,
+    .rows = KEY_BREAKER,
+    .scan_step = SCAN_STEP,
+    .read = read_breaker,
     .look = look,
 };

@@ -40,9 +40,10 @@ static struct busiest_name *place(struct busiest *busiest)
     if (busiest->count < busiest->max) return at(busiest, busiest->count++);
     for (;; busiest->hand++) {
         struct busiest_name *found = at(busiest, busiest->hand % busiest->max);
-        if (found->lately /= 2) continue;
+        found->lately /= 2;
+        if (found->lately || found->shown) continue;
         busiest->hand++;
-        map_remove(&busiest->by_hash, found->hash);
+        if (found->hash) busiest_forget(busiest, found);
         return found;
     }
 }
@@ -80,6 +81,7 @@ void *busiest_use(struct busiest *busiest, struct slice name)
         map_put(&busiest->by_hash, hash, found);
     }
     found->lately++;
+    found->fresh = false;
     return found;
 }
 
@@ -89,14 +91,25 @@ void busiest_anonymize(struct busiest_name *copy)
         (uint8_t)snprintf((char *)copy->name, sizeof copy->name, "#%llu", (unsigned long long)copy->serial);
 }
 
-size_t busiest_known(const struct busiest *busiest)
+void busiest_forget(struct busiest *busiest, struct busiest_name *entry)
 {
-    return busiest->count;
+    map_remove(&busiest->by_hash, entry->hash);
+    *entry = (struct busiest_name){0};
 }
 
-static uint64_t weight_of(const void *figures)
+struct busiest_name *busiest_next(const struct busiest *busiest, size_t *position)
 {
-    return ((const struct busiest_name *)figures)->weight;
+    while (*position < busiest->count) {
+        struct busiest_name *entry = at(busiest, (*position)++);
+        if (entry->hash) return entry;
+    }
+    return NULL;
+}
+
+bool busiest_outranks(const struct busiest_name *one, const struct busiest_name *other)
+{
+    if (one->trouble != other->trouble) return one->trouble > other->trouble;
+    return one->weight + one->extent > other->weight + other->extent;
 }
 
 size_t busiest_shown(const struct busiest *busiest, void **figures, size_t max)
@@ -104,10 +117,10 @@ size_t busiest_shown(const struct busiest *busiest, void **figures, size_t max)
     size_t count = 0;
     for (size_t i = 0; i < busiest->count; i++) {
         struct busiest_name *name = at(busiest, i);
-        if (count == max && weight_of(figures[max - 1]) >= name->weight) continue;
+        if (!name->hash || (count == max && !busiest_outranks(name, figures[max - 1]))) continue;
         if (count < max) count++;
         size_t to = count - 1;
-        for (; to && weight_of(figures[to - 1]) < name->weight; to--) figures[to] = figures[to - 1];
+        for (; to && busiest_outranks(name, figures[to - 1]); to--) figures[to] = figures[to - 1];
         figures[to] = name;
     }
     return count;

@@ -51,12 +51,14 @@ void figures_count(struct figures *figures, const struct event *events)
         }
 }
 
-void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms)
+void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms, uint64_t time_ms)
 {
     if (now_ms < figures->next_refresh_ms) return;
     figures->next_refresh_ms = now_ms + REFRESH_MS;
-    for (size_t i = 0; i < KINDS; i++)
+    for (size_t i = 0; i < KINDS; i++) {
+        if (kinds[i]->size) object_metrics_refresh(kinds[i], &figures->kept[i], rows, time_ms);
         if (kinds[i]->look) kinds[i]->look(&figures->kept[i], rows);
+    }
 }
 
 /* --- text output --- */
@@ -200,6 +202,20 @@ void figures_set_links(struct figures *figures, struct list links)
     pthread_mutex_unlock(&figures->links_mutex);
 }
 
+static void add_omitted(struct figures *figures, struct buffer *out)
+{
+    figure_head(out, "metrics_omitted_objects", "gauge",
+                "Held locks, queues, groups and circuit breakers that have no series of their own, because "
+                "only 20, 100, 50 and 50 of them are listed.");
+    for (size_t i = 0; i < KINDS; i++) {
+        if (!kinds[i]->size) continue;
+        pthread_mutex_lock(&figures->kept[i].mutex);
+        unsigned long long omitted = figures->kept[i].omitted;
+        pthread_mutex_unlock(&figures->kept[i].mutex);
+        buffer_printf(out, "coordd_metrics_omitted_objects{kind=\"%s\"} %llu\n", kinds[i]->label, omitted);
+    }
+}
+
 void figures_text(struct figures *figures, const struct node_view *view, uint64_t time_ms, struct buffer *out)
 {
     pthread_mutex_lock(&figures->links_mutex);
@@ -222,4 +238,5 @@ void figures_text(struct figures *figures, const struct node_view *view, uint64_
         free(all);
         free(each);
     }
+    add_omitted(figures, out);
 }

@@ -1,17 +1,13 @@
 /* Figures of groups: of all members together, and of the largest and busiest groups. What happened is counted
- * from the events of applied entries, how it stands is looked up in the rows.
- *
- * A look reads the totals, the groups that are shown, and a few others in turn, so that the large ones among
- * those where nothing happens are found too: never more than SHOWN + STEP rows. */
+ * from the events of applied entries, how it stands is looked up in the rows. */
 #include "api/metrics/figures.h"
 #include "coord/primitive/group/ranking.h"
 
-enum { SHOWN = 50, STEP = 100, STATES = 5 };
+enum { SHOWN = 50, STEP = 500, STATES = 5 };
 static const char *const state_names[STATES] = {"alive", "suspect", "failed", "left", "draining"};
 
 struct group_counts {
-    struct busiest_name name; /* its weight: members, and events of members */
-    uint64_t happened;        /* the second part of its weight */
+    struct busiest_name name; /* its weight: events of members */
     uint64_t events[GROUP_EVENTS];
     uint64_t members[STATES], is_guarded, guarded, ejected, eligible, unhealthy, shards_free, shards_moving;
 };
@@ -39,12 +35,12 @@ static struct slice group_of(const struct event *event)
 static void count(struct figures_kept *kept, const struct event *event)
 {
     uint8_t code = event->kind->code;
+    if (code == GROUP_REMOVED) busiest_use(kept->names, group_of(event)); /* The next refresh drops it. */
     if (!counts(code)) return;
     ((struct groups *)kept->all)->events[code - 1]++;
     struct group_counts *group = busiest_use(kept->names, group_of(event));
     if (!group) return;
     group->events[code - 1]++;
-    group->happened++;
     group->name.weight++;
 }
 
@@ -58,34 +54,24 @@ static void by_state(const uint64_t *counts, uint64_t draining, uint64_t shown[S
     shown[STATES - 1] = draining;
 }
 
-/* As it stands. One that is not known gets to be when it has more than `least` members. */
-static void look_at(struct figures_kept *kept, struct rows *rows, struct slice name, uint64_t least)
+static void read_group(struct apply *apply, struct slice name, void *object)
 {
-    struct arena arena = {0};
-    struct apply apply;
+    struct group_counts *found = object;
     struct group group;
-    uint64_t size = 0;
-    apply_begin(&apply, rows, &arena, 0, 0, 0);
-    group_load(&group, &apply, name);
+    group_load(&group, apply, name);
     const struct group_row *row = &group.row;
-    for (size_t state = MEMBER_ALIVE; state <= MEMBER_STATES; state++) size += row->counts[state];
-    bool use = group.exists && size > least;
-    pthread_mutex_lock(&kept->mutex);
-    struct group_counts *found = use ? busiest_use(kept->names, name) : busiest_find(kept->names, name);
-    if (found) {
-        found->name.exists = group.exists;
-        found->name.weight = found->happened + size;
-        by_state(row->counts, row->draining, found->members);
-        found->is_guarded = row->guarded_ms > 0;
-        found->guarded = row->guarded;
-        found->ejected = row->ejected;
-        found->eligible = group_eligible(row);
-        found->unhealthy = group_unhealthy(row);
-        found->shards_free = row->shards_free;
-        found->shards_moving = row->shards_moving;
-    }
-    pthread_mutex_unlock(&kept->mutex);
-    arena_free(&arena);
+    found->name.state = found->name.exists = group.exists;
+    found->name.extent = group_count(row);
+    by_state(row->counts, row->draining, found->members);
+    found->is_guarded = row->guarded_ms > 0;
+    found->guarded = row->guarded;
+    found->ejected = row->ejected;
+    found->eligible = group_eligible(row);
+    found->unhealthy = group_unhealthy(row);
+    found->shards_free = row->shards_free;
+    found->shards_moving = row->shards_moving;
+    bool degraded = found->unhealthy || row->counts[MEMBER_SUSPECT] || row->counts[MEMBER_FAILED];
+    found->name.trouble = found->is_guarded || group_is_unavailable(row) ? 2 : degraded;
 }
 
 static void look(struct figures_kept *kept, struct rows *rows)
@@ -93,8 +79,6 @@ static void look(struct figures_kept *kept, struct rows *rows)
     struct groups *groups = kept->all;
     struct arena arena = {0};
     struct apply apply;
-    struct slice key, value;
-    void *shown[SHOWN];
     apply_begin(&apply, rows, &arena, 0, 0, 0);
     struct group_sums sums = group_totals(&apply).sums;
     pthread_mutex_lock(&kept->mutex);
@@ -102,20 +86,6 @@ static void look(struct figures_kept *kept, struct rows *rows)
     by_state(groups->sums.counts, groups->sums.draining, groups->members);
     pthread_mutex_unlock(&kept->mutex);
     arena_free(&arena);
-    size_t count = busiest_shown(kept->names, shown, SHOWN);
-    uint64_t least = count == SHOWN ? ((const struct busiest_name *)shown[count - 1])->weight : 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct busiest_name *name = shown[i];
-        look_at(kept, rows, slice_of(name->name, name->size), UINT64_MAX);
-    }
-    if (!kept->from.size) kept->from = key_of(KEY_GROUP);
-    for (size_t i = 0; i < STEP; i++) {
-        if (!rows_next(rows, &kept->from, 1, &key, &value)) {
-            kept->from.size = 0;
-            return;
-        }
-        look_at(kept, rows, slice_of(kept->from.bytes + 1, key.size - 1), least);
-    }
 }
 
 /* --- showing --- */
@@ -141,8 +111,10 @@ static const struct figure all[] = {
 
 #define OF(member) .offset = offsetof(struct group_counts, member)
 static const struct figure each[] = {
-    {"group_members", "Members of the largest and busiest groups, by state.", OF(members), .count = STATES,
-     .label = "state", .values = state_names},
+    {"group_members",
+     "Members of the group, by state. Unavailable and guarded groups are listed first, then those with "
+     "unhealthy, suspect or failed members, and the largest and busiest.",
+     OF(members), .count = STATES, .label = "state", .values = state_names},
     {"group_guarded", "1 while the group's mass-failure guard is active; otherwise 0.", OF(is_guarded)},
     {"group_members_guarded", "Members of the group that its mass-failure guard keeps suspect.", OF(guarded)},
     {"group_members_ejected",
@@ -167,5 +139,8 @@ const struct figures_kind group_figures = {
     .each = each,
     .all = all,
     .count = count,
+    .rows = KEY_GROUP,
+    .scan_step = STEP,
+    .read = read_group,
     .look = look,
 };

@@ -3,17 +3,17 @@
 #include "api/metrics/figures.h"
 #include "coord/primitive/lock/lock.h"
 
-enum { REASONS = END_MAX_HOLD, STEP = 1000 };
+enum { REASONS = END_MAX_HOLD, STEP = 1000, CONTENDED_MS = 60 * 1000 };
 
 struct locks {
-    uint64_t held;     /* as of the last time that all were read */
-    uint64_t held_yet; /* of those read since */
+    uint64_t held; /* as of the last time that all were read */
 };
 
 struct lock_counts {
     struct busiest_name name; /* its weight: grants and ends */
     uint64_t acquired, waited, wait_ms, held_ms;
-    uint64_t ended[REASONS]; /* by enum end_reason - 1 */
+    uint64_t contended_until_ms; /* It ranks first until then, so that its series have no gaps. */
+    uint64_t ended[REASONS];     /* by enum end_reason - 1 */
 };
 
 static void count(struct figures_kept *kept, const struct event *event)
@@ -35,28 +35,23 @@ static void count(struct figures_kept *kept, const struct event *event)
     }
 }
 
+/* The counters of a lock outlast its row, because most locks are free most of the time. */
+static void read_lock(struct apply *apply, struct slice name, void *object)
+{
+    struct lock_counts *counts = object;
+    struct lock lock;
+    lock_load(&lock, apply, name);
+    if (lock.row.waiters) counts->contended_until_ms = apply->time_ms + CONTENDED_MS;
+    counts->name.exists = true;
+    counts->name.extent = counts->name.state = lock.row.holders > 0;
+    counts->name.trouble = apply->time_ms < counts->contended_until_ms;
+}
+
 static void look(struct figures_kept *kept, struct rows *rows)
 {
-    struct locks *locks = kept->all, now = *locks;
-    struct arena arena = {0};
-    struct apply apply;
-    struct lock lock;
-    struct slice key, value;
-    if (!kept->from.size) kept->from = key_of(KEY_LOCK);
-    for (size_t i = 0; i < STEP && kept->from.size; i++) {
-        if (rows_next(rows, &kept->from, 1, &key, &value)) {
-            apply_begin(&apply, rows, &arena, 0, 0, 0);
-            lock_load(&lock, &apply, slice_of(kept->from.bytes + 1, key.size - 1));
-            now.held_yet += lock.row.holders > 0;
-            arena_reset(&arena);
-        } else {
-            now = (struct locks){.held = now.held_yet};
-            kept->from.size = 0;
-        }
-    }
-    arena_free(&arena);
+    (void)rows;
     pthread_mutex_lock(&kept->mutex);
-    *locks = now;
+    ((struct locks *)kept->all)->held = kept->counted[1];
     pthread_mutex_unlock(&kept->mutex);
 }
 
@@ -69,7 +64,9 @@ static const struct figure all[] = {
 #define OF(member) .offset = offsetof(struct lock_counts, member)
 static const struct figure each[] = {
     {"lock_acquired_total",
-     "Grants of the lock that this node has applied. Only the busiest locks are listed.", OF(acquired)},
+     "Grants of the lock that this node has applied. Locks with waiters are listed first, and then the "
+     "busiest.",
+     OF(acquired)},
     {"lock_waits_total", "Grants of the lock for which the client had to wait.", OF(waited)},
     {"lock_wait_seconds_total", "Total time that clients waited before they were granted the lock.",
      OF(wait_ms), FIGURE_SECONDS},
@@ -90,5 +87,8 @@ const struct figures_kind lock_figures = {
     .each = each,
     .all = all,
     .count = count,
+    .rows = KEY_LOCK,
+    .scan_step = STEP,
+    .read = read_lock,
     .look = look,
 };

@@ -4,7 +4,8 @@
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/queue_event.h"
 
-enum { SHOWN = 100 };
+enum { SHOWN = 100, SCAN_STEP = 500, LONG_WAIT_MS = 30 * 1000 };
+enum trouble { TROUBLE_NONE, TROUBLE_DEAD_TASKS, TROUBLE_LONG_WAIT, TROUBLE_DEAD_LETTERS };
 
 static const char *const ever_names[] = {"enqueued", "deduplicated", "claimed",  "done",
                                          "failed",   "lost",         "released", "dead"};
@@ -30,6 +31,10 @@ static struct slice queue_of(struct slice path)
 
 static void count(struct figures_kept *kept, const struct event *event)
 {
+    if (event->kind->code == QUEUE_REMOVED) {
+        void *removed = busiest_find(kept->names, slice_skip(event->path, sizeof "/queues/" - 1));
+        if (removed) busiest_forget(kept->names, removed);
+    }
     if (event->kind->code >= QUEUE_SET) return;
     struct queue_counts *queue = busiest_use(kept->names, queue_of(event->path));
     if (!queue) return;
@@ -42,53 +47,43 @@ static void count(struct figures_kept *kept, const struct event *event)
     queue->ended[end - 1]++;
 }
 
-static void look_at(struct figures_kept *kept, struct rows *rows, struct queue_counts *counts)
+static enum trouble trouble_of(const struct queue *queue, uint64_t oldest_ready_ms)
 {
-    struct arena arena = {0};
-    struct apply apply;
+    if (oldest_ready_ms && queue->row.has_copies) return TROUBLE_DEAD_LETTERS;
+    if (oldest_ready_ms && oldest_ready_ms + LONG_WAIT_MS <= queue->apply->time_ms) return TROUBLE_LONG_WAIT;
+    return queue->row.counts[TASK_DEAD] ? TROUBLE_DEAD_TASKS : TROUBLE_NONE;
+}
+
+static void read_queue(struct apply *apply, struct slice name, void *object)
+{
+    struct queue_counts *counts = object;
     struct queue queue;
     struct task task;
     uint64_t id;
-    apply_begin(&apply, rows, &arena, 0, 0, 0);
-    queue_load(&queue, &apply, slice_of(counts->name.name, counts->name.size));
+    queue_load(&queue, apply, name);
     struct key from = key_named(KEY_TASK_STATE, queue.name);
     key_byte(&from, TASK_READY);
-    bool ready = queue_next_id(&apply, &from, from.size, &id) && task_get(&apply, id, &task);
+    bool ready = queue.row.counts[TASK_READY] && queue_next_id(apply, &from, from.size, &id) &&
+                 task_get(apply, id, &task);
     const struct queue_row *row = &queue.row;
     const uint64_t ever[EVER] = {row->enqueued, row->deduplicated, row->claimed,  row->done,
                                  row->failed,   row->lost,         row->released, row->dead};
-    uint64_t waiters = queue_waiting(&queue);
-    pthread_mutex_lock(&kept->mutex);
-    counts->name.exists = queue.exists;
-    counts->waiters = waiters;
+    counts->name.state = counts->name.exists = queue.exists;
+    counts->name.extent = queue_live(row);
+    counts->waiters = queue_waiting(&queue);
     counts->paused = row->paused;
     memcpy(counts->tasks, row->counts + 1, sizeof counts->tasks);
     memcpy(counts->ever, ever, sizeof ever);
     counts->oldest_ready_ms = ready ? task.since_ms : 0;
-    pthread_mutex_unlock(&kept->mutex);
-    arena_free(&arena);
-}
-
-/* Those that nothing has happened to since this node began are shown too, while there is a place. */
-static void look(struct figures_kept *kept, struct rows *rows)
-{
-    struct key from = key_of(KEY_QUEUE);
-    struct slice key, value;
-    void *shown[SHOWN];
-    for (size_t i = 0; busiest_known(kept->names) < SHOWN && i < SHOWN; i++) {
-        if (!rows_next(rows, &from, 1, &key, &value)) break;
-        pthread_mutex_lock(&kept->mutex);
-        busiest_use(kept->names, slice_skip(key, 1));
-        pthread_mutex_unlock(&kept->mutex);
-    }
-    size_t count = busiest_shown(kept->names, shown, SHOWN);
-    for (size_t i = 0; i < count; i++) look_at(kept, rows, shown[i]);
+    counts->name.trouble = (uint8_t)trouble_of(&queue, counts->oldest_ready_ms);
 }
 
 #define OF(member) .offset = offsetof(struct queue_counts, member)
 static const struct figure each[] = {
-    {"queue_tasks", "Tasks in the queue, by state. Only the busiest queues are listed.", OF(tasks),
-     .count = TASK_STATES, .label = "state", .values = task_state_choices},
+    {"queue_tasks",
+     "Tasks in the queue, by state. Queues with dead letters are listed first, then those with a task that "
+     "has waited for 30 s, those with dead tasks, and the busiest.",
+     OF(tasks), .count = TASK_STATES, .label = "state", .values = task_state_choices},
     {"queue_claims_waiting", "Claim requests that are waiting for a task from the queue.", OF(waiters)},
     {"queue_paused", "1 while the queue is paused; otherwise 0.", OF(paused)},
     {"queue_oldest_ready_seconds", "How long the oldest ready task has been ready, or 0 if no task is ready.",
@@ -112,5 +107,7 @@ const struct figures_kind queue_figures = {
     .shown = SHOWN,
     .each = each,
     .count = count,
-    .look = look,
+    .rows = KEY_QUEUE,
+    .scan_step = SCAN_STEP,
+    .read = read_queue,
 };

@@ -84,7 +84,8 @@ void view_publish(struct node *node)
     view->certificate_ends_ms = peers_certificate_ends_ms(node->peers);
     if (node->rows) health_tick(node);
     view->figures = node->settings.figures;
-    if (view->figures && node->rows) figures_look(view->figures, node->rows, node->now_ms);
+    if (view->figures && node->rows)
+        figures_look(view->figures, node->rows, node->now_ms, node_read_time_ms(node));
     mailbox_show(node->settings.mailbox, view);
 }
 

@@ -58,7 +58,8 @@ def metrics_page(node):
         "Metrics",
         paragraph("""This page lists every metric that a node reports at `/metrics` in the Prometheus text format.
             [Monitoring](../monitoring.md) explains which ones to watch."""),
-        paragraph("""Metrics with the name of an object as a label appear once such objects exist, and cover only the busiest
-            ones. The expiry of a certificate appears only if the node has that certificate. Each histogram has the usual
+        paragraph("""Metrics with the name of an object as a label appear once such objects exist, and cover the troubled and
+            the busiest ones. `coordd_metrics_omitted_objects` counts the others.
+            The expiry of a certificate appears only if the node has that certificate. Each histogram has the usual
             `_bucket`, `_sum` and `_count` series."""),
         table(("Metric", "Type", "Labels", "Description"), rows))

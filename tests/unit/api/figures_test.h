@@ -59,7 +59,7 @@ static inline size_t lines_of(const char *begin)
 
 static inline void look(uint64_t now_ms)
 {
-    figures_look(figures, world->rows, now_ms);
+    figures_look(figures, world->rows, now_ms, world->time_ms);
 }
 
 static inline int begin(void **state)
