@@ -215,6 +215,14 @@ def test_a_paused_queue_hands_nothing_out(client, q):
     assert [task["id"] for task in claim(client, q)] == [made]
 
 
+def test_a_large_queue_is_deleted_with_one_request(client, q):
+    for _ in range(3):
+        assert client.request("POST", f"{q}/tasks", [{}] * 1000)[0] == 201
+    refused(client, "DELETE", q, 409, "queue_not_empty")
+    assert client.request("DELETE", f"{q}?force=true")[2]["tasks"] == 3000
+    refused(client, "GET", q, 404, "queue_not_found")
+
+
 def test_a_queue_with_live_tasks_is_not_deleted(client, q):
     made = enqueue(client, q)
     refused(client, "DELETE", q, 409, "queue_not_empty")
