@@ -28,6 +28,7 @@ static struct {
     struct known tasks[TASKS_MAX];
     uint64_t random, highest, leases[LEASES], sessions[NODES];
     bool waits[INDEX_MAX];
+    bool continues[INDEX_MAX]; /* The request is a deletion in steps, which cannot be cancelled. */
     uint64_t offered;            /* the last to whom something was */
     uint64_t claims, lost, over; /* of all lives: that the test does something */
 } life;
@@ -109,6 +110,7 @@ static void note_waits(const struct apply *apply)
         if (answer->offered) life.offered = answer->to_index;
     }
     life.waits[apply->index] = !own;
+    life.continues[apply->index] = apply->unfinished == apply->index;
 }
 
 static void apply_payload(const struct operation *operation, const void *args)
@@ -457,7 +459,7 @@ static void break_off(void)
 {
     struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE, false};
     for (uint64_t index = life.world->index; index && !args.index; index--)
-        if (life.waits[index] && draw(2)) args.index = index;
+        if (life.waits[index] && !life.continues[index] && draw(2)) args.index = index;
     if (!args.index) return;
     life.waits[args.index] = args.reason == END_TIMEOUT;
     apply_payload(operation_wait_cancel, &args);
