@@ -28,13 +28,13 @@ class Consumer:
 
     def __init__(self, engine: Engine, queues: str | Sequence[str], on_task: Callable[[Tenure], object],
                  on_error: Callable[[Exception], object], prefetch: int, ttl: Duration | None, worker: str | None,
-                 max_stall: Duration | None) -> None:
+                 max_stall: Duration | None, strict: bool = False) -> None:
         self._loop, self._on_task, self._on_error = engine.loop, on_task, on_error
         self._post, self._process, self._ended = threads.poster(), os.getpid(), threads.event()
         self._outcomes: dict[Tenure, asyncio.Future[tuple[Any, Exception | None]]] = {}
         self._worker = Worker(engine, _checked(queues, prefetch), self._hold, prefetch, worker, ttl, CLOSE_GRACE, "wait",
                               max_stall, threads.hub())
-        self._worker.report_overtime = REPORT_OVERTIME
+        self._worker.report_overtime, self._worker.strict = REPORT_OVERTIME, strict
         background.Remote(self._loop, self._run(), self._ended.set).start()
 
     def __enter__(self) -> "Consumer":

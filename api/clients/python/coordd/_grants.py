@@ -41,7 +41,7 @@ class Tenure:
     lag = 0.0  # The longest delay of the renewing thread since the last renewal.
     limit = math.inf  # An end that no renewal postpones.
     session: "Tenure | None" = None
-    renewing = asked_to_yield = asked_for_progress = crashed = False
+    renewing = asked_to_yield = asked_for_progress = crashed = persistent = False
     home: Post | None = None  # It posts to the holder's event loop.
     block: Block | None = None
     ran_at = math.inf  # When the holder was last known to be running. The engine sets it when the work starts.
@@ -81,6 +81,8 @@ class Tenure:
         if lifetime > self.ttl:
             self.ttl = lifetime
         self.renewed_at, self.expires_at, self.stop_at = sent, sent + lifetime, sent + lifetime * STOP_AT
+        if self.persistent:
+            self.stop_at = math.inf
         self.overdue_at = sent + lifetime * OVERDUE_AT
         self.renew_at: float = sent + lifetime * RENEW_AT
         if "heartbeat_in_ms" in response:
@@ -90,6 +92,14 @@ class Tenure:
         if (left := response.get("max_hold_left_ms")) is not None:
             self.limit = sent + 0.99 * left / 1000 - self.ttl * (1 - STOP_AT)  # Clocks may differ by 1%.
             self.limit_reason = "its max_hold is about to end"
+
+    def persist(self) -> None:
+        """Renews the grant until a node rejects it. Work that cannot be stopped would only be repeated if it gave up earlier."""
+        self.persistent, self.stop_at = True, math.inf
+
+    def certain(self) -> bool:
+        """Whether the grant cannot have expired. For a persistent grant, `valid` does not prove that."""
+        return self.valid() and now() < self.renewed_at + (self.expires_at - self.renewed_at) * STOP_AT
 
     def renewed(self, sent: float, response: Json) -> None:
         self.valid()

@@ -16,7 +16,7 @@ from ._standby import Slot, standby
 from ._threads import Post, log
 from ._time import Duration, now, seconds, stall_limit
 from ._wire import Json, Request, to_json
-from .errors import Closed, Error, Permanent, Refused, Release, Retry
+from .errors import Closed, Error, Permanent, Refused, Release, Retry, Unavailable, Unknown
 
 OnHung = Literal["wait", "free", "stop"]
 BATCH_ITEMS, BATCH_BYTES = 256, 1_000_000
@@ -150,6 +150,7 @@ class Worker:
         self.reports: list[Report] = []
         self.unreported: dict[Tenure, Slot | None] = {}  # The standby renews these, because other handlers can delay a report.
         self.report_overtime = 0.0  # How long a report is retried after its claim may have expired.
+        self.strict = False  # Whether earlier queues have precedence.
         self.reserved = 0  # Slots for which a claim is in flight.
         self.changed = asyncio.Event()
         self.stopping = asyncio.Event()
@@ -265,12 +266,15 @@ class Worker:
                     self.poll = asyncio.create_task(self._wait_for_tasks())
                 await self.changed.wait()
 
+    def _all_queues(self) -> Json:
+        return {"queues": self.queues, "order": "strict" if self.strict else None}
+
     def _next_claim(self) -> tuple[str, Json]:
         count = len(self.queues)
         if count == 1:
             return "queue.claim", {"queue": self.queues[0], "wait": POLL_WAIT}
         if now() >= self.rotate_until:
-            return "queue.claim_any", {"queues": self.queues, "wait": POLL_WAIT}
+            return "queue.claim_any", self._all_queues() | {"wait": POLL_WAIT}
         for _ in range(count):
             self.queues = [*self.queues[1:], self.queues[0]]
             if self.empty_claims or now() >= self.skip_until.get(self.queues[-1], 0):
@@ -298,16 +302,31 @@ class Worker:
                 size += each.size
         slots = self._free_slots() if not alone and (self.claims_any or self.queues == [queue]) else 0
         arguments: Json = {field: [each.item for each in batch if each.field == field] or None for field in ("done", "failed")}
-        arguments["claim"] = self.claim | {"max": slots, "queues": self.queues if self.claims_any else None} if slots else None
+        arguments["claim"] = self.claim | {"max": slots} | (self._all_queues() if self.claims_any else {}) if slots else None
         try:
             if not await self._exchange("queue.next", arguments | {"queue": queue}, slots):
-                self.reports += [each for each in batch
-                                 if now() < each.tenure.expires_at + self.report_overtime and not self.stopping.is_set()]
+                self.reports += [each for each in batch if self._worth_reporting(each.tenure)]
         except Refused as error:
             self._isolate(batch, error)
         finally:
             for each in batch:
                 standby.remove(self.unreported.pop(each.tenure, None))
+
+    def _worth_reporting(self, tenure: Tenure) -> bool:
+        if tenure.persistent:  # A stopping worker cancels its reports after the grace period.
+            return not (self.error or self.engine.closed)
+        return now() < tenure.expires_at + self.report_overtime and not self.stopping.is_set()
+
+    async def _release(self, tenure: Tenure, delay: Duration | None) -> None:
+        while True:
+            try:
+                arguments = tenure.release().arguments | {"delay": delay}
+                await self.engine.streams.run(flows.call(self.nodes, "queue.release", arguments))
+                return
+            except (Unavailable, Unknown):  # Other tasks can keep the lease alive, so this one would not return by itself.
+                if not (tenure.persistent and self._worth_reporting(tenure)):
+                    raise
+                await asyncio.sleep(0.2)
 
     def _isolate(self, batch: list[Report], error: Refused) -> None:
         """A report that the node rejects affects only its own task."""
@@ -412,8 +431,7 @@ class Worker:
                 if not tenure.code:
                     await self.engine.streams.run(flows.release(self.nodes, tenure))
             elif isinstance(error, Release):
-                arguments = tenure.release().arguments | {"delay": error.delay}
-                await self.engine.streams.run(flows.call(self.nodes, "queue.release", arguments))
+                await self._release(tenure, error.delay)
             else:
                 self.reports.append(report_of(tenure, result, error))
                 self.unreported[tenure], tenure.slot = tenure.slot, None
