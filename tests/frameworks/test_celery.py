@@ -36,7 +36,8 @@ def library(tmp_path_factory):
 def site(request, cluster, library, tmp_path_factory):
     schedule = {"tick": {"task": "record", "args": ["tick"], "schedule": 0.5}}
     with Site(tmp_path_factory.mktemp("site"), secured_url(cluster, request.param), library, with_exchanges=True,
-              accept_content=["json", "pickle"], beat_schedule=schedule, without_import=True) as site:
+              accept_content=["json", "pickle"], beat_schedule=schedule, without_import=True,
+              broker_transport_options={"ttl": 20}) as site:
         site.main = site.worker("w", "-P", request.param, "-c", "3", "-E").logs(" ready.")
         site.inspect = site.app.control.inspect(["w@test"], timeout=WAIT)
         until(lambda: site.app.control.ping(["w@test"]), "the worker listens for commands")
@@ -137,10 +138,13 @@ def test_a_program_that_uses_only_the_broker_needs_no_import(site):
 
 
 @prefork_only
-def test_beat(site):
+def test_beat(site, cluster):
     beat = Program(site, "beat", "beat")
     site.started("tick", 2)
     beat.kill()
+    paths = "/kv/prefork/*", "/queues/prefork.*", "/elections/prefork.beat"
+    cluster.call("PUT", "auth/policies/prefork", {"rules": [{"path": path, "may": ["read", "use"]} for path in paths]})
+    Program(site, "elected", "beat", "-S", "coordd", "-l", "DEBUG").logs("record sent").stop()
 
 
 @prefork_only
@@ -153,15 +157,54 @@ def test_a_new_worker_learns_which_tasks_are_revoked(site):
 
 
 @prefork_only
-def test_sizes(site):
-    assert len(site.send("echo", "x" * 1_000_000).get(WAIT)) == 1_000_000
+def test_large_values_leave_nothing_behind(site, cluster):
+    def keys(*kinds):
+        return [each for kind in kinds for each in cluster.call("GET", f"kv?prefix=prefork/{kind}&keys_only=true")["keys"]]
+
+    noise = site.app.tasks["noise"](700_000)
+    for value in "x" * 1_000_000, "x" * 3_000_000, noise:
+        assert (result := site.send("echo", value)).get(WAIT) == value
+    assert keys("large/")
+    site.app.backend.store_result(result.id, noise, "LATE")
+    result.forget()
+    for state in noise, noise + "x", "small":
+        site.app.backend.store_result("replaced", state, "PROGRESS")
+        assert site.app.backend.get_result("replaced") == state
+    assert isinstance(site.send("fail", 600_000).get(WAIT, propagate=False), ValueError)
+    joined = celery.chord([site.task("noise", 700_000), site.task("times", '"', 520_000)], site.task("echo"))()
+    assert joined.get(WAIT) == [noise, '"' * 520_000]
+    joined.forget()
+    site.send("echo", noise, countdown=3600).revoke()
+    until(lambda: not keys("large/", "attachments/", "delayed/", f"chords/{joined.parent.id}"), "all is deleted", pause_s=0.2)
+    reply = site.app.control.broadcast("revoke_by_stamped_headers", {"headers": {"stamp": noise}}, destination=["w@test"],
+                                       reply=True, timeout=WAIT)
+    assert noise in reply[0]["w@test"]["ok"] and all(each["lease"] for each in keys("large/"))
+
+
+@prefork_only
+def test_the_size_limit(site, monkeypatch):
+    monkeypatch.setattr("coordd.celery._large.SIZE_MAX", 10_000)
     with pytest.raises(kombu.exceptions.EncodeError, match="message is too large"):
-        site.send("echo", "x" * 1_100_000)
-    for result in site.send("times", "x", 2_000_000), site.send("fail", 600_000):
-        with pytest.raises(kombu.exceptions.EncodeError, match="result is too large"):
-            result.get(WAIT)
-    with pytest.raises(errors.ChordError, match="message is too large"):
-        celery.chord([site.task("times", letter, 600_000) for letter in "ab"], site.task("echo"))().get(WAIT)
+        site.send("echo", "x" * 10_000)
+    with pytest.raises(kombu.exceptions.EncodeError, match="result is too large"):
+        site.app.backend.mark_as_done("huge", "x" * 10_000)
+    site.app.backend.mark_as_failure("huge", ValueError("x" * 10_000))
+    assert "result is too large" in str(site.app.AsyncResult("huge").result)
+
+
+@prefork_only
+def test_a_task_that_keeps_killing_its_process_fails_with_its_callbacks(site, cluster):
+    cluster.call("PUT", "queues/prefork.feeds", {"max_attempts": 2, "backoff": "0s"})
+    for label in "first", "second":
+        poison = site.task("crash", exchange="news", routing_key="feed.a")
+        poison.link_error(site.task("note", label, immutable=True))
+        joined = celery.chord([poison, site.task("echo", 1)], site.task("echo"))()
+        with pytest.raises(errors.ChordError, match="WorkerLostError"):
+            site.app.AsyncResult(joined.id).get(WAIT)
+        assert "attempts: 2" in str(joined.parent[0].result)
+        site.main.logs(f"task crash[{joined.parent[0].id}] failed")
+        site.started(label)
+    assert [run[0] for run in site.runs()].count("first") == 1
 
 
 @prefork_only

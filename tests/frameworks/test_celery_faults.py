@@ -8,23 +8,22 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.support import pip
-from tests.support.celery_workers import Site
+from tests.support.celery_workers import Program, Site, restartable_site
 from tests.support.cluster import Cluster
-from tests.support.node import Node, until
+from tests.support.node import until
 
 WAIT = 120
 
 
 @pytest.fixture
-def node(tmp_path):
-    with Node(tmp_path / "node") as running:
+def site(tmp_path):
+    with restartable_site(tmp_path, broker_transport_options={"ttl": 6}) as running:
         yield running
 
 
 @pytest.fixture
-def site(node, tmp_path):
-    with Site(tmp_path, f"coordd://127.0.0.1:{node.port}", broker_transport_options={"ttl": 6}) as running:
-        yield running
+def node(site):
+    return site.node
 
 
 def queue(node):
@@ -64,7 +63,7 @@ def test_a_worker_that_has_lost_its_claims_discards_the_prefetched_tasks(site, n
     worker.process.send_signal(signal.SIGSTOP)
     until(lambda: queue(node)["totals"]["lost"] == 2, "the claims expire", pause_s=0.2)
     worker.process.send_signal(signal.SIGCONT)
-    worker.logs("Connection to broker lost")
+    worker.logs("lost task 'celery.celery/2'")
     (site.directory / "finish").touch()
     until(lambda: queue(node)["done"] == 2, "the tasks are done", pause_s=0.2)
     assert all(result.get(WAIT) for result in results) and site.runs().count(("prefetched", "w")) == 1
@@ -83,6 +82,83 @@ def test_a_prefetched_task_does_not_start_after_its_claim_alone_was_lost(site, n
     until(lambda: queue(node)["done"] == 2, "the tasks are done", pause_s=0.2)
     worker.stop()
     assert site.runs() == [("running", "w"), ("prefetched", "w")]
+
+
+def test_a_task_whose_workers_keep_dying_fails_with_its_chain(site, node):
+    node.request("PUT", "/v1/queues/celery.celery", {"max_attempts": 1})
+    last = (site.task("echo", 1) | site.task("echo"))()
+    task, = node.request("POST", "/v1/queues/celery.celery/claim?ttl=2s")[2]["tasks"]
+    node.request("POST", f"/v1/queues/celery.celery/tasks/{task['id']}/extend?token={task['token']}")
+    until(lambda: queue(node)["dead"], "the task is dead", pause_s=0.1)
+    site.worker("w", "-P", "solo", "--without-mingle")
+    until(lambda: last.parent.state == last.state == "FAILURE", "both tasks have failed", pause_s=0.1)
+    assert "WorkerLostError" in repr(last.result)
+
+
+@pytest.mark.parametrize("others", [0, 300])
+def test_a_revocation_needs_no_running_worker(site, node, others):
+    revoked = [site.send("record", "revoked", countdown=delay) for delay in (None, None, 1, 10 ** 7)]
+    kept = site.send("record", "kept")
+    site.app.control.revoke([*map(str, range(others)), *(each.id for each in revoked)])
+    site.app.control.revoke(kept.id, destination=["other@test"])
+    assert queue(node)["cancelled"] == 1
+    site.worker("w", "-P", "solo", "--without-mingle")
+    until(lambda: queue(node)["done"] == 5, "all messages are acknowledged", pause_s=0.1)
+    until(lambda: all(each.state == "REVOKED" for each in revoked), "the results are stored", pause_s=0.1)
+    assert site.runs() == [("kept", "w")] and queue(node)["length"] == 0
+
+
+def test_a_worker_enforces_time_limits_and_keeps_its_work_during_an_outage(site, node):
+    site.settings["result_backend_transport_options"] = {"socket_timeout": 1}
+    running, chained = site.send("record", "running", "late"), (site.task("record", "chained", "early") | site.task("echo"))()
+    limited, waiting = site.send("record", "limited", "never", time_limit=10), site.send("record", "waiting")
+    worker = site.worker("w", "-c", "3", "-E", "--without-mingle")
+    for label in "running", "chained", "limited":
+        site.started(label)
+    node.kill9()
+    (site.directory / "early").touch()
+    worker.logs("Hard time limit").logs("exited with")
+    node.start()
+    assert (chained.get(WAIT), waiting.get(WAIT)) == ("chained", "waiting")
+    assert "TimeLimitExceeded" in repr(limited.get(WAIT, propagate=False))
+    (site.directory / "late").touch()
+    until(lambda: queue(node)["done"] == 5, "all messages are acknowledged", pause_s=0.1)
+    assert running.get(WAIT) and sorted(label for label, _ in site.runs()) == ["chained", "limited", "running", "waiting"]
+
+
+def test_a_worker_can_be_set_to_cancel_its_tasks_during_an_outage(site, node):
+    site.settings["worker_cancel_long_running_tasks_on_connection_loss"] = True
+    site.send("record", "running", "never")
+    worker = site.worker("w", "-c", "1", "--without-mingle")
+    site.started("running")
+    node.kill9()
+    worker.logs("Connection to broker lost").logs("Terminating it instead")
+
+
+@pytest.mark.parametrize("scheduler", [None, "celery.beat:Scheduler"])
+def test_one_of_several_beats_is_active(site, node, scheduler):
+    def sent(beat):
+        return beat.log.read_text().count("Sending due task tick")
+
+    def stored(name):
+        return node.request("GET", f"/v1/kv?prefix=celery/beat/{name}")[2]["keys"]
+
+    schedule = {name: {"task": "clock", "schedule": seconds} for name, seconds in (("tick", 0.2), ("daily", 86400))}
+    site.settings |= {"beat_scheduler": "coordd.celery.beat:Scheduler", "coordd_beat_scheduler": scheduler,
+                      "beat_schedule": schedule}
+    first = Program(site, "first", "beat", "-l", "INFO").logs("Sending due task")
+    second = Program(site, "second", "beat", "-l", "INFO").logs("beat: Starting")
+    before, daily = sent(first), stored("daily")
+    until(lambda: sent(first) > before + 3, "the first beat continues", pause_s=0.1)
+    assert not sent(second)
+    lease = node.request("GET", "/v1/elections/celery.beat")[2]["leader"]["lease"]
+    assert node.request("DELETE", f"/v1/leases/{lease}")[0] == 204
+    first.logs("beat is on standby")
+    second.logs("Sending due task")
+    before = sent(first)
+    second.stop()
+    until(lambda: sent(first) > before, "the first beat is active again", pause_s=0.1)
+    assert stored("daily") == daily and bool(daily) == (not scheduler)
 
 
 @pytest.mark.parametrize("reverse", [False, True])

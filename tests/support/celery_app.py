@@ -2,6 +2,8 @@
 
 import json
 import os
+import random
+import signal
 import time
 from pathlib import Path
 
@@ -34,6 +36,22 @@ def echo(value):
 @shared_task(name="times")
 def times(left, right):
     return left * right
+
+
+@shared_task(name="noise")
+def noise(size):
+    return random.Random(size).randbytes(size).hex()
+
+
+@shared_task(name="crash", acks_late=True, reject_on_worker_lost=True)
+def crash():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@shared_task(name="note")
+def note(label):
+    with open("runs", "a") as runs:
+        runs.write(f"{label} -\n")
 
 
 @shared_task(name="clock")

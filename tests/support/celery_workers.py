@@ -14,7 +14,8 @@ from pathlib import Path
 from tests.clients.driver import environment
 from tests.clients.drivers.register_python import LIBRARY
 from tests.support import pip
-from tests.support.node import describe_process, launched, until
+from tests.support.cluster import free_ports
+from tests.support.node import Node, describe_process, launched, until
 
 OLDER_VERSIONS = {"5.5": ("celery==5.5.0", "kombu==5.5.2"), "5.6": ("celery==5.6.3", "kombu==5.6.2")}
 
@@ -31,6 +32,15 @@ def install():
     directory = pip.environment_with("celery", "gevent", "redis", "packaging")  # The benchmark needs the last two.
     sys.path[:0] = [str(LIBRARY), *older_packages(), *map(str, directory.glob("lib/*/site-packages"))]
     return directory
+
+
+@contextlib.contextmanager
+def restartable_site(directory, **settings):
+    """Yields a Site on one node, which keeps its port."""
+    with (Node(directory / "node", "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node,
+          Site(directory, f"coordd://127.0.0.1:{node.port}", **settings) as site):
+        site.node = node
+        yield site
 
 
 def secured_url(cluster, namespace):

@@ -1,29 +1,37 @@
-"""Importing this module registers coordd:// and coordds:// as Celery's broker and result backend. It needs Celery."""
+"""Celery's broker and result backend for coordd:// and coordds://. It needs Celery.
 
-# mypy: disable-error-code="import"
+Installing the library registers both. Importing this module does the same for a copy that is not installed."""
+
+from typing import TYPE_CHECKING
 
 from celery.app.backends import BACKEND_ALIASES
-from celery.signals import task_received, worker_init
+from celery.signals import worker_init, worker_ready, worker_shutdown
 from kombu.transport import TRANSPORT_ALIASES
 
 from ._cluster import SCHEMES
+from ._main_loop import MainLoop
+
+if TYPE_CHECKING:
+    from celery.worker.consumer import Consumer
+    from celery.worker.worker import WorkController
 
 
-def _enable_worker_communication(**_: object) -> None:
-    """A new worker learns from the others which tasks are revoked, but only on the transports that Celery lists."""
-    from celery.worker.consumer import Gossip, Mingle
+def _on_worker_init(sender: "WorkController", **_: object) -> None:
+    from ._worker import prepare  # A producer does not need Celery's worker modules.
 
-    for step in (Gossip, Mingle):
-        step.compatible_transports.add("coordd")
+    prepare(sender)
 
 
-def _guard_prefetched_tasks(**_: object) -> None:
-    from ._prefetched import guard
+def _on_worker_ready(sender: "Consumer", **_: object) -> None:
+    MainLoop.start(sender)
 
-    task_received.connect(guard)
+
+def _on_worker_shutdown(**_: object) -> None:
+    MainLoop.stop()
 
 
 TRANSPORT_ALIASES.update(dict.fromkeys(SCHEMES, "coordd.celery._broker:Transport"))
 BACKEND_ALIASES.update(dict.fromkeys(SCHEMES, "coordd.celery._backend:Backend"))
-worker_init.connect(_enable_worker_communication)
-worker_init.connect(_guard_prefetched_tasks)
+worker_init.connect(_on_worker_init)
+worker_ready.connect(_on_worker_ready)
+worker_shutdown.connect(_on_worker_shutdown)

@@ -1,15 +1,15 @@
 """The result backend. Each result is a key that expires."""
 
-# mypy: disable-error-code="import", allow-subclassing-any
-
 import logging
 import math
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace
+from functools import partial
 from typing import Any, TypeVar
 
-from celery import exceptions, states
+from celery import Celery, exceptions, states
 from celery.backends.base import KeyValueStoreBackend
 from celery.canvas import maybe_signature
 from celery.result import GroupResult, allow_join_result
@@ -19,13 +19,18 @@ from kombu.utils.url import maybe_sanitize_url, parse_url
 
 import coordd
 
+from . import _large as large
 from ._chords import Chord
-from ._cluster import DURATION_MAX, check_size, connect
+from ._cluster import DURATION_MAX, connect
+from ._deadlines import in_task, within
+from ._main_loop import MainLoop
+from ._options import backend_times
 
 Json = dict[str, Any]
 T = TypeVar("T")
 log = logging.getLogger("coordd")
 CHORD_TTL = 30 * 86400  # A chord deletes its keys when it finishes, so this affects only abandoned ones.
+ENDLESS_WAIT_OUTAGE = 30  # A wait without a timeout fails after an outage of this length.
 PROBES = 50  # How many other results of a group are checked after each wait for a slow one.
 
 
@@ -35,21 +40,31 @@ def _ttl(expires: float | None) -> float | None:
 
 def _checked(value: str | bytes) -> bytes:
     data = value.encode() if isinstance(value, str) else value
-    check_size("result", len(data))
+    large.check_size("result", len(data))
     return data
 
 
 class Backend(KeyValueStoreBackend):
     supports_autoexpire = supports_native_join = supports_result_compression = supports_failure_expires = True
     task_keyprefix, group_keyprefix, chord_keyprefix = "results/", "groups/", "chords/"
+    # The stubs omit these attributes of the base class.
+    app: Celery
+    url: str
+    expires: float | None
+    always_retry: bool
+    max_retries: float
+    base_sleep_between_retries_ms: int
+    max_sleep_between_retries_ms: int
+    _get_result_meta: Callable[..., Json]
+    _ensure_not_eager: Callable[[], None]
 
-    def __init__(self, app: Any, url: str | None = None, **options: Any) -> None:
+    def __init__(self, app: Celery, url: str | None = None, **options: Any) -> None:
         super().__init__(app=app, url=url or "coordd://", **options)
-        self._client, self._namespace = connect([parse_url(each) for each in self.url.split(";")],
-                                                app.conf.result_backend_transport_options)
+        self._client = connect([parse_url(each) for each in self.url.split(";")], app.conf.result_backend_transport_options,
+                               *backend_times(app.conf))
 
     def __reduce__(self, args: tuple[Any, ...] = (), kwargs: Json | None = None) -> Any:
-        return super().__reduce__(args, (kwargs or {}) | {"url": self.url, "expires": self.expires})
+        return super().__reduce__(args, (kwargs or {}) | {"url": self.url, "expires": self.expires})  # type: ignore[call-arg]
 
     def as_uri(self, include_password: bool = False) -> str:
         return ";".join(each if include_password else maybe_sanitize_url(each) for each in self.url.split(";"))
@@ -57,34 +72,82 @@ class Backend(KeyValueStoreBackend):
     def exception_safe_to_retry(self, exc: Exception) -> bool:
         return isinstance(exc, (coordd.Unavailable, coordd.Unknown))
 
-    def _retrying(self, function: Callable[..., T], *arguments: Any) -> T:
+    def _retrying(self, function: Callable[..., T], *arguments: Any, end: float = math.inf) -> T:
         """Applies result_backend_always_retry, for which Celery has no method before 5.7."""
         retries = 0
         while True:
             try:
                 return function(*arguments)
             except (coordd.Unavailable, coordd.Unknown):
-                if not self.always_retry or retries >= self.max_retries:
+                if not self.always_retry or retries >= self.max_retries or time.monotonic() >= end:
                     raise
             retries += 1
             time.sleep(get_exponential_backoff_interval(self.base_sleep_between_retries_ms, retries,
                                                         self.max_sleep_between_retries_ms, True) / 1000)
 
     def _key(self, key: str | bytes) -> str:
-        return f"{self._namespace}/{key if isinstance(key, str) else key.decode()}"
+        return self._client.key(key if isinstance(key, str) else key.decode())
+
+    def _read(self, key: str) -> coordd.Entry | None:
+        entry = self._client.get(key)
+        while entry and entry.value.startswith(large.MARK):
+            try:
+                return replace(entry, value=large.unpack_result(self._client, entry.value))
+            except large.MissingParts:  # The result has just been replaced, or is expiring.
+                latest = self._client.get(key)
+                entry = None if latest == entry else latest
+        return entry
+
+    def _write(self, key: str, data: bytes, ttl: float | None, is_final: Callable[[bytes], bool] = lambda _: False) -> None:
+        """Replaces the value unless it is final, and deletes the parts of whichever value is not kept."""
+        client = self._client
+        entry: coordd.Entry | None = None
+        value = large.pack_result(client, data, client.key(""), ttl)
+        while entry is None or not is_final(entry.value):
+            try:
+                client.put(key, value, ttl=ttl, if_match=entry.revision if entry else None, if_none_match=not entry or None)
+                break
+            except coordd.Refused as error:
+                if error.code != "precondition_failed":
+                    large.discard_result(client, value)
+                    raise
+            if (entry := client.get(key)) and entry.value == value and value != data:
+                return  # An earlier attempt of this request has succeeded.
+        else:
+            large.discard_result(client, value)
+            return
+        if entry:
+            large.discard_result(client, entry.value)
 
     def get(self, key: str | bytes) -> bytes | None:
-        entry = self._client.get(self._key(key))
+        entry = self._read(self._key(key))
         return entry.value if entry else None
 
     def mget(self, keys: Iterable[str | bytes]) -> list[bytes | None]:
-        return [self.get(key) for key in keys]
+        return [self._retrying(self.get, key) for key in keys]
 
     def set(self, key: str | bytes, value: str | bytes) -> None:
-        self._client.put(self._key(key), _checked(value), ttl=_ttl(self.expires))
+        self._write(self._key(key), _checked(value), _ttl(self.expires))
 
     def delete(self, key: str | bytes) -> None:
-        self._client.delete(self._key(key))
+        if entry := self._client.get(self._key(key)):
+            self._client.delete(entry.key)
+            large.discard_result(self._client, entry.value)
+
+    def mark_as_failure(self, *arguments: Any, **options: Any) -> None:
+        MainLoop.store(partial(super().mark_as_failure, *arguments, **options))
+
+    def mark_as_revoked(self, *arguments: Any, **options: Any) -> None:
+        MainLoop.store(partial(super().mark_as_revoked, *arguments, **options))
+
+    def mark_as_retry(self, *arguments: Any, **options: Any) -> None:
+        MainLoop.store(partial(super().mark_as_retry, *arguments, **options))
+
+    def _is_success(self, value: bytes) -> bool:
+        try:
+            return bool(self.decode(large.unpack_result(self._client, value))["status"] == states.SUCCESS)
+        except large.MissingParts:
+            return False
 
     def _encode_outcome(self, meta: Json) -> bytes:
         """A failure that is too large must still be stored, or its task would stay pending."""
@@ -100,18 +163,10 @@ class Backend(KeyValueStoreBackend):
                       **_: Any) -> Any:
         """A success is final, even if a second delivery of the task runs concurrently."""
         key = self._key(self.get_key_for_task(task_id))
-        entry: coordd.Entry | None = None
         value = self._encode_outcome(self._get_result_meta(result, state, traceback, request) | {"task_id": task_id})
         expires = self.app.conf.get("result_failure_expires") if state == states.FAILURE else None
         ttl = _ttl(self.expires if expires is None else self.prepare_expires(expires))
-        while entry is None or self.decode(entry.value)["status"] != states.SUCCESS:
-            try:
-                self._client.put(key, value, ttl=ttl, if_match=entry.revision if entry else None, if_none_match=not entry or None)
-                break
-            except coordd.Refused as error:
-                if error.code != "precondition_failed":
-                    raise
-            entry = self._client.get(key)
+        self._write(key, value, ttl, self._is_success)
         return result
 
     def _wait_for_change(self, key: str, seen: int, wait: float) -> None:
@@ -120,17 +175,30 @@ class Backend(KeyValueStoreBackend):
         if page and seen == next((each["revision"] for each in page["keys"] if each["key"] == key), 0):
             self._client.call("kv.list", {"prefix": key, "limit": 1, "keys_only": True, "since": page["revision"], "wait": wait})
 
+    def _before(self, end: float, function: Callable[..., T], *arguments: Any) -> T:
+        """Retries a request of a wait until the wait's timeout."""
+        def attempt() -> T:
+            with within(end - time.monotonic() if end < math.inf else None if in_task() else ENDLESS_WAIT_OUTAGE):
+                return function(*arguments)
+
+        try:
+            return self._retrying(attempt, end=end)
+        except (coordd.Unavailable, coordd.Unknown) as error:
+            if time.monotonic() < end - 1:  # The client gives up early if its next pause would exceed the deadline.
+                raise
+            raise exceptions.TimeoutError(f"The operation timed out: {error}") from error
+
     def get_many(self, task_ids: Iterable[str], timeout: float | None = None, interval: float | None = 0.5,
-                 on_message: Callable[[Json], object] | None = None, on_interval: Callable[[], object] | None = None,
-                 max_iterations: int | None = None, READY_STATES: Collection[str] = states.READY_STATES,
-                 **_: Any) -> Iterator[tuple[str, Json]]:
+                 no_ack: bool = True, on_message: Callable[[Json], object] | None = None,
+                 on_interval: Callable[[], object] | None = None, max_iterations: int | None = None,
+                 READY_STATES: Collection[str] = states.READY_STATES, **_: Any) -> Iterator[tuple[str, Json]]:
         """Waits for one result at a time, so the number of requests grows only linearly with the size of a group."""
         end = math.inf if timeout is None else time.monotonic() + timeout
         pending, probes, waits = deque((task_id, 0) for task_id in task_ids), 0, 0
         while pending:
             task_id, seen = pending.popleft()
             key = self._key(self.get_key_for_task(task_id))
-            entry = self._retrying(self._client.get, key)
+            entry = self._before(end, self._read, key)
             if entry and entry.revision != seen:
                 meta = self.decode_result(entry.value)
                 if on_message:
@@ -145,26 +213,27 @@ class Backend(KeyValueStoreBackend):
                 continue
             before = time.monotonic()
             if on_interval:
-                on_interval()  # It reads all unfinished parents, so a large chord gets longer waits.
+                self._before(end, on_interval)  # It reads all unfinished parents, so a large chord gets longer waits.
             if (start := time.monotonic()) >= end:
                 raise exceptions.TimeoutError("The operation timed out.")
             if waits == max_iterations:
                 return
             wait = min(max(interval or 0.5, 4 * (start - before)), end - start, 60)
-            self._retrying(self._wait_for_change, key, seen, wait)
+            self._before(end, self._wait_for_change, key, seen, wait)
             if time.monotonic() - start >= 0.9 * wait:
                 probes, waits = min(PROBES, len(pending) + 1 if pending else 0), waits + 1
             pending.appendleft((task_id, seen))
 
-    def wait_for_pending(self, result: Any, callback: Any = None, propagate: bool = True, **options: Any) -> Any:
+    def wait_for_pending(self, result: Any, *arguments: Any, **options: Any) -> Any:
         self._ensure_not_eager()
-        for _, meta in self.get_many([result.id], **options):
+        callback, propagate = options.pop("callback", None), options.pop("propagate", True)
+        for _, meta in self.get_many([result.id], *arguments, **options):
             result._maybe_set_cache(meta)
             if meta["status"] in states.PROPAGATE_STATES and options.get("on_interval"):
                 options["on_interval"]()  # It raises the exception of a failed parent, which is the cause.
         return result.maybe_throw(propagate=propagate, callback=callback)
 
-    def iter_native(self, result: Any, **options: Any) -> Iterator[tuple[str, Any]]:
+    def iter_native(self, result: Any, **options: Any) -> Iterator[tuple[str | None, Any]]:  # type: ignore[override]
         self._ensure_not_eager()
         tasks = {each.id: each for each in result.results if not isinstance(each, GroupResult)}
         yield from ((task_id, each._cache) for task_id, each in tasks.items() if each._cache)
@@ -182,11 +251,11 @@ class Backend(KeyValueStoreBackend):
 
     def apply_chord(self, header_result_args: Any, body: Any, **_: Any) -> None:
         """Only a header with nested groups needs its shape stored. Inspecting a lazy header would consume its generator."""
-        members = header_result_args[1]
+        group_id, members = header_result_args[:2]
         if type(members) in (list, tuple) and any(isinstance(each, GroupResult) for each in members):
             header = self.app.GroupResult(*header_result_args)
-            self._client.put(self._key(self.get_key_for_group(header.id)), _checked(self.encode({"result": header.as_tuple()})),
-                             ttl=self._chord(header.id).ttl)
+            self._write(self._key(self.get_key_for_group(group_id)), _checked(self.encode({"result": header.as_tuple()})),
+                        self._chord(group_id).ttl)
 
     def set_chord_size(self, group_id: str, chord_size: int) -> None:
         self._chord(group_id).set_size(chord_size)
@@ -202,6 +271,7 @@ class Backend(KeyValueStoreBackend):
         if not (size := self._retrying(chord.record, request.id, self._encode_outcome(part))):
             return
         callback = maybe_signature(request.chord, app=self.app)
+        assert callback is not None
         try:
             callback.delay(self._retrying(self._header_results, request.group, size))
         except Exception as error:

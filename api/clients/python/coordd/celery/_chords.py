@@ -3,14 +3,15 @@
 from dataclasses import dataclass
 from typing import Any
 
-from coordd import Client
+from . import _large as large
+from ._cluster import Cluster
 
 
 @dataclass
 class Chord:
     """The versions of the keys `latest` and `added` count the finished parts and the parts that were added later."""
 
-    client: Client
+    client: Cluster
     prefix: str
     ttl: float | None
 
@@ -28,19 +29,21 @@ class Chord:
         def step(operation: str, name: str, **arguments: Any) -> dict[str, Any]:
             return {"op": operation, "key": self.prefix + name, **arguments}
 
-        part = f"parts/{task_id}"
+        part, outcome = f"parts/{task_id}", large.pack_result(self.client, outcome, self.prefix, self.ttl)
         writes = [step("kv.put", part, value=outcome, ttl=self.ttl), step("kv.put", "latest", value=part, ttl=self.ttl)]
         reads = [step("kv.get", name) for name in ("latest", "size", "added")]
         response = self.client.txn(if_=[step("kv.compare", part, exists=False)], then=writes + reads, else_=reads)
-        latest, size, added = (each["result"] if each["status"] == 200 else {} for each in response["results"][-3:])
+        found: list[Any] = [each["result"] if each["status"] == 200 else {} for each in response["results"][-3:]]
+        latest, size, added = found
         total: int = int(size["value"]) + added.get("version", 0) if size else 0
         return total if (latest.get("value"), latest.get("version")) == (part, total) else 0
 
     def parts(self) -> list[bytes]:
         """Returns the outcomes in the order of their arrival."""
-        return [entry.value for entry in sorted(self.client.entries(self.prefix + "parts/"), key=lambda entry: entry.revision)]
+        entries = sorted(self.client.entries(self.prefix + "parts/"), key=lambda entry: entry.revision)
+        return [large.unpack_result(self.client, entry.value) for entry in entries]
 
     def delete(self) -> None:
         """Deleting a whole prefix would need the permission `manage`."""
         while (page := self.client.call("kv.list", {"prefix": self.prefix, "keys_only": True, "limit": 1000})) and page["keys"]:
-            self.client.txn(then=[{"op": "kv.delete", "key": each["key"]} for each in page["keys"]])
+            self.client.delete_all([each["key"] for each in page["keys"]])

@@ -1,39 +1,89 @@
-"""What the broker and the result backend share: the meaning of a URL, the client, and the limits."""
-
-# mypy: disable-error-code="import"
+"""What the broker and the result backend share: the meaning of a URL, and the client."""
 
 import functools
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from celery.exceptions import ImproperlyConfigured
-from kombu.exceptions import EncodeError
 
-from coordd import Client
+from coordd import Client, Refused
 
+from .._sockets import Sockets
+from .._wire import Request
+from ._deadlines import WHOLE_OUTAGE, TimedNodes
+
+Json = dict[str, Any]
 SCHEMES = ("coordd", "coordds")
 DEFAULT_PORT = 7400
-SIZE_MAX = 1 << 20
 DURATION_MAX = 366 * 86400
+DELETE_BATCH = 1000
 TLS_FILES = {"ca_certs": "ca", "certfile": "cert", "keyfile": "key"}
 
 
-def check_size(what: str, size: int) -> None:
-    """A worker that gets an EncodeError for a result or a callback marks its task as failed."""
-    if size > SIZE_MAX:
-        raise EncodeError(f"the {what} is too large for coordd: it has {size:,} bytes, and the limit is {SIZE_MAX:,}; "
-                          "enable compression, or store the data elsewhere and pass a reference")
+class Cluster(Client):
+    """The client for the requests of one namespace, which follow Celery's deadlines. Grants and watches use `background`."""
+
+    def __init__(self, endpoints: tuple[str, ...], namespace: str, timeout: float, ceiling: float, **credentials: Any) -> None:
+        super().__init__(endpoints, timeout=timeout, **credentials)
+        self._nodes = TimedNodes(self._nodes.config, ceiling)
+        self._sockets = Sockets(self._nodes)
+        self.namespace, self.background = namespace, _shared_client(endpoints, **credentials)
+
+    def key(self, *path: str) -> str:
+        return "/".join((self.namespace, *path))
+
+    def queue(self, name: str) -> str:
+        return f"{self.namespace}.{name}"
+
+    def apply(self, operations: Sequence[Mapping[str, Any]]) -> list[Json]:
+        """Runs a transaction that is harmless to repeat. With an idempotency key, a retry could get a truncated response."""
+        reply = self._run(self._nodes.send(Request("txn", {"then": operations}, repeatable=True)))
+        return list(reply.value["results"])
+
+    def delete_all(self, keys: Sequence[Any]) -> None:
+        for start in range(0, len(keys), DELETE_BATCH):
+            self.apply([{"op": "kv.delete", "key": key} for key in keys[start:start + DELETE_BATCH]])
+
+    def reserve(self, key: str, ttl: float) -> int | None:
+        """Creates the key and returns its revision, unless it exists. A lock would need a further permission."""
+        try:
+            return self.put(key, "", ttl=ttl, if_none_match=True)
+        except Refused as error:
+            if error.code != "precondition_failed":
+                raise
+            return None
+
+    def find(self, operation: str, **arguments: Any) -> Json:
+        """Returns an empty object if the queue or the task does not exist."""
+        try:
+            return dict(self._call(operation, arguments))
+        except Refused as error:
+            if error.code not in ("queue_not_found", "task_not_found"):
+                raise
+            return {}
+
+    def pages(self, operation: str, field: str, **arguments: Any) -> Iterator[Json]:
+        while page := self.find(operation, **arguments):
+            yield from page[field]
+            if not page["cursor"]:
+                return
+            arguments["cursor"] = page["cursor"]
+
+    def task(self, queue: str, task_id: str) -> Json:
+        return self.find("queue.get_task", queue=queue, id=task_id)
+
+    def tasks(self, queue: str, **selection: Any) -> Iterator[Json]:
+        return self.pages("queue.list_tasks", "tasks", queue=queue, **selection)
 
 
-@functools.cache
-def _shared_client(endpoints: tuple[str, ...], **credentials: Any) -> Client:
-    """Celery creates connections and backends for each thread. With one client, their calls share batches."""
-    return Client(endpoints, **credentials)
+# Celery creates connections and backends for each thread. With one client, their calls share batches.
+_shared_client, _shared_cluster = functools.cache(Client), functools.cache(Cluster)
 
 
-def connect(urls: Sequence[Mapping[str, Any]], options: Mapping[str, Any], ssl: Any = None) -> tuple[Client, str]:
-    """Returns the client and the namespace for URLs that kombu has parsed. A setting in one URL applies to all nodes."""
+def connect(urls: Sequence[Mapping[str, Any]], options: Mapping[str, Any], timeout: float, ceiling: float = WHOLE_OUTAGE,
+            ssl: Any = None) -> Cluster:
+    """Takes URLs that kombu has parsed. A setting in one URL applies to all nodes."""
     def setting(name: str) -> Any:
         values = [url[name] for url in urls if url.get(name) and url[name] != "/"]
         if any(value != values[0] for value in values):
@@ -49,5 +99,6 @@ def connect(urls: Sequence[Mapping[str, Any]], options: Mapping[str, Any], ssl: 
     files = {name.removeprefix("ssl_"): path for name, path in ssl.items()} if isinstance(ssl, Mapping) else {}
     hosts = [(url["hostname"] or "127.0.0.1", url["port"] or DEFAULT_PORT) for url in urls]
     endpoints = tuple(f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}" for host, port in hosts)
-    return _shared_client(endpoints, token=setting("password"), token_file=options.get("token_file"),
-                          **{argument: files.get(name) for name, argument in TLS_FILES.items()}), namespace
+    credentials = {argument: files.get(name) for name, argument in TLS_FILES.items()}
+    return _shared_cluster(endpoints, namespace, timeout, ceiling, token=setting("password"),
+                           token_file=options.get("token_file"), **credentials)

@@ -12,7 +12,10 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote
 
-from coordd import Client
+from . import _messages as messages
+from ._cluster import Cluster
+from ._deadlines import WHOLE_OUTAGE, within
+from ._large import MissingParts
 
 SUBSCRIBERS = ""  # It replaces the name of a queue in a binding.
 MESSAGE_TTL = 60
@@ -27,9 +30,9 @@ def matches(kind: str, binding_key: str, routing_key: str) -> bool:
 
 
 class Exchange:
-    def __init__(self, client: Client, namespace: str, name: str) -> None:
+    def __init__(self, client: Cluster, name: str) -> None:
         self.client = client
-        self.bindings, self.messages = (f"{namespace}/{part}/{quote(name, safe='')}/" for part in ("bindings", "messages"))
+        self.bindings, self.messages = (client.key(part, quote(name, safe=""), "") for part in ("bindings", "messages"))
 
     def _key(self, queue: str, binding_key: str) -> str:
         return f"{self.bindings}{quote(queue, safe='')}/{binding_key}"
@@ -44,8 +47,8 @@ class Exchange:
         bindings = (json.loads(entry.value) for entry in self.client.entries(self.bindings))
         return {queue for queue, kind, binding_key in bindings if matches(kind, binding_key, routing_key)}
 
-    def broadcast(self, routing_key: str, payload: Any) -> None:
-        self.client.put(self.messages + routing_key, json.dumps(payload), ttl=MESSAGE_TTL)
+    def broadcast(self, routing_key: str, payload: Any, idempotency_key: str | None) -> None:
+        self.client.put(self.messages + routing_key, json.dumps(payload), ttl=MESSAGE_TTL, idempotency_key=idempotency_key)
 
     def subscribe(self, kind: str, binding_key: str) -> "Subscription":
         return Subscription(self, kind, binding_key, self.bind(SUBSCRIBERS, "fanout", ""))
@@ -61,16 +64,23 @@ class Subscription:
     revision: int
     stop: threading.Event = field(default_factory=threading.Event)
 
-    def start(self, on_payload: Callable[[Any], object], on_error: Callable[[Exception], object]) -> None:
+    def start(self, on_message: Callable[[Any], object], on_error: Callable[[Exception], object]) -> None:
         self.stop.set()
         self.stop = threading.Event()
-        threading.Thread(target=self._watch, args=(self.stop, on_payload, on_error), name="coordd-celery", daemon=True).start()
+        threading.Thread(target=self._watch, args=(self.stop, on_message, on_error), name="coordd-celery", daemon=True).start()
 
-    def _watch(self, stop: threading.Event, on_payload: Callable[[Any], object], on_error: Callable[[Exception], object]) -> None:
-        root = f"/kv/{self.exchange.messages}"
+    def _deliver(self, value: bytes, on_message: Callable[[Any], object]) -> None:
+        try:
+            with within(WHOLE_OUTAGE):
+                on_message(messages.decode(self.exchange.client, json.loads(value), "broadcast"))
+        except MissingParts:
+            logging.getLogger("coordd").warning("a large message in %s expired before it was read", self.exchange.messages)
+
+    def _watch(self, stop: threading.Event, on_message: Callable[[Any], object], on_error: Callable[[Exception], object]) -> None:
+        client, root = self.exchange.client.background, f"/kv/{self.exchange.messages}"
         literal = "" if self.kind == "fanout" else re.split(r"\.?[*#]", self.binding_key)[0]
         try:
-            for batch in self.exchange.client.watch(prefix=root + literal, types=["put"], since=self.revision, stop=stop):
+            for batch in client.watch(prefix=root + literal, types=["put"], since=self.revision, stop=stop):
                 if stop.is_set():
                     return
                 if batch.reset:
@@ -78,6 +88,6 @@ class Subscription:
                 self.revision = batch.revision
                 for event in batch.events:
                     if event.value and matches(self.kind, self.binding_key, event.path.removeprefix(root)):
-                        on_payload(json.loads(event.value))
+                        self._deliver(event.value, on_message)
         except Exception as error:
             on_error(error)

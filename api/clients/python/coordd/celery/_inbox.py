@@ -12,6 +12,7 @@ class Inbox:
 
     def __init__(self) -> None:
         self._calls: deque[Callable[[], object]] = deque()
+        self.watched = False  # Whether an event loop waits for `reader`.
         self.reader, self._writer = socket.socketpair()
         self._writer.setblocking(False)
 

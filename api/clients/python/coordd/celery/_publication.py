@@ -1,0 +1,87 @@
+"""Sends one message to its queues and subscribers."""
+
+import json
+import logging
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+import coordd
+
+from . import _attachments as attachments
+from . import _large as large
+from . import _messages as messages
+from . import _revocations as revocations
+from ._cluster import DURATION_MAX, Cluster
+from ._exchanges import MESSAGE_TTL, SUBSCRIBERS, Exchange
+
+Json = dict[str, Any]
+
+
+def _delay(headers: Json) -> float | None:
+    """The worker checks the ETA too, so it handles a time without a zone, and the rest of a very long delay."""
+    with suppress(KeyError, TypeError, ValueError):
+        if (eta := datetime.fromisoformat(headers["eta"])).tzinfo:
+            return min(max(eta.timestamp() - time.time(), 0), DURATION_MAX)
+    return None
+
+
+@dataclass
+class _Copy:
+    payload: Json
+    idempotency_key: str | None = None  # Of a request that may have been executed.
+    sent: bool = False
+
+
+class Publication:
+    """It remembers its progress, so calling `send` again after an error creates no second task."""
+
+    def __init__(self, cluster: Cluster, message: Json, exchange: str, routing_key: str, priority: int) -> None:
+        self._cluster, self._routing_key, self._priority = cluster, routing_key, priority
+        self._exchange = Exchange(cluster, exchange) if exchange else None
+        self._payload = messages.encode(message)
+        self.size = len(json.dumps(self._payload))
+        large.check_size("message", self.size)
+        self._celery_id, self._delay = messages.celery_id(message), _delay(message["headers"])
+        self._revoked = revocations.revoked_by(message, exchange)
+        self._copies: dict[str, _Copy] = {}
+
+    def send(self) -> None:
+        revocations.store(self._cluster, self._revoked)
+        for queue in self._exchange.route(self._routing_key) if self._exchange else [self._routing_key]:
+            copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue))
+            if copy.sent:
+                continue
+            try:
+                if queue != SUBSCRIBERS:
+                    self._enqueue(self._cluster.queue(queue), copy)
+                elif self._exchange:
+                    self._exchange.broadcast(self._routing_key, copy.payload, copy.idempotency_key)
+            except coordd.Unknown as error:
+                copy.idempotency_key = error.idempotency_key
+                raise
+            copy.sent = True
+
+    def _fit(self, queue: str) -> Json:
+        if self.size <= large.PLAIN_MAX:
+            return self._payload
+        cluster = self._cluster
+        packed, parts = large.split(json.dumps(self._payload).encode(), cluster.key(""))
+        if parts and queue != SUBSCRIBERS:
+            cluster.apply([attachments.record(cluster, packed, cluster.queue(queue), None)])
+        large.write(cluster, packed, parts, MESSAGE_TTL if queue == SUBSCRIBERS else None)
+        return packed
+
+    def _enqueue(self, queue: str, copy: _Copy) -> None:
+        cluster, key = self._cluster, attachments.task_key(copy.payload) if "parts" in copy.payload else None
+        task_id = cluster.enqueue(queue, copy.payload, priority=self._priority, delay=self._delay, key=key,
+                                  dedup=key and "off", idempotency_key=copy.idempotency_key)
+        try:
+            if key:
+                cluster.apply([attachments.record(cluster, copy.payload, queue, task_id)])
+            if self._celery_id and self._delay:
+                revocations.note_delayed(cluster, self._celery_id, queue, task_id, self._delay)
+        except coordd.Error as error:  # The task exists, so its sender must not see a failure.
+            logging.getLogger("coordd").warning("task %s/%s was enqueued, but not indexed: %s", queue, task_id, error)

@@ -1,0 +1,106 @@
+"""A scheduler that lets several beats run, of which one is active. Set `beat_scheduler` to "coordd"."""
+
+import json
+import logging
+from contextlib import suppress
+from datetime import datetime
+from importlib.metadata import entry_points
+from typing import Any
+
+from celery import Celery, beat
+from celery.exceptions import ImproperlyConfigured
+from kombu.utils.imports import symbol_by_name
+
+import coordd
+
+from ._broker import Transport
+from ._cluster import Cluster
+from ._deadlines import WHOLE_OUTAGE, within
+
+__all__ = ["Scheduler"]
+log = logging.getLogger("coordd")
+CHECK_INTERVAL = 5.0
+SCHEDULERS = "celery.beat_schedulers"
+
+
+class _StoredScheduler(beat.Scheduler):
+    """Runs `beat_schedule`, and keeps the last run of each entry in a key, from which the next leader continues."""
+
+    def __init__(self, app: Celery, cluster: Cluster, term: coordd.Term, **options: Any) -> None:
+        self._cluster, self._term = cluster, term
+        super().__init__(app, **options)
+
+    def setup_schedule(self) -> None:
+        self.merge_inplace(self.app.conf.beat_schedule)
+        self.install_default_entries(self.schedule)
+        stored = {each.key: each.value for each in self._cluster.entries(self._cluster.key("beat", ""))}
+        for entry in self.schedule.values():
+            if value := stored.pop(self._key(entry), None):
+                last_run, entry.total_run_count = json.loads(value)
+                entry.last_run_at = datetime.fromisoformat(last_run).astimezone(self.app.timezone)
+            else:
+                self._save(entry)
+        for key in stored:
+            self._cluster.delete(key, fence=self._term)
+
+    def _key(self, entry: beat.ScheduleEntry) -> str:
+        return self._cluster.key("beat", str(entry.name))
+
+    def _save(self, entry: beat.ScheduleEntry) -> None:
+        self._cluster.put(self._key(entry), json.dumps([str(entry.last_run_at), entry.total_run_count]), fence=self._term)
+
+    def reserve(self, entry: beat.ScheduleEntry) -> Any:
+        """Celery calls this before it sends the task. The fence stops a beat that has been replaced."""
+        following = super().reserve(entry)
+        self._save(self.schedule[str(entry.name)])
+        return following
+
+
+class Scheduler(beat.Scheduler):
+    """Campaigns for leadership, and creates the actual scheduler for each term, so that it starts from current data."""
+
+    def __init__(self, app: Celery, lazy: bool = False, **options: Any) -> None:
+        super().__init__(app, lazy=True, **options)
+        with app.connection_for_write() as connection:
+            if not isinstance(transport := connection.transport, Transport):
+                raise ImproperlyConfigured("the beat scheduler of coordd needs a coordd:// or coordds:// URL as the broker")
+            self._cluster = transport.cluster
+        name = app.conf.get("coordd_beat_scheduler")
+        self._other = name and symbol_by_name(name, {each.name: each.value for each in entry_points(group=SCHEDULERS)})
+        self._options = options
+        self._term: coordd.Term | None = None
+        self._active: beat.Scheduler | None = None
+
+    def _lead(self) -> beat.Scheduler:
+        election = f"{self._cluster.namespace}.beat"
+        self._term = self._cluster.background.campaign(election, wait=60).acquire()
+        log.info("beat is active: it leads the election %s", election)
+        if not self._other:
+            return _StoredScheduler(self.app, self._cluster, self._term, **self._options)
+        other: beat.Scheduler = self._other(app=self.app, **self._options)
+        other.sync_every_tasks = 1  # Otherwise, the next leader would repeat the runs of several minutes.
+        return other
+
+    def tick(self, *_: Any, **__: Any) -> float:
+        try:
+            with within(WHOLE_OUTAGE):
+                self._active = self._active or self._lead()
+                assert self._term
+                self._term.check()
+                return min(self._active.tick() or 0, CHECK_INTERVAL)
+        except coordd.Held:
+            return 0
+        except (coordd.Lost, coordd.Unavailable, coordd.Unknown) as error:
+            log.warning("beat is on standby: %s", error)
+            self.close()
+            return 1
+
+    def close(self) -> None:
+        active, term, self._active, self._term = self._active, self._term, None, None
+        try:
+            if active:
+                active.close()
+        finally:
+            if term:
+                with suppress(coordd.Lost):
+                    term.release()
