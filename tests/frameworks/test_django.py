@@ -3,14 +3,17 @@
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
 
 from tests.clients.driver import environment
+from tests.clients.drivers.register_python import LIBRARY
 from tests.support import pip
 from tests.support.access import ADMIN, make_token
-from tests.support.node import TOP, Node
+from tests.support.cluster import free_ports
+from tests.support.node import TOP, Node, until
 from tests.support.toolchains import PYTHON_PACKAGES, directory_of
 
 SETTINGS = """
@@ -19,14 +22,46 @@ DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
 """
 
 
-@pytest.mark.parametrize("source, selection", [("wheel", "test_"), ("git", "test_life_cycle")])
-def test_the_cases_pass(tmp_path, source, selection):
+@pytest.fixture
+def python():
     programs = directory_of("python", "newest") or pytest.skip("Django 6 needs a recent Python, or micromamba to install it")
-    python = pip.environment_with(*PYTHON_PACKAGES, python=programs / "python3") / "bin/python"
-    library = pip.install_library(source, tmp_path)
+    return pip.environment_with(*PYTHON_PACKAGES, python=programs / "python3") / "bin/python"
+
+
+@pytest.fixture
+def site(tmp_path):
     site = shutil.copytree(Path(__file__).with_name("django_site"), tmp_path / "project")
     documented = re.search(r"(?ms)^```py\n(.*?)^```$", (TOP / "api/clients/python/django.md").read_text())[1]
     (site / "settings.py").write_text(SETTINGS + documented)
+    return site
+
+
+def test_an_outage_does_not_repeat_a_running_task(python, site, tmp_path):
+    def task():
+        return node.request("GET", "/v1/queues/django.default/tasks/1")[2]
+
+    ttl, payload = 6, {"task": "shop.block", "args": ["finish"], "kwargs": {}, "priority": 0, "run_after": None}
+    (site / "signals").touch()
+    with Node(tmp_path / "node", "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node:
+        node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})
+        variables = environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", DJANGO_SETTINGS_MODULE="settings",
+                                PYTHONPATH=str(LIBRARY))
+        with subprocess.Popen([python, "-B", "-m", "django", "coordd_worker", f"--ttl={ttl}"], cwd=site, env=variables) as worker:
+            try:
+                until((site / "signals").read_text, "the task runs", pause_s=0.05)
+                node.kill9()
+                time.sleep(ttl)  # This is the length of the outage.
+                (site / "finish").touch()
+                node.start()
+                until(lambda: task()["state"] == "done", "the task is done", pause_s=0.1)
+                assert task()["attempts"] == 1
+            finally:
+                worker.kill()
+
+
+@pytest.mark.parametrize("source, selection", [("wheel", "test_"), ("git", "test_life_cycle")])
+def test_the_cases_pass(python, site, tmp_path, source, selection):
+    library = pip.install_library(source, tmp_path)
     (tmp_path / "admin").write_text(ADMIN)
     with Node(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin")) as node:
         token = make_token(node, "shop", ("/queues/django.*", "read use"), ("/kv/django.*", "read use"))

@@ -5,11 +5,12 @@ from contextlib import contextmanager
 from importlib import import_module
 from typing import Any
 
+from django import db
+
 from .._grants import BaseTask
 from .._producer import Middleware
 
 __all__ = ["Connections"]
-db = import_module("django.db")  # With an import statement, checking this package's types would need Django's stubs.
 
 
 def _close_old() -> None:

@@ -1,38 +1,46 @@
 """The backend for the Tasks framework of Django 6."""
 
+from __future__ import annotations
+
 import atexit
 from dataclasses import replace
 from datetime import datetime
-from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
-from .. import Client, Refused, Task
+from django.conf import settings
+from django.tasks import base as tasks
+from django.tasks import exceptions, signals
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.base import TaskResultStatus as Status
+from django.utils import timezone
+from django.utils.json import normalize_json
+from django.utils.module_loading import import_string
+
+from .. import Client, Refused, Task, Unavailable, Unknown
 from . import _outcomes as outcomes
 
-# With import statements, checking this package's types would need Django's stubs.
-tasks, exceptions, signals = (import_module(f"django.tasks.{name}") for name in ("base", "exceptions", "signals"))
-settings, timezone = import_module("django.conf").settings, import_module("django.utils.timezone")
-normalize_json = import_module("django.utils.json").normalize_json
-import_string = import_module("django.utils.module_loading").import_string
-BaseTaskBackend: Any = import_module("django.tasks.backends.base").BaseTaskBackend
-Status = tasks.TaskResultStatus
+if TYPE_CHECKING:
+    Result = tasks.TaskResult[..., Any]
 
+P = ParamSpec("P")
+R = TypeVar("R")
 STATUSES = {"claimed": Status.RUNNING, "done": Status.SUCCESSFUL} | dict.fromkeys(("dead", "cancelled", "expired"), Status.FAILED)
 PRIORITY_ZERO = 116  # Django's 100 to -100 become 16 to 216, which do not age.
+OUTAGE_PAUSE = 0.2
 _shared: dict[str, Client] = {}  # Django creates a backend for each thread and each asynchronous request.
 
 
-def _time(text: str | None) -> Any:
+def _time(text: str | None) -> datetime | None:
     time = datetime.fromisoformat(text) if text else None
     return timezone.make_naive(time, timezone.get_default_timezone()) if time and not settings.USE_TZ else time
 
 
-def _returning(result: Any, value: Any) -> Any:
+def _returning(result: Result, value: Any) -> Result:
     object.__setattr__(result, "_return_value", value)  # Django gives backends no other way to set it.
     return result
 
 
-class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
+class TaskBackend(BaseTaskBackend):
     """OPTIONS has `prefix` and the arguments of coordd.Client."""
 
     supports_defer = supports_async_task = supports_get_result = supports_priority = True
@@ -50,7 +58,7 @@ class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
             atexit.register(client.close)
         self.client = _shared[identity]
 
-    def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
+    def enqueue(self, task: tasks.Task[P, R], args: list[Any], kwargs: dict[str, Any]) -> tasks.TaskResult[P, R]:
         self.validate_task(task)
         start = task.run_after
         if start and timezone.is_naive(start):
@@ -63,7 +71,7 @@ class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 
-    def get_result(self, result_id: str) -> Any:
+    def get_result(self, result_id: str) -> Result:
         queue, _, id = str(result_id).rpartition(":")
         if not (queue and id.isdecimal()) or self.queues and queue not in self.queues:
             raise exceptions.TaskResultDoesNotExist(result_id)
@@ -78,6 +86,7 @@ class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
 
     def run(self, claim: Task, worker: str) -> Any:
         """A handler for Client.work. A task that cannot be imported is retried, because a newer worker may have it."""
+        claim._tenure.persist()
         result = self._result_of(self._describe_claim(claim, worker))
         try:
             signals.task_started.send(type(self), task_result=result)
@@ -86,11 +95,19 @@ class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
         except BaseException as error:
             raise self._fail(claim, result, error) from None
         try:
-            stored = outcomes.store_value(self.client, claim, value)
-        except (Refused, TypeError, ValueError) as error:  # After an outage, the task runs again instead.
+            stored = self._store(claim, value)
+        except (Refused, TypeError, ValueError) as error:
             raise self._fail(claim, result, error) from None
         self._finish(claim, _returning(replace(result, status=Status.SUCCESSFUL, finished_at=timezone.now()), value))
         return stored
+
+    def _store(self, claim: Task, value: Any) -> dict[str, Any]:
+        while True:
+            try:
+                return outcomes.store_value(self.client, claim, value)
+            except (Unavailable, Unknown):
+                claim.lost.wait(OUTAGE_PAUSE)
+                claim.check()
 
     def _describe_claim(self, claim: Task, worker: str) -> Any:
         """A first attempt has no history, so it needs no request."""
@@ -99,22 +116,24 @@ class TaskBackend(BaseTaskBackend):  # type: ignore[misc]
         since = datetime.now().astimezone().isoformat()
         return claim.data | {"queue": claim.queue, "state": "claimed", "history": [], "worker": worker, "since": since}
 
-    def _fail(self, claim: Task, result: Any, error: BaseException) -> Exception:
+    def _fail(self, claim: Task, result: Result, error: BaseException) -> Exception:
         path, trace = outcomes.describe(error)
         errors = [tasks.TaskError(exception_class_path=path, traceback=trace)]
         self._finish(claim, replace(result, status=Status.FAILED, finished_at=timezone.now(), errors=errors))
         return outcomes.failure(path, trace)
 
-    def _finish(self, claim: Task, result: Any) -> None:
+    def _finish(self, claim: Task, result: Result) -> None:
+        while not (claim._tenure.certain() or claim.lost.wait(OUTAGE_PAUSE)):
+            pass  # Only the cluster knows whether the claim has outlasted the outage.
         claim.check()  # The outcome of a lost claim is discarded.
         signals.task_finished.send_robust(type(self), task_result=result)  # A failing receiver must not repeat the task.
 
-    def _new_result(self, task: Any, id: str, payload: Any, enqueued_at: datetime) -> Any:
+    def _new_result(self, task: tasks.Task[P, R], id: str, payload: Any, enqueued_at: datetime | None) -> tasks.TaskResult[P, R]:
         return tasks.TaskResult(task=task, id=f"{task.queue_name}:{id}", status=Status.READY, enqueued_at=enqueued_at,
                                 started_at=None, last_attempted_at=None, finished_at=None, args=payload["args"],
                                 kwargs=payload["kwargs"], backend=self.alias, errors=[], worker_ids=[])
 
-    def _result_of(self, stored: Any) -> Any:
+    def _result_of(self, stored: Any) -> Result:
         payload, status = stored["payload"], STATUSES.get(stored["state"], Status.READY)
         if not isinstance(declared := import_string(payload["task"]), tasks.Task):
             raise exceptions.InvalidTask(f"{payload['task']} is not declared with @task")

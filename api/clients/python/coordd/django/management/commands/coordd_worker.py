@@ -7,15 +7,14 @@ import threading
 from argparse import ArgumentParser
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from importlib import import_module
 from typing import Any
+
+from django import db, tasks
+from django.core import management
 
 from .... import Error, Task
 from ... import Connections
 from ..._backend import TaskBackend
-
-db, management, tasks = (import_module(f"django.{name}") for name in ("db", "core.management", "tasks"))
-BaseCommand: Any = management.BaseCommand
 
 
 @contextmanager
@@ -41,7 +40,7 @@ def stop_event() -> Iterator[threading.Event]:
         restore()
 
 
-class Command(BaseCommand):  # type: ignore[misc]
+class Command(management.BaseCommand):
     help = "Runs tasks from coordd. SIGTERM or Ctrl-C starts the grace period, and a second signal ends it."
 
     def add_arguments(self, parser: ArgumentParser) -> None:
@@ -60,9 +59,10 @@ class Command(BaseCommand):  # type: ignore[misc]
                 return backend.run(claim, options["worker"])
 
         alias = options["backend"]
-        backend: Any = tasks.task_backends[alias] if alias in tasks.task_backends else None
-        if not isinstance(backend, TaskBackend):
+        found = tasks.task_backends[alias] if alias in tasks.task_backends else None
+        if not isinstance(found, TaskBackend):
             raise management.CommandError(f"the BACKEND of TASKS[{alias!r}] must be coordd.django.TaskBackend")
+        backend: TaskBackend = found
         if not (queues := sorted(set(options["queue"] or backend.queues))):
             raise management.CommandError("QUEUES is empty, so specify the queues with --queue")
         if backend.queues and (unknown := set(queues) - backend.queues):
