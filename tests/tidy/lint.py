@@ -12,12 +12,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import rules
+from tests.support import pip
 from tests.support.cache import CACHE, digest
 
 EXEMPT = Path(__file__).with_name("exempt.txt")
 LINE_MAX = 130
 # The analyzer follows a tenth as many paths as it would: what it finds, it finds early, and it takes most of the time.
 SHORT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=20000")]
+ADAPTERS = tuple(f"api/clients/python/{name}" for name in ("coordd/celery/", "coordd/django/", "_coordd_kombu.py"))
+FRAMEWORK_STUBS = "celery-types==0.26.0", "django-stubs==6.1.4", "django-stubs-ext==6.1.4"
 
 LANGUAGES = {".c": "c", ".h": "c", ".sh": "shell", ".bash": "shell", ".py": "python", ".pyi": "python", ".go": "go",
              ".js": "javascript", ".mjs": "javascript", ".ts": "javascript", ".java": "java", ".cmake": "cmake"}
@@ -142,10 +145,20 @@ def mypy(top, _):
     with_library = (rules.CLIENTS, "deploy/examples/")
     names = [name for name in sources(top, "python") if not name.startswith("tests/") or name.endswith(".pyi")]
     names = [name for name in names if f"{name}i" not in names]  # mypy reads a stub in place of the module that it describes.
-    strict = [name for name in names if name.startswith(with_library)]
+    strict = [name for name in names if name.startswith(with_library) and not name.startswith(ADAPTERS)]
     others = [name for name in names if not name.startswith(with_library)]
     command = ["mypy", f"--cache-dir={os.devnull}", "--no-error-summary"]
     return (run(top, [*command, *others]) if others else []) + (run(top, [*command, "--strict", *strict]) if strict else [])
+
+
+def mypy_adapters(top, _):
+    """Checks the adapters strictly against the stubs of their frameworks, which are too new for Debian's mypy."""
+    names = [name for name in sources(top, "python") if name.startswith(ADAPTERS)]
+    if not names:
+        return []
+    return run(top, ["env", f"PYTHONPATH={pip.folder_with(*FRAMEWORK_STUBS)}", pip.environment_with("mypy") / "bin/mypy",
+                     f"--cache-dir={os.devnull}", "--no-error-summary", "--strict", "--disallow-any-unimported",
+                     "--follow-imports=silent", "--disable-error-code=performance-limit", *names])
 
 
 def cmake_lint(top, _):
@@ -157,4 +170,4 @@ def cmake_lint(top, _):
     return [line for line in complaints if not re.search(r": \[([CR]\d+|E1120|E1126)\]", line)]
 
 
-LINTERS = (unknown_files, clang_tidy, shellcheck, flake8, mypy, cmake_lint)
+LINTERS = (unknown_files, clang_tidy, shellcheck, flake8, mypy, mypy_adapters, cmake_lint)

@@ -25,6 +25,7 @@ BROKEN = [
     (lint.flake8, "deploy/y", "#!/usr/bin/env python3\nimport os\n"),
     (lint.mypy, "deploy/y.py", 'y: int = "text"\n'),
     (lint.mypy, "deploy/y.pyi", "y: Unknown\n"),
+    (lint.mypy_adapters, "api/clients/python/coordd/celery/y.py", "from celery import states\ny: int = states.SUCCESS\n"),
     (toolchains.javac, "deploy/Y.java", "class Y { int y = 1 / 0; }\n"),
     (toolchains.checkstyle, "deploy/Y.java", "import java.util.List;\nclass Y {}\n"),
     (lint.cmake_lint, "deploy/y.cmake", "break()\n"),
