@@ -54,6 +54,13 @@
       <version>7.10.1</version>
       <optional>true</optional>
     </dependency>
+    <!-- The health classes of Spring Boot 3 -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-actuator-autoconfigure</artifactId>
+      <version>3.5.9</version>
+      <optional>true</optional>
+    </dependency>
     <!-- The compiler reads these annotations on Spring's health classes. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>

@@ -1,9 +1,6 @@
 package coordd.spring;
 
-import coordd.Api;
 import coordd.Client;
-import coordd.CoorddException;
-import coordd.Option;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
@@ -16,6 +13,7 @@ import org.springframework.boot.health.contributor.Health;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
 import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.LockRegistry;
 
@@ -23,6 +21,7 @@ import org.springframework.integration.support.locks.LockRegistry;
 @AutoConfiguration
 @ConditionalOnBooleanProperty(name = "coordd.enabled", matchIfMissing = true)
 @EnableConfigurationProperties(CoorddProperties.class)
+@Import(Boot3Configuration.class)
 public class CoorddAutoConfiguration {
     @Bean
     @ConditionalOnMissingBean
@@ -37,15 +36,8 @@ public class CoorddAutoConfiguration {
         @ConditionalOnEnabledHealthIndicator("coordd")
         @ConditionalOnMissingBean(name = "coorddHealthIndicator")
         HealthIndicator coorddHealthIndicator(Client client, CoorddProperties properties) {
-            Option timeout = Option.timeout(properties.healthTimeout());
-            return () -> {
-                try { // This read needs a quorum and valid credentials, but no permission.
-                    Calls.await(client.callAsync(Api.authMe(), timeout));
-                    return Health.up().build();
-                } catch (CoorddException e) {
-                    return Health.down(e).build();
-                }
-            };
+            HealthCheck check = new HealthCheck(client, properties.healthTimeout());
+            return () -> check.failure().map(Health::down).orElseGet(Health::up).build();
         }
     }
 
@@ -67,7 +59,11 @@ public class CoorddAutoConfiguration {
         CoorddLockRegistry coorddLockRegistry(Client client, CoorddProperties properties) {
             return new CoorddLockRegistry(client, properties.lockPrefix(), properties.lockTtl());
         }
+    }
 
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(LockRegistry.class)
+    static class ForLeadership {
         @Bean
         @ConditionalOnProperty("coordd.leader-role")
         LeaderInitiator coorddLeaderInitiator(Client client, CoorddProperties properties) {

@@ -16,10 +16,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.springframework.boot.context.properties.PropertyMapper;
 import org.springframework.cloud.client.DefaultServiceInstance;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.util.StringUtils;
 
 /** Presents groups as services. It watches a service from its first lookup on, and keeps that list during an outage. */
 public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
@@ -82,8 +82,8 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
             fields.forEach((name, value) ->
                     metadata.put(name.toString(), value instanceof String text ? text : Json.of(value).toString()));
         }
-        PropertyMapper.get().from(member.zone()).whenHasText().to(zone -> metadata.put("zone", zone));
-        PropertyMapper.get().from(member.version()).whenHasText().to(version -> metadata.put("version", version));
+        Optional.ofNullable(member.zone()).filter(StringUtils::hasText).ifPresent(zone -> metadata.put("zone", zone));
+        Optional.ofNullable(member.version()).filter(StringUtils::hasText).ifPresent(version -> metadata.put("version", version));
         metadata.put("weight", Long.toString(Math.max(member.weight(), 1)));
         return metadata;
     }

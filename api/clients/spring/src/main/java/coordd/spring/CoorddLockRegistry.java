@@ -1,7 +1,6 @@
 package coordd.spring;
 
 import coordd.Client;
-import coordd.HeldLock;
 import coordd.LockOptions;
 import coordd.ThreadLock;
 import java.time.Duration;
@@ -10,42 +9,17 @@ import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 
-/** Spring Integration's locks. The client renews them while they are held, and keeps nothing for a free lock. */
-public class CoorddLockRegistry implements RenewableLockRegistry<DistributedLock>, ExpirableLockRegistry<DistributedLock> {
-    private final Client client;
-    private final String prefix;
-    private final Duration defaultTtl;
-
+/** The locks of Spring Integration 7 (Spring Boot 4). */
+public class CoorddLockRegistry extends CoorddLocks
+        implements RenewableLockRegistry<DistributedLock>, ExpirableLockRegistry<DistributedLock> {
     /** A lock is named by the prefix and the string form of its key. It outlives a crashed holder by the TTL. */
     public CoorddLockRegistry(Client client, String prefix, Duration ttl) {
-        this.client = client;
-        this.prefix = prefix;
-        this.defaultTtl = ttl;
+        super(client, prefix, ttl);
     }
 
     @Override
     public DistributedLock obtain(Object key) {
         return new RegistryLock(key, defaultTtl);
-    }
-
-    /** Returns the calling thread's grant, with its fencing token, or throws IllegalMonitorStateException. */
-    public HeldLock held(Object key) {
-        return new RegistryLock(key, defaultTtl).held();
-    }
-
-    @Override
-    public void renewLock(Object key) {
-        held(key).check();
-    }
-
-    @Override
-    public void renewLock(Object key, Duration ttl) {
-        Calls.await(held(key).extendAsync(ttl));
-    }
-
-    @Override
-    public void expireUnusedOlderThan(long age) {
-        // There is no cache of unused locks.
     }
 
     private final class RegistryLock extends ThreadLock implements DistributedLock {

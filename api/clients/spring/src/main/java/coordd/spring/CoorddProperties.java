@@ -6,8 +6,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.springframework.boot.context.properties.ConfigurationProperties;
-import org.springframework.boot.context.properties.PropertyMapper;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
@@ -46,14 +46,17 @@ public record CoorddProperties(
     /** Returns a builder with these settings, for an application that defines its own client bean. */
     public ClientBuilder builder() {
         ClientBuilder builder = Client.builder();
-        PropertyMapper map = PropertyMapper.get();
-        map.from(endpoints).as(urls -> String.join(",", urls)).whenHasText().to(urls -> builder.endpoints(urls));
-        map.from(accessToken).whenHasText().to(builder::token);
-        map.from(tokenFile).whenHasText().to(file -> builder.tokenFile(Path.of(file)));
-        map.from(ca).whenHasText().to(file -> builder.ca(Path.of(file)));
-        map.from(cert).whenHasText().to(file -> builder.certificate(Path.of(file), Path.of(key)));
-        map.from(timeout).to(builder::timeout);
+        text(StringUtils.collectionToCommaDelimitedString(endpoints)).ifPresent(urls -> builder.endpoints(urls));
+        text(accessToken).ifPresent(builder::token);
+        text(tokenFile).ifPresent(file -> builder.tokenFile(Path.of(file)));
+        text(ca).ifPresent(file -> builder.ca(Path.of(file)));
+        text(cert).ifPresent(file -> builder.certificate(Path.of(file), Path.of(key)));
+        Optional.ofNullable(timeout).ifPresent(builder::timeout);
         return builder;
+    }
+
+    private static Optional<String> text(String value) {
+        return Optional.ofNullable(value).filter(StringUtils::hasText);
     }
 
     /** Omits the access token. */

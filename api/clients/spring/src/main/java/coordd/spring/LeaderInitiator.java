@@ -14,8 +14,8 @@ final class LeaderInitiator extends LockRegistryLeaderInitiator {
     private volatile SimpleAsyncTaskExecutor executor;
 
     LeaderInitiator(Client client, CoorddProperties properties) {
-        this(new LeaderLock(new CoorddLockRegistry(client, properties.lockPrefix(), properties.lockTtl())
-                .obtain(properties.leaderRole()), properties.leaderRole()), properties);
+        this(new LeaderLock(new CoorddLocks(client, properties.lockPrefix(), properties.lockTtl())
+                .lockOf(properties.leaderRole()), properties.leaderRole()), properties);
     }
 
     private LeaderInitiator(LeaderLock leaderLock, CoorddProperties properties) {
