@@ -9,13 +9,13 @@ import coordd.RefusedException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import net.javacrumbs.shedlock.core.AbstractSimpleLock;
-import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -60,6 +60,7 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
         Run run = new Run(Thread.currentThread(), prefix + configuration.getName());
         boolean needsExtension = ttl(configuration).compareTo(CoorddProperties.MAX_TTL) > 0;
         Duration ttl = needsExtension ? CoorddProperties.MAX_TTL : ttl(configuration);
+        long start = System.nanoTime();
         long token;
         try {
             token = Calls.await(client.callAsync(Api.lockAcquire(run.name).owner(owner).ttl(ttl))).token();
@@ -69,11 +70,45 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
         tokens.put(run, token);
         Hold hold = new Hold(configuration, run, token);
         try {
+            if (wasOvertaken(run.name, token, since(start), configuration.getLockAtLeastFor())) {
+                hold.release(Duration.ZERO);
+                return Optional.empty();
+            }
             return needsExtension ? hold.doExtend(configuration) : Optional.of(hold);
         } catch (CoorddException e) {
             hold.release(Duration.ZERO);
             throw e;
         }
+    }
+
+    /**
+     * Returns whether the job has run elsewhere while this request was delayed. ShedLock expects an immediate attempt, which
+     * would have found the lock held, but a retry can outlast the other instance's minimum hold.
+     */
+    private boolean wasOvertaken(String name, long token, Duration delay, Duration atLeast) {
+        if (atLeast.isZero() || delay.compareTo(atLeast.dividedBy(2)) < 0) {
+            return false; // The minimum hold covers this delay, and leaves its other half for clock skew.
+        }
+        Api.LockView lock;
+        try {
+            lock = Calls.await(client.callAsync(Api.lockGet(name)));
+        } catch (RefusedException e) {
+            if (e.status() != 403) {
+                throw e;
+            }
+            LOG.log(System.Logger.Level.WARNING, "a delayed job may run twice, because the lock {0} is not readable", name);
+            return false;
+        }
+        if (lock.holders().isEmpty() || lock.holders().get(0).token() != token) {
+            return true;
+        }
+        Instant requested = Instant.parse(lock.holders().get(0).since()).minus(delay); // All times are the cluster's.
+        return lock.history().stream().anyMatch(past ->
+                Instant.parse(past.since()).plus(atLeast).isAfter(requested) || Instant.parse(past.ended()).isAfter(requested));
+    }
+
+    private static Duration since(long nanoTime) {
+        return Duration.ofNanos(System.nanoTime() - nanoTime);
     }
 
     private static Duration ttl(LockConfiguration configuration) {
@@ -83,6 +118,7 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
     private final class Hold extends AbstractSimpleLock {
         private final Run run;
         private final long token;
+        private final long grantedAt = System.nanoTime();
 
         Hold(LockConfiguration configuration, Run run, long token) {
             super(configuration);
@@ -92,7 +128,7 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
 
         @Override
         protected void doUnlock() {
-            release(Duration.between(ClockProvider.now(), lockConfiguration.getLockAtLeastUntil()));
+            release(lockConfiguration.getLockAtLeastFor().minus(since(grantedAt)));
         }
 
         @Override
