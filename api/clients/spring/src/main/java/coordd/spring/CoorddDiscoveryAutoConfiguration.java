@@ -1,12 +1,14 @@
 package coordd.spring;
 
 import coordd.Client;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.loadbalancer.cache.LoadBalancerCacheManager;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -31,6 +33,20 @@ public class CoorddDiscoveryAutoConfiguration {
     @ConditionalOnMissingBean
     CoorddServiceRegistry coorddServiceRegistry(Client client, CoorddProperties properties) {
         return new CoorddServiceRegistry(client, properties.instance());
+    }
+
+    @Bean
+    DiscoveryEvents coorddDiscoveryEvents(CoorddDiscoveryClient discovery, ApplicationContext context) {
+        return new DiscoveryEvents(discovery.changes(), context);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(LoadBalancerCacheManager.class)
+    static class ForLoadBalancer {
+        @Bean
+        LoadBalancerEviction coorddLoadBalancerEviction(ObjectProvider<LoadBalancerCacheManager> managers) {
+            return new LoadBalancerEviction(managers);
+        }
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -6,7 +6,6 @@ import coordd.Discovery;
 import coordd.Json;
 import coordd.Option;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -27,13 +26,18 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
             Pattern.compile("(?:(?<scheme>\\w+)://)?(?<host>[\\w.-]+|\\[[\\p{XDigit}:.]+])(?::(?<port>\\d{1,5}))?/?");
 
     private final Client client;
-    private final Option listTimeout;
+    private final ServiceChanges changes = new ServiceChanges();
+    private final ServiceCatalog catalog;
     private final Map<String, CompletableFuture<Discovery>> watched = new ConcurrentHashMap<>();
 
     /** The timeout applies to {@link #getServices}, which Spring Cloud's health indicator calls. */
     public CoorddDiscoveryClient(Client client, Duration listTimeout) {
         this.client = client;
-        this.listTimeout = Option.timeout(listTimeout);
+        this.catalog = new ServiceCatalog(client, Option.timeout(listTimeout), changes);
+    }
+
+    ServiceChanges changes() {
+        return changes;
     }
 
     @Override
@@ -44,25 +48,43 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
     /** Returns the members that should receive traffic, if their address has the form [SCHEME://]HOST[:PORT]. */
     @Override
     public List<ServiceInstance> getInstances(String service) {
-        Discovery discovery = Calls.await(watched.compute(service,
-                (name, known) -> known == null || known.isCompletedExceptionally() ? client.discoverAsync(name) : known));
-        return discovery.members().stream().flatMap(member -> instance(service, member).stream()).toList();
+        return instances(service, Calls.await(watched.compute(service,
+                (name, known) -> known == null || known.isCompletedExceptionally() ? watch(name) : known)));
     }
 
     @Override
     public List<String> getServices() {
-        List<String> names = new ArrayList<>();
-        for (Api.GroupListArgs query = Api.groupList(); query != null;) {
-            Api.Groups page = Calls.await(client.callAsync(query, listTimeout));
-            page.groups().forEach(group -> names.add(group.group()));
-            query = page.cursor() == null ? null : query.cursor(page.cursor());
-        }
-        return names;
+        return catalog.list();
     }
 
     @Override
     public void close() {
+        catalog.close();
         watched.values().forEach(started -> started.thenAccept(Discovery::close));
+    }
+
+    private CompletableFuture<Discovery> watch(String service) {
+        return client.discoverAsync(service).whenComplete((discovery, failure) -> {
+            if (failure == null) {
+                follow(service, discovery, List.of());
+            } else {
+                changes.reportLater();
+            }
+        });
+    }
+
+    /** Reports only the changes that Spring can see, which exclude a member's load. */
+    private void follow(String service, Discovery discovery, List<ServiceInstance> before) {
+        CompletableFuture<Void> next = discovery.onChange();
+        List<ServiceInstance> now = instances(service, discovery);
+        if (!now.equals(before)) {
+            changes.report();
+        }
+        next.thenRun(() -> follow(service, discovery, now));
+    }
+
+    private static List<ServiceInstance> instances(String service, Discovery discovery) {
+        return discovery.members().stream().flatMap(member -> instance(service, member).stream()).toList();
     }
 
     private static Optional<ServiceInstance> instance(String service, Api.GroupMember member) {
