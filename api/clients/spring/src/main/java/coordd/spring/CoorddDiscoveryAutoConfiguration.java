@@ -12,6 +12,8 @@ import org.springframework.cloud.loadbalancer.cache.LoadBalancerCacheManager;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Fallback;
+import org.springframework.core.Ordered;
 import reactor.core.publisher.Flux;
 
 /** Supplies service discovery and registration if Spring Cloud is on the class path. */
@@ -25,12 +27,14 @@ import reactor.core.publisher.Flux;
 public class CoorddDiscoveryAutoConfiguration {
     @Bean
     @ConditionalOnMissingBean
-    CoorddDiscoveryClient coorddDiscoveryClient(Client client, CoorddProperties properties) {
-        return new CoorddDiscoveryClient(client, properties.healthTimeout());
+    CoorddDiscoveryClient coorddDiscoveryClient(Client client, CoorddProperties properties, ApplicationContext context) {
+        int order = OtherRegistry.takesPrecedence(context) ? Ordered.LOWEST_PRECEDENCE : DiscoveryClient.DEFAULT_ORDER;
+        return new CoorddDiscoveryClient(client, properties.healthTimeout(), order);
     }
 
     @Bean
     @ConditionalOnMissingBean
+    @Fallback
     CoorddServiceRegistry coorddServiceRegistry(Client client, CoorddProperties properties) {
         return new CoorddServiceRegistry(client, properties.instance());
     }
@@ -54,6 +58,7 @@ public class CoorddDiscoveryAutoConfiguration {
     @ConditionalOnBooleanProperty(name = "spring.cloud.service-registry.auto-registration.enabled", matchIfMissing = true)
     static class ForRegistration {
         @Bean
+        @Fallback
         OwnRegistration coorddRegistration(ApplicationContext context, CoorddServiceRegistry registry, CoorddProperties all) {
             return new OwnRegistration(context, registry, all.instance());
         }

@@ -26,18 +26,29 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
             Pattern.compile("(?:(?<scheme>\\w+)://)?(?<host>[\\w.-]+|\\[[\\p{XDigit}:.]+])(?::(?<port>\\d{1,5}))?/?");
 
     private final Client client;
+    private final int order;
     private final ServiceChanges changes = new ServiceChanges();
     private final ServiceCatalog catalog;
     private final Map<String, CompletableFuture<Discovery>> watched = new ConcurrentHashMap<>();
 
     /** The timeout applies to {@link #getServices}, which Spring Cloud's health indicator calls. */
     public CoorddDiscoveryClient(Client client, Duration listTimeout) {
+        this(client, listTimeout, DEFAULT_ORDER);
+    }
+
+    CoorddDiscoveryClient(Client client, Duration listTimeout, int order) {
         this.client = client;
+        this.order = order;
         this.catalog = new ServiceCatalog(client, Option.timeout(listTimeout), changes);
     }
 
     ServiceChanges changes() {
         return changes;
+    }
+
+    @Override
+    public int getOrder() {
+        return order;
     }
 
     @Override

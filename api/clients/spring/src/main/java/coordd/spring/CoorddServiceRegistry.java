@@ -40,15 +40,22 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
     }
 
     @Override
-    public void register(Registration registration) {
-        register(registration, () -> true);
+    public synchronized void register(Registration registration) {
+        Key key = new Key(registration);
+        MemberOptions options = options(registration).health(() -> "pass");
+        deregister(registration);
+        keep(key, Calls.await(client.joinAsync(key.group, key.id, options)));
     }
 
-    synchronized void register(Registration registration, BooleanSupplier ready) {
+    /** This form is interruptible, so that a shutdown does not wait for a registration during an outage. */
+    synchronized void register(Registration registration, BooleanSupplier ready) throws InterruptedException {
         Key key = new Key(registration);
         MemberOptions options = options(registration).health(() -> ready.getAsBoolean() ? "pass" : "fail");
         deregister(registration);
-        Member member = Calls.await(client.joinAsync(key.group, key.id, options));
+        keep(key, client.join(key.group, key.id, options));
+    }
+
+    private void keep(Key key, Member member) {
         members.put(key, member);
         member.onLoss().thenAccept(CoorddServiceRegistry::warn);
     }

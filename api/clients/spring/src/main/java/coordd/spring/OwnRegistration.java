@@ -1,5 +1,6 @@
 package coordd.spring;
 
+import coordd.CoorddException;
 import java.net.URI;
 import java.util.HashMap;
 import java.util.Map;
@@ -19,6 +20,9 @@ import org.springframework.core.env.Environment;
 
 /** Registers this application when it first becomes ready, and removes it before its web server stops. */
 final class OwnRegistration implements Registration, AutoServiceRegistration {
+    private static final System.Logger LOG = System.getLogger("coordd");
+    private static final long RETRY_MS = 5000;
+
     private final ApplicationContext context;
     private final Environment environment;
     private final CoorddServiceRegistry registry;
@@ -26,6 +30,8 @@ final class OwnRegistration implements Registration, AutoServiceRegistration {
     private final Map<String, String> metadata;
     private final AtomicBoolean started = new AtomicBoolean();
     private volatile boolean ready;
+    private volatile boolean closed;
+    private volatile Thread background;
 
     OwnRegistration(ApplicationContext context, CoorddServiceRegistry registry, CoorddProperties.Instance settings) {
         this.context = context;
@@ -36,21 +42,62 @@ final class OwnRegistration implements Registration, AutoServiceRegistration {
     }
 
     @EventListener
-    void onReadiness(AvailabilityChangeEvent<ReadinessState> event) {
+    void onReadiness(AvailabilityChangeEvent<ReadinessState> event) throws InterruptedException {
         if (event.getSource() instanceof ApplicationContext source && source != context) {
             return; // Child contexts also publish their events here.
         }
         ready = event.getState() == ReadinessState.ACCEPTING_TRAFFIC;
-        if (ready && getPort() > 0 && !started.getAndSet(true)) {
-            context.publishEvent(new InstancePreRegisteredEvent(this, this));
+        if (!ready || getPort() <= 0 || started.getAndSet(true)) {
+            return;
+        }
+        if (OtherRegistry.takesPrecedence(context)) {
+            LOG.log(System.Logger.Level.WARNING, "not registering in coordd, because the application has another service "
+                    + "registry; set coordd.discovery.enabled to true to use both, or to false to use only the other");
+            return;
+        }
+        context.publishEvent(new InstancePreRegisteredEvent(this, this));
+        if (environment.getProperty("coordd.discovery.fail-fast", Boolean.class, true)) {
             registry.register(this, () -> ready);
             context.publishEvent(new InstanceRegisteredEvent<>(this, settings));
+        } else {
+            background = new Thread(this::registerInBackground, "coordd-registration");
+            background.setDaemon(true);
+            background.start();
+        }
+    }
+
+    private void registerInBackground() {
+        try {
+            while (!closed && !tryToRegister()) {
+                Thread.sleep(RETRY_MS);
+            }
+            if (!closed) {
+                context.publishEvent(new InstanceRegisteredEvent<>(this, settings));
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (RuntimeException e) {
+            LOG.log(System.Logger.Level.ERROR, "service registration failed", e);
+        }
+    }
+
+    private boolean tryToRegister() throws InterruptedException {
+        try {
+            registry.register(this, () -> ready);
+            return true;
+        } catch (CoorddException e) {
+            LOG.log(System.Logger.Level.WARNING, "service registration failed and will be retried: {0}", e.getMessage());
+            return false;
         }
     }
 
     @EventListener
     void onClose(ContextClosedEvent event) {
         if (event.getApplicationContext() == context && started.getAndSet(true)) {
+            closed = true;
+            if (background != null) {
+                background.interrupt();
+            }
             registry.deregister(this);
         }
     }

@@ -8,6 +8,11 @@ import reactor.core.scheduler.Schedulers;
 /** Serves WebClient and Spring Cloud Gateway from the same watched lists, without blocking an event loop. */
 record ReactiveDiscovery(CoorddDiscoveryClient blocking) implements ReactiveDiscoveryClient {
     @Override
+    public int getOrder() {
+        return blocking.getOrder();
+    }
+
+    @Override
     public String description() {
         return blocking.description();
     }
