@@ -50,6 +50,27 @@ final class Acquisition implements Job<Tenure> {
         return request;
     }
 
+    /** Returns this job with a limit on its total time, including waits, retries and silent nodes. */
+    Job<Tenure> within(long limit) {
+        if (limit >= Clock.NEVER) {
+            return this;
+        }
+        long deadline = Clock.now() + limit;
+        patience = Math.min(patience, limit); // This also leaves a silent node sooner.
+        return stop -> {
+            Signal limited = Signal.childOf(stop);
+            limited.listen(keeper.transport.threads.after(deadline - Clock.now(), limited::fire));
+            try {
+                return run(limited);
+            } catch (UnavailableException e) {
+                boolean late = limited.fired() && !stop.fired();
+                throw late ? new UnavailableException("no node decided the request for " + name + " in time") : e;
+            } finally {
+                limited.fire();
+            }
+        };
+    }
+
     @Override
     public Tenure run(Signal stop) {
         try {

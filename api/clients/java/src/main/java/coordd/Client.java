@@ -76,6 +76,12 @@ public final class Client implements AutoCloseable {
         return jobs.start(lockJob(Kind.LOCK_SET, String.join(", ", names), options.with("names", names)));
     }
 
+    /** Like {@link #lock(String, LockOptions)}, but the retries also end after the limit. */
+    HeldLock lockWithin(long limit, String name, LockOptions options) throws InterruptedException {
+        Map<String, Object> arguments = options.with("name", name).withDefaults("owner", Identity.PROCESS);
+        return jobs.block(new Acquisition(keeper, Kind.LOCK, name, arguments).within(limit).map(HeldLock::new));
+    }
+
     private Job<HeldLock> lockJob(Kind kind, String name, LockOptions options) {
         return new Acquisition(keeper, kind, name, options.withDefaults("owner", Identity.PROCESS)).map(HeldLock::new);
     }

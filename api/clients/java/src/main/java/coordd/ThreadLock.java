@@ -13,6 +13,9 @@ import java.util.concurrent.locks.Lock;
  * The thread can then acquire the lock again.
  */
 public class ThreadLock implements Lock {
+    /** How long a timed attempt may exceed its wait, so that a short wait survives a failover. */
+    private static final long GRACE = 3 * Clock.SECOND;
+
     record Key(Thread thread, String name) {}
 
     record Hold(HeldLock lock, long count) {}
@@ -45,7 +48,7 @@ public class ThreadLock implements Lock {
 
     @Override
     public final void lockInterruptibly() throws InterruptedException {
-        acquire(options);
+        acquire(options, Clock.NEVER);
     }
 
     @Override
@@ -58,10 +61,12 @@ public class ThreadLock implements Lock {
         }
     }
 
+    /** Returns false only if the lock is held. During an outage, it throws at most 3 seconds after the given time. */
     @Override
     public final boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+        Duration wait = Duration.ofNanos(Math.max(unit.toNanos(time), 0));
         try {
-            acquire(options.maxWait(Duration.ofNanos(unit.toNanos(time))));
+            acquire(options.maxWait(wait), Clock.nanos(wait) + GRACE);
             return true;
         } catch (HeldException e) {
             return false;
@@ -96,13 +101,13 @@ public class ThreadLock implements Lock {
         return hold;
     }
 
-    private void acquire(LockOptions settings) throws InterruptedException {
+    private void acquire(LockOptions settings, long limit) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
         Hold hold = holds.get(key());
         if (hold == null) {
-            holds.put(key(), new Hold(client.lock(name, settings), 1));
+            holds.put(key(), new Hold(client.lockWithin(limit, name, settings), 1));
         } else {
             hold.lock.check();
             holds.put(key(), new Hold(hold.lock, hold.count + 1));
@@ -114,7 +119,7 @@ public class ThreadLock implements Lock {
         try {
             while (true) {
                 try {
-                    acquire(settings);
+                    acquire(settings, Clock.NEVER);
                     return;
                 } catch (InterruptedException e) {
                     interrupted = true;
