@@ -44,6 +44,10 @@ public class CoorddDiscoveryAutoConfiguration {
         return new DiscoveryEvents(discovery.changes(), context);
     }
 
+    private static boolean failsFast(ApplicationContext context) {
+        return context.getEnvironment().getProperty("coordd.discovery.fail-fast", Boolean.class, true);
+    }
+
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(LoadBalancerCacheManager.class)
     static class ForLoadBalancer {
@@ -60,7 +64,7 @@ public class CoorddDiscoveryAutoConfiguration {
         @Bean
         @Fallback
         OwnRegistration coorddRegistration(ApplicationContext context, CoorddServiceRegistry registry, CoorddProperties all) {
-            return new OwnRegistration(context, registry, all.instance());
+            return new OwnRegistration(context, registry, all.instance(), failsFast(context));
         }
     }
 
@@ -69,8 +73,8 @@ public class CoorddDiscoveryAutoConfiguration {
     @ConditionalOnBooleanProperty(name = "spring.cloud.discovery.reactive.enabled", matchIfMissing = true)
     static class ForReactor {
         @Bean
-        ReactiveDiscovery coorddReactiveDiscoveryClient(CoorddDiscoveryClient blocking) {
-            return new ReactiveDiscovery(blocking);
+        ReactiveDiscovery coorddReactiveDiscoveryClient(CoorddDiscoveryClient blocking, ApplicationContext context) {
+            return new ReactiveDiscovery(blocking, failsFast(context));
         }
     }
 }

@@ -30,6 +30,7 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
     private final ServiceChanges changes = new ServiceChanges();
     private final ServiceCatalog catalog;
     private final Map<String, CompletableFuture<Discovery>> watched = new ConcurrentHashMap<>();
+    private volatile boolean listed;
 
     /** The timeout applies to {@link #getServices}, which Spring Cloud's health indicator calls. */
     public CoorddDiscoveryClient(Client client, Duration listTimeout) {
@@ -65,7 +66,13 @@ public class CoorddDiscoveryClient implements DiscoveryClient, AutoCloseable {
 
     @Override
     public List<String> getServices() {
-        return catalog.list();
+        List<String> names = catalog.list();
+        listed = true;
+        return names;
+    }
+
+    boolean hasListed() {
+        return listed;
     }
 
     @Override

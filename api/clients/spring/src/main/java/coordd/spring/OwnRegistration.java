@@ -27,17 +27,20 @@ final class OwnRegistration implements Registration, AutoServiceRegistration {
     private final Environment environment;
     private final CoorddServiceRegistry registry;
     private final CoorddProperties.Instance settings;
+    private final boolean failFast;
     private final Map<String, String> metadata;
     private final AtomicBoolean started = new AtomicBoolean();
     private volatile boolean ready;
     private volatile boolean closed;
     private volatile Thread background;
 
-    OwnRegistration(ApplicationContext context, CoorddServiceRegistry registry, CoorddProperties.Instance settings) {
+    OwnRegistration(ApplicationContext context, CoorddServiceRegistry registry, CoorddProperties.Instance settings,
+            boolean failFast) {
         this.context = context;
         this.environment = context.getEnvironment();
         this.registry = registry;
         this.settings = settings;
+        this.failFast = failFast;
         this.metadata = new HashMap<>(settings.metadata());
     }
 
@@ -56,7 +59,7 @@ final class OwnRegistration implements Registration, AutoServiceRegistration {
             return;
         }
         context.publishEvent(new InstancePreRegisteredEvent(this, this));
-        if (environment.getProperty("coordd.discovery.fail-fast", Boolean.class, true)) {
+        if (failFast) {
             registry.register(this, () -> ready);
             context.publishEvent(new InstanceRegisteredEvent<>(this, settings));
         } else {
