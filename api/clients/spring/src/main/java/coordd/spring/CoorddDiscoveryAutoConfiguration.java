@@ -1,7 +1,6 @@
 package coordd.spring;
 
 import coordd.Client;
-import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -52,8 +51,8 @@ public class CoorddDiscoveryAutoConfiguration {
     @ConditionalOnClass(LoadBalancerCacheManager.class)
     static class ForLoadBalancer {
         @Bean
-        LoadBalancerEviction coorddLoadBalancerEviction(ObjectProvider<LoadBalancerCacheManager> managers) {
-            return new LoadBalancerEviction(managers);
+        LoadBalancerEviction coorddLoadBalancerEviction(ApplicationContext context) {
+            return new LoadBalancerEviction(context);
         }
     }
 
