@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.deploy.spring.checks import check_bare, check_full
+from tests.deploy.spring.checks import check_bare, check_eureka, check_full, check_gateway
 from tests.support import java
 from tests.support.cache import CACHE
 from tests.support.installed_library import node, run  # noqa: F401
-from tests.support.maven import DEPENDENCY, POM, README, REPOSITORIES, SPRING_POM, SPRING_PROJECT
+from tests.support.maven import DEPENDENCY, POM, README, REPOSITORIES, SPRING_PROJECT, spring_pom
 from tests.support.node import TOP
 
 pytestmark = pytest.mark.skipif(bool(java.missing()) or not shutil.which("mvn"), reason="this test needs JDK 17, JUnit and Maven")
@@ -24,6 +24,8 @@ SCRIPT = "deploy/release/java.sh"
 LOCAL_REPOSITORY = CACHE / "maven"
 MAVEN_OPTS = " ".join([*java.QUICK, f"-Dmaven.repo.local={LOCAL_REPOSITORY}"])
 STARTER_README = (TOP / "api/clients/spring/README.md").read_text()
+# The first Maven profile is also the name of the application's class.
+CHECKS = {"Bare": check_bare, "Full": check_full, "Full,Eureka": check_eureka, "Gateway": check_gateway}
 
 
 def maven(directory, *arguments):
@@ -63,24 +65,32 @@ def installed(install: Callable[[Path], str], directory: Path) -> Iterator[str]:
         yield install(directory)
 
 
-def executable_jar(directory: Path, name: str, repositories: str) -> Path:
+def executable_jar(project: Path, profiles: str, boot: str, repositories: str) -> Path:
+    directory, name = project / f"{profiles.replace(',', '-')}-{boot}", profiles.split(",")[0]
+    (directory / "src/main/java").mkdir(parents=True)
+    (directory / "repository").symlink_to(project / "repository")
     dependency = STARTER_README.split("```xml")[1].split("```")[0]
-    pom = SPRING_POM.replace("<!-- STARTER -->", f"<dependencies>{dependency}</dependencies>{repositories}")
+    pom = spring_pom(boot).replace("<!-- STARTER -->", f"<dependencies>{dependency}</dependencies>{repositories}")
     (directory / "pom.xml").write_text(pom)
-    (directory / "src/main/java/Main.java").unlink()
-    shutil.rmtree(directory / "target")
-    shutil.copy(SPRING_PROJECT / f"{name}.java", directory / "src/main/java")
-    maven(directory, f"-P{name}", "package")
+    source = (SPRING_PROJECT / f"{name}.java").read_text()
+    if boot != "4":
+        source = re.sub(r".*// Boot 4\n|<DistributedLock>", "", source)
+    (directory / f"src/main/java/{name}.java").write_text(source)
+    maven(directory, f"-P{profiles}", "package")
     return directory / "target/billing-1.jar"
 
 
-@pytest.mark.parametrize(("install", "application", "check"),
-                         [(from_a_repository_folder, "Full", check_full), (from_a_git_url, "Bare", check_bare)])
-def test_a_plain_project_and_a_spring_application_work(install, application, check, tmp_path, takes_a_lock):
+@pytest.mark.parametrize(("install", "applications"), [
+    (from_a_repository_folder, [("Full", "4"), ("Full", "3.5")]),
+    (from_a_git_url, [("Bare", "4"), ("Gateway", "4")]),
+    pytest.param(from_a_git_url, [("Full,Eureka", "4"), ("Full,Eureka", "3.5"), ("Bare", "3.5"), ("Gateway", "3.5")],
+                 marks=pytest.mark.campaign)])
+def test_a_plain_project_and_spring_applications_work(install, applications, tmp_path, takes_a_lock):
     with installed(install, tmp_path) as repositories:
         check_plain_project(tmp_path, repositories, takes_a_lock)
-        jar = executable_jar(tmp_path, application, repositories)
-    check(jar, tmp_path)
+        jars = [(CHECKS[profiles], executable_jar(tmp_path, profiles, boot, repositories)) for profiles, boot in applications]
+    for check, jar in jars:
+        check(jar, jar.parent)
 
 
 def check_plain_project(tmp_path, repositories, takes_a_lock):

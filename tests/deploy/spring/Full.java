@@ -5,7 +5,7 @@ import coordd.Client;
 import coordd.Option;
 import coordd.RefusedException;
 import coordd.spring.CoorddLockProvider;
-import coordd.spring.CoorddLockRegistry;
+import coordd.spring.CoorddLocks;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -24,13 +24,14 @@ import org.springframework.boot.availability.ReadinessState;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
+import org.springframework.cloud.client.discovery.composite.CompositeDiscoveryClient;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerClient;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.event.EventListener;
 import org.springframework.integration.leader.event.OnGrantedEvent;
 import org.springframework.integration.leader.event.OnRevokedEvent;
-import org.springframework.integration.support.locks.DistributedLock;
+import org.springframework.integration.support.locks.DistributedLock; // Boot 4
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
@@ -50,7 +51,7 @@ public class Full {
     @Autowired private ApplicationContext context;
     @Autowired private Client client;
     @Autowired private CoorddLockProvider provider;
-    @Autowired private CoorddLockRegistry registry;
+    @Autowired private CoorddLocks registry;
     @Autowired private LockRegistry<DistributedLock> locks;
 
     public static void main(String[] arguments) {
@@ -97,10 +98,31 @@ public class Full {
         }
     }
 
+    /** Runs a job whose request has taken longer than its minimum hold. */
+    @GetMapping("/late")
+    public void late() {
+        provider.lock(new LockConfiguration(Instant.now().minus(HOUR), "late", HOUR.plus(HOUR), HOUR)).orElseThrow().unlock();
+    }
+
+    @GetMapping("/through/{port}/{job}")
+    public String through(@PathVariable("port") int port, @PathVariable("job") String job) {
+        try (Client delayed = Client.builder().endpoints("http://127.0.0.1:" + port).build()) {
+            LockConfiguration lock = new LockConfiguration(Instant.now(), job, HOUR, Duration.ofMillis(100));
+            return new CoorddLockProvider(delayed, "").lock(lock).isPresent() ? "runs" : "skips";
+        }
+    }
+
+    @GetMapping("/registries")
+    public List<String> registries() {
+        return context.getBean(CompositeDiscoveryClient.class).getDiscoveryClients().stream()
+                .map(DiscoveryClient::description).toList();
+    }
+
     @GetMapping("/registry")
     public void lockRegistry() throws InterruptedException {
-        locks.obtain(7).lock(HOUR.multipliedBy(2));
-        assert hoursLeft("7") >= 1;
+        locks.obtain(8).lock(HOUR.multipliedBy(2)); // Boot 4
+        assert hoursLeft("8") >= 1; // Boot 4
+        locks.obtain(7).lock();
         locks.executeLocked(7, () -> registry.renewLock(7, HOUR.multipliedBy(5)));
         assert hoursLeft("7") >= 4;
         assert !CompletableFuture.supplyAsync(() -> locks.obtain(7).tryLock()).join();

@@ -1,8 +1,9 @@
-"""What the executable jars of the two applications must do."""
+"""What the executable jars of the applications must do."""
 
 import json
 import re
 import subprocess
+import time
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.clients.driver import environment
+from tests.clients.relay import PASS, Relay, Request, response as rejection, success
 from tests.support import java
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
@@ -28,6 +30,19 @@ coordd.instance.ttl=6s
 coordd.instance.metadata.zone=east
 coordd.instance.metadata.weight=50
 """
+GATEWAY = """spring.application.name=gateway
+server.address=127.0.0.1
+server.port=0
+spring.cloud.gateway.server.webflux.discovery.locator.enabled=true
+spring.cloud.loadbalancer.cache.ttl=1h
+coordd.discovery.fail-fast=false
+coordd.instance.ttl=1h
+coordd.timeout=3s
+"""
+# The Eureka client creates all its beans, but contacts no server.
+EUREKA = """eureka.client.register-with-eureka=false
+eureka.client.fetch-registry=false
+"""
 
 
 class Application:
@@ -44,7 +59,7 @@ class Application:
 
     @property
     def port(self) -> int:
-        return int(self.printed(r"Tomcat started on port (\d+) "))
+        return int(self.printed(r"(?:Tomcat|Netty) started on port (\d+) "))
 
     def request(self, path: str, body: Any = None) -> Any:
         with Client(self.port) as client:
@@ -76,6 +91,14 @@ def started(jar: Path, log: Path, *settings: str) -> Iterator[Application]:
             print(log.read_text())
 
 
+def join(node: Node, service: str, address: str) -> None:
+    assert node.request("PUT", f"/v1/groups/{service}/members/1?ttl=1h", {"address": address})[0] in (200, 201)
+
+
+def registered(node: Node, service: str) -> bool:
+    return bool(node.request("GET", f"/v1/groups/{service}/members?eligible=true")[2].get("members"))
+
+
 def check_bare(jar: Path, directory: Path) -> None:
     with zipfile.ZipFile(jar) as archive:
         assert not re.findall("shedlock|spring-cloud|spring-integration|boot-health|reactor", str(archive.namelist()))
@@ -95,8 +118,10 @@ def check_bare(jar: Path, directory: Path) -> None:
 def check_full(jar: Path, directory: Path) -> None:
     with Node(directory / "node") as node:
         (directory / "application.properties").write_text(f"{PROPERTIES}coordd.endpoints=http://127.0.0.1:{node.port}\n")
+        node.request("POST", "/v1/locks/earlier/acquire?ttl=500ms")  # This run must not suppress a later, delayed one.
         with started(jar, directory / "first.log", "instance.ttl=1h") as first:
             check_locks(first, node)
+            check_delayed_jobs(first, node)
             check_discovery(first, node)
             token = check_lost_leadership(first, node)
             with started(jar, directory / "second.log") as second:
@@ -116,6 +141,25 @@ def check_locks(application: Application, node: Node) -> None:
     assert [(each["token"], each["reason"]) for each in node.request("GET", path)[2]["history"]] == [(token, "released")]
     application.request("/shedlock")
     application.request("/registry")
+
+
+def check_delayed_jobs(application: Application, node: Node) -> None:
+    application.request("/late")
+    assert (node.request("GET", "/v1/locks/billing%2Flate")[2]["delayed_ms"] or 0) > 3_000_000
+
+    def delay(request: Request) -> str | bytes:
+        if "/overtaken/acquire" in request.target:  # Another instance runs the job meanwhile.
+            status, _, grant = node.request("POST", "/v1/locks/overtaken/acquire?ttl=1h")
+            if status < 300:
+                node.request("POST", f"/v1/locks/overtaken/release?token={grant['token']}")
+        if "/acquire" in request.target:
+            time.sleep(0.2)  # This exceeds the job's minimum hold.
+        return rejection(403, "forbidden") if request.target == "/v1/locks/unreadable" else PASS
+
+    with Relay(node.port, delay) as relay:
+        for job, outcome in ("overtaken", "skips"), ("alone", "runs"), ("unreadable", "runs"), ("earlier", "runs"):
+            assert application.request(f"/through/{relay.listener.getsockname()[1]}/{job}") == {"status": outcome}, job
+            assert bool(node.request("GET", f"/v1/locks/{job}")[2]["holders"]) == (outcome == "runs")
 
 
 def check_lost_leadership(application: Application, node: Node) -> int:
@@ -149,3 +193,60 @@ def check_outage(application: Application, node: Node) -> None:
     node.kill9()
     application.expect("/actuator/health/coordd", status="DOWN")
     assert len(known) == 2 and application.request("/services/other") == known
+
+
+def check_gateway(jar: Path, directory: Path) -> None:
+    def routes(service: str, expected: str | int) -> None:
+        def arrives() -> bool:
+            with Client(gateway.port) as client:
+                client.send("GET", f"/{service}/name")
+                response = client.connection.getresponse()
+                return expected == (json.load(response) if response.status == 200 else response.status)
+
+        until(arrives, f"/{service} returns {expected}", pause_s=0.2)
+
+    def is_quiet() -> bool:
+        before = gateway.log.read_text().count("heartbeat ")
+        time.sleep(2)  # This exceeds the time after which the starter repeats an event.
+        return gateway.log.read_text().count("heartbeat ") == before
+
+    def outage(_: Request) -> bytes:
+        return rejection(503, "no_leader", retryable=True)
+
+    (directory / "application.properties").write_text(GATEWAY)
+    with (Node(directory / "node") as node, Relay(node.port, outage) as cluster,
+          Relay(node.port, lambda _: success("blue")) as blue, Relay(node.port, lambda _: success("green")) as green,
+          started(jar, directory / "gateway.log", f"endpoints={cluster.url}") as gateway):
+        join(node, "early", blue.url)
+        gateway.printed("(registration failed and will be retried)")
+        cluster.rule = lambda _: PASS
+        routes("early", "blue")
+        until(lambda: registered(node, "gateway"), "the gateway has registered", pause_s=0.2)
+        until(is_quiet, "no earlier event can reveal the next service")
+        for backend, name in (blue, "blue"), (green, "green"):
+            join(node, "late", backend.url)
+            routes("late", name)
+        assert "without caching" not in gateway.log.read_text()
+        assert node.request("DELETE", "/v1/groups/late?force=true")[0] in (200, 204)
+        routes("late", 404)
+        cluster.rule = outage
+        cluster.disconnect()
+        routes("early", "blue")
+        join(node, "meanwhile", green.url)
+        cluster.rule = lambda _: PASS
+        routes("meanwhile", "green")
+        gateway.process.terminate()
+        until(lambda: not registered(node, "gateway"), "the gateway has left", pause_s=0.2)
+
+
+def check_eureka(jar: Path, directory: Path) -> None:
+    with Node(directory / "node") as node:
+        url = f"http://127.0.0.1:{node.port}"
+        (directory / "application.properties").write_text(
+            f"{PROPERTIES}{EUREKA}coordd.endpoints={url}\neureka.client.service-url.defaultZone={url}\n")
+        with started(jar, directory / "default.log") as application:
+            application.printed("(not registering in coordd)")
+            application.printed(r"report (\d+)\n")
+            assert application.request("/registries")[-1] == "coordd" and not registered(node, "billing")
+        with started(jar, directory / "both.log", "discovery.enabled=true") as application:
+            application.expect_instances("billing", f"http://127.0.0.1:{application.port}")
