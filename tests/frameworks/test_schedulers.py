@@ -1,4 +1,4 @@
-"""Runs two instances of each recipe in api/clients/schedulers.md with the real scheduler."""
+"""Runs three instances of each recipe in api/clients/schedulers.md with the real scheduler."""
 
 import contextlib
 import re
@@ -10,7 +10,7 @@ import pytest
 
 from tests.clients.driver import environment, eventually
 from tests.clients.drivers import register_go, register_typescript
-from tests.clients.relay import Relay
+from tests.clients.relay import PASS, Relay, response
 from tests.support.go import go
 from tests.support.node import TOP, Node
 from tests.support.toolchains import directory_of
@@ -68,12 +68,19 @@ def gocron(directory):
 def test_a_job_succeeds_once_in_its_period(tmp_path, build):
     command = build(tmp_path)
     with Node(tmp_path / "node") as node, contextlib.ExitStack() as stack:
-        relays = [stack.enter_context(Relay(node.port)) for _ in range(2)]
+        relays = [stack.enter_context(Relay(node.port)) for _ in range(3)]
+        delayed = relays[2]  # This instance is still retrying when the others have finished the job.
+        delayed.rule = lambda _: response(503, "no_leader", retryable=True)
         for relay in relays:
             instance = stack.enter_context(subprocess.Popen(command, cwd=tmp_path, env=environment(COORDD_ENDPOINTS=relay.url)))
             stack.callback(instance.kill)
         eventually(lambda: node.request("GET", "/v1/once/digest")[2].get("state") == "done", "the job has succeeded")
+        first = eventually(lambda: delayed.matching("/begin"), "the third scheduler has fired")
+        keys = {request.headers["idempotency-key"] for request in first}
+        delayed.rule = lambda _: PASS
+        eventually(lambda: any(each.executed and each.headers["idempotency-key"] in keys for each in delayed.matching("/begin")),
+                   "a delayed request has reached the node")
         for relay in relays:
             relay.requests.clear()
-        eventually(lambda: all(len(relay.matching("/begin")) > 1 for relay in relays), "both schedulers have fired again")
+        eventually(lambda: all(len(relay.matching("/begin")) > 1 for relay in relays), "all schedulers have fired again")
     assert (tmp_path / "runs").read_text() == "xx"
