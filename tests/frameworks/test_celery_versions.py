@@ -9,7 +9,7 @@ import pytest
 from tests.support.celery_workers import OLDER_VERSIONS
 from tests.support.node import TOP
 
-SAMPLE = "prefork and (test_results or test_chains or test_inspect or killing) or needs_no_import"
+SAMPLE = "prefork and (test_results or test_chains or test_inspect or killing or token) or needs_no_import"
 
 
 @pytest.mark.parametrize("version", OLDER_VERSIONS)

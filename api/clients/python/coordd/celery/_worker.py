@@ -13,8 +13,10 @@ from celery.worker.consumer import Consumer, Gossip, Mingle
 from celery.worker.request import Request
 from celery.worker.strategy import hybrid_to_proto2  # type: ignore[attr-defined]
 from celery.worker.worker import WorkController
+from kombu import Connection
 from kombu.exceptions import KombuError
 from kombu.serialization import prepare_accept_content
+from kombu.utils.url import maybe_sanitize_url
 
 import coordd
 
@@ -78,6 +80,13 @@ class Worker:
             events.send("task-failed", uuid=task_id, exception=repr(error), traceback=info.traceback)
 
 
+def _hide_tokens(connection: Connection | None) -> None:
+    """With older versions of Celery, `inspect stats` would show the passwords in a list of URLs."""
+    if connection:
+        info = connection.info() | {"alternates": [maybe_sanitize_url(url) for url in connection.alt]}
+        setattr(connection, "info", info.copy)
+
+
 class Attach(bootsteps.StartStopStep):
     """It runs for each connection of the worker, before the first task is claimed."""
 
@@ -86,6 +95,7 @@ class Attach(bootsteps.StartStopStep):
     def start(self, parent: Consumer) -> None:
         if isinstance(channel := parent.task_consumer.channel, Channel):  # type: ignore[attr-defined]
             channel.deliveries.worker = Worker(parent, channel)
+            _hide_tokens(channel.connection.client)
 
 
 def _count_crashes(request: Request, channel: Channel) -> None:
