@@ -526,6 +526,22 @@ static void returning_a_copy_needs_the_right_to_manage_its_source(void **state)
     EXPECT(OUTCOME_OK, TOKEN(2), "queue.redrive", "{'queue':'dead'}");
 }
 
+static void a_forbidden_redrive_returns_no_copy(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, "{'path':'/queues/dead','may':['manage']}," QUEUE_MANAGER);
+    EXPECT(OUTCOME_CREATED, ADMIN, "queue.put", WITH_DEAD_LETTER);
+    assert_true(copies_dead_task(world));
+    EXPECT(OUTCOME_OK, ADMIN, "queue.release", "{'queue':'dead','id':'2','token':%d}", (int)world->index);
+    EXPECT(OUTCOME_CREATED, ADMIN, "queue.put", "{'queue':'other','max_attempts':1,'dead_letter':'dead'}");
+    EXPECT(OUTCOME_CREATED, ADMIN, "queue.enqueue", "{'queue':'other'}");
+    EXPECT(OUTCOME_OK, ADMIN, "queue.claim", "{'queue':'other'}");
+    EXPECT(OUTCOME_OK, ADMIN, "queue.fail", "{'queue':'other','id':'3','token':%d}", (int)world->index);
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.redrive", "{'queue':'dead'}");
+    EXPECT(OUTCOME_OK, ADMIN, "queue.redrive", "{'queue':'dead'}");
+    assert_true(coord_world_says(world, "\"redriven\":2"));
+}
+
 static void a_dead_letter_queue_of_level_4_keeps_receiving(void **state)
 {
     struct coord_world *world = *state;
@@ -562,6 +578,7 @@ int main(void)
         COORD_TEST(a_schedule_of_level_4_keeps_firing),
         COORD_TEST(dead_tasks_are_copied_with_the_rights_of_who_set_the_target),
         COORD_TEST(returning_a_copy_needs_the_right_to_manage_its_source),
+        COORD_TEST(a_forbidden_redrive_returns_no_copy),
         COORD_TEST(a_dead_letter_queue_of_level_4_keeps_receiving),
     };
     rows_memory_copies = true;
