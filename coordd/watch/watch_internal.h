@@ -195,10 +195,17 @@ struct waiter {
     struct call *call; /* The waiter is stored in this call's arena. */
     CHAIN_LINK(waiter) of_woken;
     bool woken;
+    bool searching; /* It is not known yet whether the history has a change of its object. */
     struct timer deadline, revision;
     size_t interest_count;
     struct interest interests[];
 };
+
+/* The history has no event of a scope in the revisions above `after`, up to `through`. */
+struct quiet_range {
+    uint64_t scope, after, through; /* `scope` is a cryptographic hash. */
+};
+enum { QUIET_RANGES = 4096 };
 
 struct watches {
     struct pending *pending;
@@ -229,6 +236,7 @@ struct watches {
     struct map waiters; /* by call number */
     struct heap deadlines, revisions;
     CHAIN(, waiter) woken;
+    struct quiet_range quiet[QUIET_RANGES]; /* a cache for poll_search.c */
     struct call_chain due;
     uint64_t resets;
     struct watcher_chain holders,

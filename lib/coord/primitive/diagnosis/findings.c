@@ -102,6 +102,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_GROUP_UNAVAILABLE] =
         {"group_unavailable", "warning",
          "Check the instances and their health checks. If the service is retired, delete the group."},
+    /* If one member failed, the others could not take all connections, waiting requests or streams. */
+    [FINDING_CAPACITY_LOW] = {"capacity_low", "warning",
+                              "Give the nodes more memory, or add an observer. Also check their open file "
+                              "limit, --connections-max and --streams-max."},
     /* A member's disk is more than 80% full and has less than 1 GiB free. A disk with less than 112 MiB
      * free always counts as low. */
     [FINDING_DISK_LOW] = {"disk_low", "warning",
