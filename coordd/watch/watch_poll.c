@@ -4,12 +4,11 @@
 #include "base/memory.h"
 #include "coord/access/access_later.h"
 #include "coord/history/unconfirmed.h"
+#include "coordd/watch/poll_search.h"
 #include "coordd/watch/watch_internal.h"
 
 enum {
     RUNS_PER_TURN = 256,
-    ROWS_LOOKED_AT = 256,
-    EVENTS_LOOKED_AT = 100000,
     LOOKS_MAX = 100 /* pages passed over for one call */
 };
 
@@ -19,29 +18,6 @@ static bool is_over(const struct watches *watches, const struct call *call)
 }
 
 /* --- has it changed? --- */
-
-/* Whether an event since then touched the object; when the history is too long to tell, it has. */
-static bool is_touched(struct watches *watches, struct call *call)
-{
-    struct watch_request request = {0};
-    struct arena arena = {0};
-    uint64_t at =
-        call->work.since > call->work.unchanged_through ? call->work.since : call->work.unchanged_through;
-    watch_object(&request, &arena, call->work.operation, call->work.args);
-    bool touched =
-        !history_is_complete(watches->view.rows, request.scopes[0].path, request.scopes[0].prefix, at);
-    for (size_t rows = 0, events = 0; !touched && at < watches->view.applied; rows++) {
-        struct event_cursor cursor;
-        if (!event_cursor_after(&cursor, watches->view.rows, at)) break;
-        touched = rows == ROWS_LOOKED_AT || events >= EVENTS_LOOKED_AT;
-        for (; !touched && event_cursor_next(&cursor); events++)
-            touched = watch_scope_holds(&request.scopes[0], cursor.event.path);
-        at = cursor.event.revision;
-    }
-    arena_free(&arena);
-    if (!touched) call->work.unchanged_through = watches->view.applied;
-    return touched;
-}
 
 /* Of one object, by the revision of its last change. What was seen before the history begins may be of a
  * future that a restore took back: such a revision is the object's own, or tells nothing. */
@@ -60,7 +36,9 @@ static bool is_seen(struct watches *watches, struct call *call, uint64_t revisio
     return true;
 }
 
-static bool is_unchanged(struct watches *watches, struct call *call, const struct answer *answer)
+/* Sets `searching` if the call must wait for the rest of a search of the history. */
+static bool is_unchanged(struct watches *watches, struct call *call, const struct answer *answer,
+                         bool *searching)
 {
     const struct operation *operation = call->work.operation;
     if (operation->watch && !call->work.since_given) return answer->outcome == OUTCOME_UNCHANGED;
@@ -76,10 +54,19 @@ static bool is_unchanged(struct watches *watches, struct call *call, const struc
     uint64_t revision = dated ? record_number(answer->shape, answer->data, "revision") : 0;
     /* 0: there is none; whether there was one only the history tells */
     if (revision || (dated && !call->work.since)) return is_seen(watches, call, revision);
-    return !is_touched(watches, call);
+    enum poll_finding finding = poll_search(watches, call);
+    *searching =
+        finding == POLL_UNDECIDED && !is_over(watches, call) && poll_search_may_continue(watches, call);
+    return finding == POLL_UNCHANGED || *searching;
 }
 
 /* --- keeping --- */
+
+static void run_soon(struct watches *watches, struct waiter *waiter)
+{
+    if (!waiter->woken) CHAIN_APPEND(&watches->woken, waiter, of_woken);
+    waiter->woken = true;
+}
 
 static void let_go(struct watches *watches, struct waiter *waiter)
 {
@@ -173,16 +160,8 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     return true;
 }
 
-bool watches_keep(struct watches *watches, struct call *call, struct apply *apply, struct answer *answer)
+static struct waiter *park_query(struct watches *watches, struct call *call)
 {
-    *answer = *apply->answers.first;
-    if (call->work.since_given && answer->outcome == OUTCOME_UNCHANGED)
-        answer->outcome = OUTCOME_OK; /* any change */
-    bool waits = call->work.operation->watch || call->work.since_given || call_waits_settled(call);
-    if (!waits || !is_unchanged(watches, call, answer)) return looks_on(watches, call, answer);
-    answer->outcome = OUTCOME_UNCHANGED;
-    if (is_over(watches, call)) return false;
-    if (map_get(&watches->waiters, call->number)) return true;
     struct watch_request request = {0};
     if (call->work.operation->watch && !call->work.since_given)
         call->work.operation->watch(&call->arena, call->work.args, &request);
@@ -190,6 +169,23 @@ bool watches_keep(struct watches *watches, struct call *call, struct apply *appl
         watch_object(&request, &call->arena, call->work.operation, call->work.args);
     struct waiter *waiter = park(watches, call, &request);
     heap_set(&watches->deadlines, &waiter->deadline, call_wait_end_ms(call));
+    return waiter;
+}
+
+bool watches_keep(struct watches *watches, struct call *call, struct apply *apply, struct answer *answer)
+{
+    *answer = *apply->answers.first;
+    if (call->work.since_given && answer->outcome == OUTCOME_UNCHANGED)
+        answer->outcome = OUTCOME_OK; /* any change */
+    bool waits = call->work.operation->watch || call->work.since_given || call_waits_settled(call);
+    bool searching = false;
+    if (!waits || !is_unchanged(watches, call, answer, &searching)) return looks_on(watches, call, answer);
+    answer->outcome = OUTCOME_UNCHANGED;
+    if (is_over(watches, call)) return false;
+    struct waiter *waiter = map_get(&watches->waiters, call->number);
+    if (!waiter) waiter = park_query(watches, call);
+    waiter->searching = searching;
+    if (searching) run_soon(watches, waiter);
     return true;
 }
 
@@ -202,10 +198,13 @@ void polls_ahead(struct watches *watches, struct call *call)
 
 /* --- waking --- */
 
+/* No entry before the current one has woken it, so no search needs to read those. */
 static void wake(struct watches *watches, struct waiter *waiter)
 {
-    if (!waiter->woken) CHAIN_APPEND(&watches->woken, waiter, of_woken);
-    waiter->woken = true;
+    struct call_work *work = &waiter->call->work;
+    if (!waiter->woken && work->unchanged_through < watches->view.applied)
+        work->unchanged_through = watches->view.applied - 1;
+    run_soon(watches, waiter);
 }
 
 void polls_wake_all(struct watches *watches)
@@ -216,7 +215,13 @@ void polls_wake_all(struct watches *watches)
 
 void polls_wake(struct watches *watches, struct topic *topic)
 {
-    CHAIN_EACH (interest, &topic->polls, of_topic) wake(watches, interest->waiter);
+    CHAIN_EACH (interest, &topic->polls, of_topic) {
+        struct waiter *waiter = interest->waiter;
+        /* The object has changed now, so the response need not wait for the rest of a search. */
+        if (waiter->searching) waiter->call->work.wait_expired = true;
+        waiter->searching = false;
+        wake(watches, waiter);
+    }
 }
 
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes)
@@ -255,6 +260,10 @@ static void run(struct watches *watches, struct waiter *waiter)
     const struct watches_view *view = &watches->view;
     CHAIN_REMOVE(&watches->woken, waiter, of_woken);
     waiter->woken = false;
+    if (waiter->searching && poll_search(watches, call) == POLL_UNDECIDED) {
+        run_soon(watches, waiter);
+        return;
+    }
     call->work.caller = watch_caller(watches, call->work.caller);
     if (call->work.operation->kind == OPERATION_STREAM) {
         let_go(watches, waiter);

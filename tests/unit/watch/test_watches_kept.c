@@ -84,12 +84,64 @@ static void a_request_that_is_late_does_not_wait(void **state)
     assert_int_equal(call->response.outcome, OUTCOME_OK);
 }
 
-static void what_the_history_cannot_tell_is_answered(void **state)
+static void write_elsewhere(struct world *world)
+{
+    for (unsigned i = 0; i < 1000; i++) one(world, "b", i);
+}
+
+static void unrelated_writes_do_not_end_a_wait(void **state)
 {
     struct world *world = *state;
-    for (unsigned i = 0; i < 1000; i++) one(world, "b", i);
-    assert_false(run(world, question(world, "x", 1, 60000)));
-    assert_true(run(world, question(world, "x", 900, 60000)));
+    write_elsewhere(world);
+    struct call *call = question(world, "x", 1, 500);
+    assert_true(run(world, call));
+    turn(world);
+    assert_int_equal(call->work.unchanged_through, world->view.applied);
+    struct call *second = question(world, "x", 1, 0); /* It has no time for a search, but needs none. */
+    assert_false(run(world, second));
+    assert_int_equal(second->response.outcome, OUTCOME_UNCHANGED);
+    world->view.now_ms += 501;
+    turn(world);
+    assert_ptr_equal(watches_due(world->watches).first, call);
+    write_elsewhere(world);
+    assert_false(run(world, call));
+    assert_int_equal(call->response.outcome, OUTCOME_UNCHANGED);
+}
+
+static void a_change_among_unrelated_writes_is_found(void **state)
+{
+    struct world *world = *state;
+    write_elsewhere(world);
+    begin(world);
+    tell_large(world, "x", 1, KIND_GONE, 0);
+    end(world);
+    uint64_t change = world->view.applied, since[] = {change, 1, change - 1, change + 1, 2, change};
+    write_elsewhere(world);
+    for (size_t i = 0; i < sizeof since / sizeof *since; i++) {
+        struct call *call = question(world, "x", since[i], 60000);
+        run(world, call);
+        turn(world);
+        assert_int_equal(call->work.wait == CALL_AWAITS_CHANGE, since[i] >= change);
+    }
+    struct call *hasty = question(world, "x", 1, 0);
+    assert_false(run(world, hasty));
+    assert_int_not_equal(hasty->response.outcome, OUTCOME_UNCHANGED);
+}
+
+static void a_crowd_of_long_searches_is_limited_and_delays_no_change(void **state)
+{
+    struct world *world = *state;
+    size_t kept = 0;
+    for (int i = 0; i < 18; i++) write_elsewhere(world);
+    struct call *first = question(world, "x", 1, 60000);
+    assert_true(run(world, first));
+    for (int i = 0; i < 300; i++)
+        kept +=
+            run(world, question(world, (const char *)arena_printf(&first->arena, "x%d", i).data, 1, 60000));
+    assert_int_equal(kept, 255);
+    one(world, "x", 1);
+    turn(world);
+    assert_int_equal(first->response.outcome, OUTCOME_OK);
 }
 
 /* As after a restore: the rows are those of now, and what clients saw later never was. */
@@ -256,7 +308,9 @@ int main(void)
         TEST(a_request_waits_for_a_change),
         TEST(what_was_seen_is_no_change_when_it_comes_here),
         TEST(a_request_that_is_late_does_not_wait),
-        TEST(what_the_history_cannot_tell_is_answered),
+        TEST(unrelated_writes_do_not_end_a_wait),
+        TEST(a_crowd_of_long_searches_is_limited_and_delays_no_change),
+        TEST(a_change_among_unrelated_writes_is_found),
         TEST(what_was_seen_in_a_lost_future_is_no_answer),
         TEST(the_history_may_be_trimmed_during_a_wait),
         TEST(without_a_wait_or_a_change_nothing_is_new),
