@@ -41,11 +41,12 @@ struct api_settings {
     /* Additional accepted values of the Host header, separated by commas; "*" accepts any. Loopback
      * addresses, localhost, the node's name and the listen addresses are always accepted. */
     const char *hosts;
-    bool without_console; /* Do not serve the web console. */
-    unsigned connections_max;
+    bool without_console;       /* Do not serve the web console. */
+    unsigned connections_max;   /* 0 derives it from the memory and the open file limit. */
     unsigned address_max;       /* connections from one client address; 0: no separate limit */
     size_t bytes_max;           /* bytes of large requests and responses in flight; 0 selects 64 MiB */
-    unsigned streams_max;       /* 0 selects 16,384 for each thread. */
+    unsigned streams_max;       /* 0 selects STREAMS_DEFAULT_MIN. */
+    unsigned waits_max;         /* At least CALLS_WAITING_MIN applies. */
     uint64_t slow_request_ms;   /* the threshold for slow requests; 0: none is recorded */
     uint64_t idle_ms;           /* how long an idle connection stays open; 0 selects 75 s */
     struct quota_limits client; /* the quotas of each client */
@@ -66,6 +67,7 @@ const char *api_listens(const struct api *api, const struct front_end *front_end
 /* Returns the effective connection limit. It is below the setting if the process may not open enough
  * files. */
 size_t api_connections_max(const struct api *api);
+enum { API_CONNECTIONS_DEFAULT_MIN = 4096 };
 
 /* Replaces the quotas of each client. Any thread may call this. */
 void api_limit(struct api *api, const struct quota_limits *client);
@@ -93,6 +95,7 @@ struct slow_requests *api_slow_requests(struct api *api);
 struct cluster_load;
 void api_load(struct api *api, struct cluster_load *load);
 struct symptom_report;
+void api_report_occupancy(struct api *api, struct symptom_report *report, struct arena *arena);
 void api_report_failing_clients(struct api *api, struct symptom_report *report, struct arena *arena);
 
 /* Returns memory to the system after a burst of large requests or responses, and samples the disk for the

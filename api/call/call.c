@@ -158,16 +158,16 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
                              struct problem *problem)
 {
     if (call->request.operation->kind == OPERATION_STREAM &&
-        dispatcher->stream_count >= dispatcher->streams_max) {
-        problem->limit = dispatcher->streams_max;
+        dispatcher->shared->streams >= dispatcher_streams_max(dispatcher->shared)) {
+        problem->limit = dispatcher_streams_max(dispatcher->shared);
         problem->detail =
             SLICE("too many streams are open on this node; use another node, or raise --streams-max");
     } else if (has_too_many_calls(dispatcher, call)) {
-        problem->limit = dispatcher_calls_max();
+        problem->limit = dispatcher_calls_max(dispatcher->shared);
         problem->detail =
             SLICE("too many requests are in progress on this node; retry later or use another node");
     } else if (call->request.wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
-        problem->limit = CALLS_WAITING_MAX;
+        problem->limit = dispatcher_waits_max(dispatcher->shared);
         problem->detail =
             SLICE("too many requests are waiting on this node; retry later or use another node");
     } else if (!has_memory_for(dispatcher, call)) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>
@@ -110,6 +111,16 @@ void capacity_remove_connection(struct capacity *capacity, uint64_t address, siz
     capacity->count--;
     capacity->connection_bytes -= bytes;
     pthread_mutex_unlock(&capacity->mutex);
+}
+
+size_t capacity_connections_max(struct capacity *capacity)
+{
+    const struct capacity_limits *limits = &capacity->limits;
+    pthread_mutex_lock(&capacity->mutex);
+    size_t each = capacity->count ? capacity->connection_bytes / capacity->count : 0;
+    pthread_mutex_unlock(&capacity->mutex);
+    return each && limits->connection_bytes ? lesser(limits->connections, limits->connection_bytes / each)
+                                            : limits->connections;
 }
 
 static size_t seven_eighths(size_t amount)

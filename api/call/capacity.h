@@ -33,6 +33,8 @@ enum capacity_result { CAPACITY_AVAILABLE = 1, CAPACITY_FULL, CAPACITY_FULL_FOR_
 /* Counts a new connection that needs `bytes` of memory, if the limits allow it. */
 enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address, size_t bytes);
 void capacity_remove_connection(struct capacity *capacity, uint64_t address, size_t bytes);
+/* Returns how many connections fit, if they need as much memory as the current ones. */
+size_t capacity_connections_max(struct capacity *capacity);
 /* Returns true if more than 7/8 of the connections that one address could take are open. */
 bool capacity_is_nearly_full(struct capacity *capacity);
 

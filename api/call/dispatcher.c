@@ -7,11 +7,20 @@
 
 #include <stdlib.h>
 
-size_t dispatcher_calls_max(void)
+size_t dispatcher_calls_max(const struct dispatcher_shared *shared)
 {
-    enum { CALL_BYTES = 4096 };
-    size_t fitting = memory_share(MEMORY_CLIENTS) / CALL_BYTES;
-    return fitting < CALLS_MAX ? fitting : CALLS_MAX;
+    enum { CALL_BYTES = 4096, CALLS_PER_WAIT = 4 };
+    return lesser(memory_share(MEMORY_CLIENTS) / CALL_BYTES, CALLS_PER_WAIT * dispatcher_waits_max(shared));
+}
+
+size_t dispatcher_waits_max(const struct dispatcher_shared *shared)
+{
+    return larger(shared->waits_max, CALLS_WAITING_MIN);
+}
+
+size_t dispatcher_streams_max(const struct dispatcher_shared *shared)
+{
+    return shared->streams_max ? shared->streams_max : STREAMS_DEFAULT_MIN;
 }
 
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared, struct metrics *metrics)
@@ -20,10 +29,8 @@ void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *sh
     dispatcher->shared = shared;
     dispatcher->metrics = metrics;
     dispatcher->view = mailbox_view(shared->mailbox);
-    dispatcher->calls_max = dispatcher_calls_max() / shared->threads;
-    dispatcher->waiting_max = CALLS_WAITING_MAX / shared->threads;
-    dispatcher->streams_max = shared->streams_max / shared->threads;
-    if (!dispatcher->streams_max) dispatcher->streams_max = shared->streams_max ? 1 : STREAMS_MAX_DEFAULT;
+    dispatcher->calls_max = dispatcher_calls_max(shared) / shared->threads;
+    dispatcher->waiting_max = dispatcher_waits_max(shared) / shared->threads;
 }
 
 void dispatcher_close(struct dispatcher *dispatcher)

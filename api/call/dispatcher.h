@@ -24,11 +24,10 @@
 #include "api/metrics/node_view.h"
 #include "base/heap.h"
 
-/* These limits apply to the whole node, except that the default for streams applies to each thread. */
+/* These limits apply to the whole node. A node with much memory has higher ones (coordd/process/limits.c). */
 enum {
-    CALLS_MAX = 64 * 1024,         /* calls in flight */
-    CALLS_WAITING_MAX = 16 * 1024, /* calls in flight that have a wait time */
-    STREAMS_MAX_DEFAULT = 16 * 1024,
+    CALLS_WAITING_MIN = 16 * 1024, /* calls in flight that have a wait time */
+    STREAMS_DEFAULT_MIN = 16 * 1024,
 };
 
 /* The state that the dispatchers of all threads share. */
@@ -40,8 +39,10 @@ struct dispatcher_shared {
     struct pool *pool;
     struct slow_requests *slow_requests;
     uint64_t slow_request_ms; /* 0: no request counts as slow. */
-    unsigned threads;         /* Each thread gets an equal share of the limits. */
-    unsigned streams_max;     /* 0 selects STREAMS_MAX_DEFAULT. */
+    unsigned threads;         /* Each thread gets an equal share of the limits on calls. */
+    unsigned streams_max;     /* 0 selects STREAMS_DEFAULT_MIN. */
+    unsigned waits_max;
+    _Atomic size_t streams;   /* of all threads, because one connection can have most of them */
     _Atomic unsigned backups; /* backups in progress */
 };
 
@@ -71,7 +72,7 @@ struct dispatcher {
 
     struct batch_chain batches;                 /* received, but not yet distributed to their streams */
     size_t batch_position;                      /* the next stream of the first batch */
-    size_t stream_count, streams_max;           /* Abandoned streams count until the node ends them. */
+    size_t stream_count;                        /* Abandoned streams count until the node ends them. */
     size_t streams_peak;                        /* the highest stream_count since the last malloc_trim */
     CHAIN(stream_chain, stream) holds, watches; /* open streams that do and do not hold a grant */
     uint64_t holds_check_ms;                    /* when the session behind `holds` is checked next */
@@ -80,8 +81,10 @@ struct dispatcher {
     size_t barrier_passes;                       /* passes until `barriers` are answered */
 };
 
-/* Returns CALLS_MAX, or less on a node with little memory. */
-size_t dispatcher_calls_max(void);
+/* These return the limits of the whole node. */
+size_t dispatcher_calls_max(const struct dispatcher_shared *shared);
+size_t dispatcher_waits_max(const struct dispatcher_shared *shared);
+size_t dispatcher_streams_max(const struct dispatcher_shared *shared);
 
 /* Registers a zeroed dispatcher with the mailbox. */
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared,

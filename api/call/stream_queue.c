@@ -199,6 +199,7 @@ struct stream *stream_new(struct dispatcher *dispatcher, uint64_t number, enum s
     stream->number = number;
     stream->form = form;
     dispatcher->stream_count++;
+    dispatcher->shared->streams++;
     if (dispatcher->stream_count > dispatcher->streams_peak)
         dispatcher->streams_peak = dispatcher->stream_count;
     metric_set(&dispatcher->metrics->streams, dispatcher->stream_count);
@@ -222,6 +223,7 @@ void stream_free(struct stream *stream)
     pop(stream, stream->count);
     free(stream);
     dispatcher->stream_count--;
+    dispatcher->shared->streams--;
     metric_set(&dispatcher->metrics->streams, dispatcher->stream_count);
     trim_memory(dispatcher);
 }

@@ -80,8 +80,8 @@ static void handle_failure(struct watch_rpc *state, const struct call *call)
     struct slice detail = call->response.detail.size ? call->response.detail : slice_text(facts->title);
     struct arena arena = {0};
     struct slice message = rpc_status_of_call(state->rpc, call, &arena).message;
-    bool full =
-        call->response.outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;
+    bool never_fits = call->response.outcome == OUTCOME_OVERLOADED &&
+                      state->by_id.count >= dispatcher_streams_max(dispatcher->shared);
     if (call->response.outcome == OUTCOME_FORBIDDEN)
         refuse(state,
                arena_printf(&arena, "rpc error: code = PermissionDenied desc = %.*s", SLICE_ARGS(message)));
@@ -89,7 +89,7 @@ static void handle_failure(struct watch_rpc *state, const struct call *call)
         refuse(state, SLICE("rpc error: code = InvalidArgument desc = etcdserver: user name is empty"));
     else if (call->response.outcome == OUTCOME_UNAUTHENTICATED)
         refuse(state, SLICE("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"));
-    else if (full || facts->status < 500)
+    else if (never_fits || facts->status < 500)
         refuse(state, detail);
     else
         rpc_fail(state->rpc, RPC_UNAVAILABLE, "the watch cannot be created now: %.*s", SLICE_ARGS(detail));

@@ -130,12 +130,16 @@ void connections_expire(struct loop *loop)
     }
 }
 
+/* A full node does this for each new connection, so the search is bounded. */
 void connections_evict_idle(struct loop *loop, uint64_t address)
 {
+    enum { SEARCHED_MAX = 4096 };
     uint64_t now_ms = loop_now_ms(loop);
     struct connection *oldest = NULL;
-    for (size_t i = 0; i < loop->timeouts.count; i++) {
-        struct connection *connection = CONTAINER_OF(loop->timeouts.timers[i], struct connection, timeout);
+    for (size_t searched = 0; searched < loop->timeouts.count && searched < SEARCHED_MAX; searched++) {
+        if (++loop->eviction_cursor >= loop->timeouts.count) loop->eviction_cursor = 0;
+        struct connection *connection =
+            CONTAINER_OF(loop->timeouts.timers[loop->eviction_cursor], struct connection, timeout);
         const struct socket_driver *driver = connection->driver;
         bool waits = driver && driver->awaits_request && driver->awaits_request(connection) &&
                      connection->since_ms + CONNECTION_REQUEST_MS <= now_ms;

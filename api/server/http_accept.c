@@ -1,6 +1,8 @@
 #include "api/server/server_internal.h"
 
+#include "api/server/connection_plan.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <sys/socket.h>
@@ -64,9 +66,8 @@ void connection_shut(struct connection *connection)
 /* Spare connections are for those who ask at once: the one that has been silent for longest makes way. */
 static void make_way(struct loop *loop)
 {
-    struct connection *oldest = NULL;
-    CHAIN_EACH (connection, &loop->spares, link)
-        if (!connection->in_flight && !connection->closing) oldest = connection;
+    struct connection *oldest = loop->spares.last;
+    while (oldest && (oldest->in_flight || oldest->closing)) oldest = oldest->link.previous;
     if (oldest) connection_shut(oldest);
 }
 
@@ -85,7 +86,7 @@ static void take_in(struct connection *connection)
         return;
     }
     CHAIN_PREPEND(&loop->spares, connection, link);
-    if (++loop->spare_count > loop->spares_max / 2) make_way(loop);
+    if (++loop->spare_count > loop->spares_max - lesser(loop->spares_max / 2, SPARES_MIN / 2)) make_way(loop);
 }
 
 /* --- connections --- */

@@ -2,9 +2,12 @@
 #include "api/server/server_internal.h"
 
 #include "api/call/boottime.h"
+#include "api/server/connection_plan.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_share.h"
+#include "base/min_max.h"
+#include "coord/primitive/diagnosis/headroom.h"
 #include "api/metrics/slow_requests.h"
 
 #include <malloc.h>
@@ -14,7 +17,6 @@
 enum {
     IDLE_MS = 75 * 1000,          /* the default time for the next request to begin */
     BYTES_MAX = 64 * 1024 * 1024, /* the default limit on bytes in flight */
-    SPARES_MAX = 64,              /* connections above the limits, over all threads */
 };
 
 static void free_api(struct api *api)
@@ -35,20 +37,17 @@ static void free_api(struct api *api)
     free(api);
 }
 
-/* Returns how many of the wanted connections the file limit allows, after raising that limit as far as
- * needed and permitted. Some descriptors are reserved for spare connections and other files, because the
- * loop would spin if accept() found none. */
-static size_t allowed_connections(size_t wanted)
+/* Raises the open file limit as far as needed and permitted. */
+static struct connection_plan plan_connections(size_t setting)
 {
-    enum { RESERVED = 64 + SPARES_MAX };
+    size_t bytes = memory_share(MEMORY_CONNECTIONS);
     struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit)) return wanted;
-    if (limit.rlim_cur < wanted + RESERVED && limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = wanted + RESERVED < limit.rlim_max ? wanted + RESERVED : limit.rlim_max;
-        if (setrlimit(RLIMIT_NOFILE, &limit) || getrlimit(RLIMIT_NOFILE, &limit)) return 1;
-    }
-    if (limit.rlim_cur >= wanted + RESERVED) return wanted;
-    return limit.rlim_cur > (rlim_t)2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
+    if (getrlimit(RLIMIT_NOFILE, &limit)) return connection_plan(setting, bytes, SIZE_MAX);
+    struct connection_plan plan = connection_plan(setting, bytes, limit.rlim_max);
+    if (plan.files <= limit.rlim_cur ||
+        !setrlimit(RLIMIT_NOFILE, &(struct rlimit){plan.files, limit.rlim_max}))
+        return plan;
+    return connection_plan(setting, bytes, limit.rlim_cur);
 }
 
 static void notify_admins(struct api *api)
@@ -70,17 +69,18 @@ static struct api *make_api(const struct api_settings *settings)
     if (admin_ids(api->shared.admin).size) notify_admins(api);
     api->loop_count = settings->threads ? settings->threads : 1;
     api->shared.threads = api->loop_count;
+    api->shared.waits_max = settings->waits_max;
     api->shared.streams_max = settings->streams_max;
     api->loops = memory_new(api->loop_count * sizeof *api->loops);
     api->metrics = memory_new(api->loop_count * sizeof(struct metrics *));
-    size_t wanted = settings->connections_max, possible = allowed_connections(wanted + wanted / 8);
+    struct connection_plan plan = plan_connections(settings->connections_max);
     size_t bytes_max = settings->bytes_max ? settings->bytes_max : BYTES_MAX;
-    api->connections_max = possible < wanted ? possible : wanted;
+    api->connections_max = plan.regular;
     api->address_max = settings->address_max;
     api->idle_ms = settings->idle_ms ? settings->idle_ms : IDLE_MS;
     api->shared.capacity =
         capacity_new(&(struct capacity_limits){.connections = api->connections_max,
-                                               .others = possible - api->connections_max,
+                                               .others = plan.margin,
                                                .address = api->address_max,
                                                .connection_bytes = memory_share(MEMORY_CONNECTIONS)});
     api->shared.pool = pool_new(bytes_max, memory_share(MEMORY_CLIENTS));
@@ -91,7 +91,7 @@ static struct api *make_api(const struct api_settings *settings)
         struct loop *loop = &api->loops[i];
         loop->api = api;
         loop->metrics = api->metrics[i] = metrics_new();
-        loop->spares_max = api->loop_count < SPARES_MAX / 2 ? SPARES_MAX / api->loop_count : 2;
+        loop->spares_max = larger(plan.spares / api->loop_count, 2);
     }
     metric_set(&api->metrics[0]->connections_max, api->connections_max);
     metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);
@@ -203,6 +203,22 @@ void api_load(struct api *api, struct cluster_load *load)
 void api_report_failing_clients(struct api *api, struct symptom_report *report, struct arena *arena)
 {
     clients_report_failing(api->metrics, api->loop_count, boottime_ms(), report, arena);
+}
+
+void api_report_occupancy(struct api *api, struct symptom_report *report, struct arena *arena)
+{
+    enum { WAIT_BYTES = 6 * 1024 }; /* On a small node, the memory for waits runs out before their limit. */
+    struct occupancy connections = {.limit = capacity_connections_max(api->shared.capacity)};
+    struct occupancy waits = {
+        .limit = lesser(dispatcher_waits_max(&api->shared), memory_share(MEMORY_CLIENTS) / WAIT_BYTES)};
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        connections.used += api->metrics[i]->connections;
+        waits.used += api->metrics[i]->waiting;
+    }
+    headroom_report(report, arena, RESOURCE_CONNECTIONS, connections);
+    headroom_report(report, arena, RESOURCE_WAITS, waits);
+    headroom_report(report, arena, RESOURCE_STREAMS,
+                    (struct occupancy){api->shared.streams, dispatcher_streams_max(&api->shared)});
 }
 
 void api_tick(struct api *api)

@@ -68,6 +68,7 @@ struct loop {
     CHAIN(connection_chain, connection) connections, spares; /* newest first */
     size_t connection_count;                                 /* including the spares */
     size_t spare_count, spares_max;
+    size_t eviction_cursor;          /* where the search for an idle connection continues */
     struct heap timeouts;            /* the read, write and linger timeouts of the connections */
     struct connection_chain writers; /* byte sockets that may have output */
     struct buffer scratch;           /* the output that is being built */

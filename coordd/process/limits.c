@@ -1,7 +1,9 @@
 #include "coordd/process/limits.h"
 
 #include "api/call/boottime.h"
+#include "api/call/dispatcher.h"
 #include "base/memory_share.h"
+#include "base/min_max.h"
 #include "coordd/process/log.h"
 #include "storage/state/state_map.h"
 
@@ -124,10 +126,24 @@ struct quota_limits limits_of_clients(const struct config *config)
                                  .bytes = config->client_bytes_per_second};
 }
 
+/* An etcd watch takes about a third of STREAM_BYTES. Other streams also count as connections. */
+unsigned limits_of_streams(const struct config *config)
+{
+    enum { STREAM_BYTES = 4096, STREAMS_MAX = 1000000 };
+    size_t fitting = lesser(memory_share(MEMORY_CLIENTS) / STREAM_BYTES, STREAMS_MAX);
+    return (unsigned)(config->streams_max ? config->streams_max : larger(fitting, STREAMS_DEFAULT_MIN));
+}
+
+unsigned limits_of_waits(void)
+{
+    enum { WAIT_BYTES = 16 * 1024, WAITS_MAX = 256 * 1024 };
+    return (unsigned)lesser(memory_share(MEMORY_CLIENTS) / WAIT_BYTES, WAITS_MAX);
+}
+
 void limits_check(const struct api *api, uint64_t connections_max)
 {
     struct rlimit files = {0};
-    if (api_connections_max(api) >= connections_max) return;
+    if (api_connections_max(api) >= (connections_max ? connections_max : API_CONNECTIONS_DEFAULT_MIN)) return;
     getrlimit(RLIMIT_NOFILE, &files);
     LOG(WARN,
         "the open file limit allows fewer connections than --connections-max: raise it (ulimit -n, "

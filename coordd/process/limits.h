@@ -13,6 +13,9 @@ void limits_size_memory(void);
 /* Returns the configured per-client quotas. */
 struct quota_limits limits_of_clients(const struct config *config);
 
+/* These limits of the whole node follow its memory, unless a setting replaces them. */
+unsigned limits_of_streams(const struct config *config);
+unsigned limits_of_waits(void);
 /* Logs a warning if the limit on open files allows fewer than `connections_max` connections. */
 void limits_check(const struct api *api, uint64_t connections_max);
 

@@ -62,6 +62,7 @@ void self_check(const struct secret_set *admin_tokens, struct node *node, struct
     node_set_api_load(node, &load);
     check_credentials(&report, &arena, admin_tokens, node_peers(node));
     check_handshakes(&report, &arena, api);
+    api_report_occupancy(api, &report, &arena);
     api_report_failing_clients(api, &report, &arena);
     node_set_symptoms(node, symptom_report_encode(&report, &arena));
     arena_free(&arena);

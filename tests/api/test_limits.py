@@ -71,6 +71,17 @@ def test_health_pages_and_renewals_are_served_beyond_all_connections(own_node):
     until(lambda: "connections_max=4" in node.log_text(), "the log tells of it")
 
 
+def test_a_crowd_can_renew_at_a_node_that_is_full_of_waits(own_node):
+    """After a failover, all clients connect before the first has finished its handshake."""
+    node = own_node("--connections-max", "64")
+    grant, crowd = waiting(node.port, 64)
+    holders = [Raw(node.port) for _ in range(150)]
+    for holder in reversed(holders):
+        assert holder.request("POST", f"/v1/locks/hot/renew?token={grant['token']}").reply().status == 200
+    for each in crowd + holders:
+        each.close()
+
+
 def test_requests_of_the_lowest_priority_leave_connections_for_others(own_node):
     node = own_node("--connections-max", "16")
     crowd = open_many(node.port, 14)

@@ -228,6 +228,15 @@ def test_a_watcher_that_stops_reading_is_paused_and_then_told_of_its_gap(own_nod
         assert client.put(b"idle") == idle.receive().header.revision
 
 
+def test_a_node_whose_streams_others_have_taken_lets_the_client_retry(own_node):
+    node = own_node("--streams-max", "4", "--api-threads", "4")
+    with node.grpc() as client, client.stream("Watch", *[create(key=b"a")] * 4) as first:
+        assert not any(first.receive().canceled for _ in range(4))
+        with client.stream("Watch", create(key=b"a")) as second, pytest.raises(EtcdError) as failure:
+            second.receive()
+        assert failure.value.code == "UNAVAILABLE" and "--streams-max" in failure.value.message
+
+
 def test_the_limit_on_streams_refuses_only_the_new_watch(own_node):
     node = own_node("--streams-max", "2")
     with node.grpc() as client, client.stream("Watch", *[create(key=b"a")] * 3) as stream:

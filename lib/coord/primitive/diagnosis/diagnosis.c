@@ -4,6 +4,7 @@
 #include "coord/access/metrics_access.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
+#include "coord/primitive/diagnosis/headroom.h"
 #include "coord/primitive/diagnosis/symptom.h"
 #include "coord/wall_time.h"
 
@@ -274,6 +275,7 @@ void diagnosis_run(struct diagnosis *diagnosis, struct cluster_view *view)
     compare_secrets(diagnosis, view, FINDING_CLUSTER_SECRET_DIFFERS, "cluster secret");
     compare_secrets(diagnosis, view, FINDING_ADMIN_TOKEN_DIFFERS, "admin token");
     incidents_report(&diagnosis->recent->incidents, diagnosis->apply, &diagnosis->findings);
+    headroom_check(view, diagnosis->apply->arena, &diagnosis->findings);
     check_level(diagnosis, view);
     check_storage(diagnosis, view);
     check_backups(diagnosis);
