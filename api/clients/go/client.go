@@ -53,6 +53,10 @@ func New(config Config) (*Client, error) {
 	if config.Key != "" && config.Cert == "" {
 		return nil, invalid("Key needs Cert, the client certificate that belongs to it")
 	}
+	var err error
+	if config.Spread, err = config.spreads(); err != nil {
+		return nil, err
+	}
 	c := &Client{config: config, grants: map[*Grant]struct{}{}, nextTick: never}
 	c.credentials.config = config
 	if err := c.credentials.loadToken(); err != nil {
@@ -69,6 +73,9 @@ func New(config Config) (*Client, error) {
 	}
 	if len(c.hosts) == 0 {
 		return nil, invalid("the list of endpoints is empty")
+	}
+	if config.Spread {
+		shuffle(c.hosts)
 	}
 	c.current.Store(c.endpoints()[0])
 	c.pools.init()

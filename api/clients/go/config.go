@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"math/rand"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -28,6 +29,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Middleware runs around each enqueue and each task handler. The first one is the outermost.
 	Middleware []Middleware
+	// Spread uses the nodes in a random order, so that many clients do not all use the first one (COORDD_SPREAD=1).
+	Spread bool
 }
 
 // either returns the first value that is not zero.
@@ -53,6 +56,20 @@ func (c Config) withDefaults() Config {
 	c.Key = either(c.Key, os.Getenv("COORDD_KEY"))
 	c.Timeout = min(either(c.Timeout, 30*time.Second), never)
 	return c
+}
+
+func (c Config) spreads() (bool, error) {
+	switch value := os.Getenv("COORDD_SPREAD"); {
+	case c.Spread || value == "1" || value == "true":
+		return true, nil
+	case value == "" || value == "0" || value == "false":
+		return false, nil
+	}
+	return false, invalid("COORDD_SPREAD must be 1, true, 0 or false")
+}
+
+func shuffle[T any](items []T) {
+	rand.Shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })
 }
 
 func printableASCII(text string) bool {

@@ -90,6 +90,9 @@ func (h *host) refresh() <-chan struct{} {
 
 func (h *host) lookUp() {
 	ips, err := net.DefaultResolver.LookupHost(h.client.background, h.base.Hostname())
+	if h.client.config.Spread {
+		shuffle(ips)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer close(h.lookedUp)

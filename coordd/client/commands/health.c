@@ -52,8 +52,8 @@ static const char *local_endpoint(char text[300])
 int health_command(int argc, char **argv)
 {
     /* COORDD_ENDPOINTS may name other nodes, and the health endpoints need no access token. */
-    static const char *const ignored[] = {"COORDD_ENDPOINTS", "COORDD_TOKEN_FILE", "COORDD_ACCESS_TOKEN",
-                                          "COORDD_TOKEN"};
+    static const char *const ignored[] = {"COORDD_ENDPOINTS", "COORDD_SPREAD", "COORDD_TOKEN_FILE",
+                                          "COORDD_ACCESS_TOKEN", "COORDD_TOKEN"};
     struct cli_args args;
     struct response response = {0};
     int code;

@@ -331,6 +331,7 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* after a timeout, do not wait for the lookup to end */
     curl->setopt(easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
     curl->setopt(easy, CURLOPT_RESOLVER_START_DATA, client);
+    curl->setopt(easy, CURLOPT_DNS_SHUFFLE_ADDRESSES, (long)client->endpoints.spread);
     curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
     curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);

@@ -15,7 +15,8 @@ enum { CLIENT_RETRY_MS = 30000 }; /* how long to retry while nodes are busy or h
 struct cluster {
     /* A list such as "https://n1:7400,unix:/run/coordd.sock". NULL or "" means the node on this machine. */
     const char *endpoints;
-    const char *ca;         /* file of trusted CA certificates; NULL: use the system's */
+    const char *spread; /* "1" or "true": use the endpoints in a random order; NULL, "0" or "false": do not */
+    const char *ca;     /* file of trusted CA certificates; NULL: use the system's */
     const char *cert, *key; /* files of the client certificate and its key; NULL: none */
     const char *token_file; /* NULL: use COORDD_ACCESS_TOKEN from the environment, if it is set */
     struct secret token;    /* the last token read, kept because the file may be briefly missing */

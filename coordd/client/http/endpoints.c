@@ -6,6 +6,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <strings.h>
+#include <sys/random.h>
 
 #define SEPARATORS ", \t\r\n"
 
@@ -46,6 +47,19 @@ static bool parse_one(struct arena *arena, struct endpoint *endpoint, const char
     return *endpoint->host && (endpoint->tls || has_scheme(text, "http://"));
 }
 
+/* All clients of a process get the same order, because they share cluster.preferred_node. */
+static void shuffle(struct endpoints *endpoints)
+{
+    static unsigned seed;
+    if (!seed && getrandom(&seed, sizeof seed, 0) != sizeof seed) abort();
+    unsigned state = seed;
+    for (size_t left = endpoints->count; left > 1; left--) {
+        struct endpoint *chosen = &endpoints->items[(size_t)rand_r(&state) % left], moved = *chosen;
+        *chosen = endpoints->items[left - 1];
+        endpoints->items[left - 1] = moved;
+    }
+}
+
 bool endpoints_parse(struct endpoints *endpoints, const struct cluster *cluster, char *error,
                      size_t error_size)
 {
@@ -65,6 +79,11 @@ bool endpoints_parse(struct endpoints *endpoints, const struct cluster *cluster,
                            endpoint->name);
         endpoints->any_tls |= endpoint->tls;
     }
+    struct slice spread = slice_text(cluster->spread ? cluster->spread : "0");
+    endpoints->spread = slice_is(spread, "1") || slice_is(spread, "true");
+    if (!endpoints->spread && !slice_is(spread, "0") && !slice_is(spread, "false"))
+        return FAILURE(error, error_size, "COORDD_SPREAD must be 1, true, 0 or false");
+    if (endpoints->spread) shuffle(endpoints);
     if (!endpoints->count)
         snprintf(error, error_size, "--endpoints or COORDD_ENDPOINTS contains no endpoint");
     return endpoints->count > 0;

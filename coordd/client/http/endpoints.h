@@ -18,6 +18,7 @@ struct endpoints {
     struct endpoint *items;
     size_t count;
     bool any_tls;
+    bool spread; /* the items are in a random order, which is the same throughout this process */
 };
 
 /* An endpoint without a scheme uses TLS if --ca or --cert is set, or if another endpoint is https://. Returns

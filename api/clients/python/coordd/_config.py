@@ -2,6 +2,7 @@
 
 import ipaddress
 import os
+import random
 import ssl
 from collections.abc import Sequence
 from urllib.parse import urlsplit
@@ -40,6 +41,13 @@ def _setting(argument: FilePath | None, variable: str) -> str | None:
     return os.fspath(argument) if argument is not None else os.environ.get(variable) or None
 
 
+def _spread_variable() -> bool:
+    value = os.environ.get("COORDD_SPREAD") or "0"
+    if value not in ("1", "true", "0", "false"):
+        raise ValueError("COORDD_SPREAD must be 1, true, 0 or false")
+    return value in ("1", "true")
+
+
 def _absolute(path: str | None) -> str | None:
     with suppress(OSError):  # The working directory has been deleted.
         return path and os.path.abspath(path)
@@ -55,13 +63,17 @@ def _clean_token(text: str, source: str) -> str:
 
 class Config:
     def __init__(self, urls: str | Sequence[str] | None, token: str | None, token_file: FilePath | None, ca: FilePath | None,
-                 cert: FilePath | None, key: FilePath | None, timeout: Duration, standby: bool | None) -> None:
+                 cert: FilePath | None, key: FilePath | None, timeout: Duration, standby: bool | None,
+                 spread: bool | None) -> None:
         self.standby = standby
+        self.spread = _spread_variable() if spread is None else spread
         if urls is None:
             urls = os.environ.get("COORDD_ENDPOINTS") or "http://127.0.0.1:7400"
         self.endpoints = [Endpoint(url.strip()) for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
         if not self.endpoints:
             raise ValueError("the list of endpoints is empty")
+        if self.spread:
+            random.SystemRandom().shuffle(self.endpoints)  # The application may have seeded the shared generator.
         self.timeout = seconds(timeout)
         if not self.timeout:
             raise ValueError("timeout must be greater than 0")
@@ -81,7 +93,7 @@ class Config:
         urls = [f"unix:{_absolute(each.socket_path)}" if each.socket_path else each.url for each in self.endpoints]
         ca, cert, key = map(_absolute, self._tls_files)
         return dict(urls=urls, token=self._token, token_file=_absolute(self._token_file), ca=ca, cert=cert, key=key,
-                    timeout=self.timeout, standby=False)
+                    timeout=self.timeout, standby=False, spread=False)
 
     @staticmethod
     def _read_token(path: str) -> str:

@@ -3,6 +3,7 @@
 import copy
 import math
 import os
+import random
 import socket
 
 from ._config import Endpoint
@@ -14,8 +15,8 @@ from ._time import now
 class Host:
     """A configured endpoint. `nodes` has one Endpoint for each of its addresses, or itself until a lookup has succeeded."""
 
-    def __init__(self, endpoint: Endpoint) -> None:
-        self.endpoint, self.nodes = endpoint, [endpoint]
+    def __init__(self, endpoint: Endpoint, spread: bool = False) -> None:
+        self.endpoint, self.nodes, self._spread = endpoint, [endpoint], spread
         self._started, self._process = -math.inf, 0
 
     @property
@@ -38,6 +39,8 @@ class Host:
     def _look_up(self) -> None:
         try:
             found = original("socket", "getaddrinfo")(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
+            if self._spread:  # The preferred address family stays first.
+                found = sorted(found, key=lambda each: (each[0] != found[0][0], random.SystemRandom().random()))
             addresses = [f"{each[0]}%{each[3]}" if len(each) == 4 and each[3] else each[0] for *_, each in found]
             # Known addresses keep their order, so that a failover visits each node although the DNS server shuffles them.
             nodes = {node.address: node for node in self.nodes if node.address in addresses}

@@ -168,7 +168,7 @@ class Nodes:
 
     def __init__(self, config: Config) -> None:
         self.config = config
-        self._hosts = [Host(endpoint) for endpoint in config.endpoints]
+        self._hosts = [Host(endpoint, config.spread) for endpoint in config.endpoints]
         self._names = [host for host in self._hosts if not host.endpoint.address]
         self._place = self._hosts[0], config.endpoints[0]
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.

@@ -183,9 +183,10 @@ class Client(AsyncCalls):
 
     def __init__(self, urls: str | Sequence[str] | None = None, *, token: str | None = None, token_file: FilePath | None = None,
                  ca: FilePath | None = None, cert: FilePath | None = None, key: FilePath | None = None,
-                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool | None = None) -> None:
+                 timeout: Duration = 30, middleware: Sequence[producer.Middleware] = (), standby: bool | None = None,
+                 spread: bool | None = None) -> None:
         self._middleware = tuple(middleware)
-        self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby))
+        self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout, standby, spread))
         self._started: Engine | None = None
         self._starting_watches: set[asyncio.Task[Any]] = set()
 

@@ -34,6 +34,8 @@ export type ClientOptions = Options<{
   middleware: readonly Middleware[];
   /** Whether a worker thread renews the grants while the event loop is blocked (default: true). */
   standby: boolean;
+  /** Uses the nodes in a random order, so that many clients do not all use the first one (default: COORDD_SPREAD, or false). */
+  spread: boolean;
 }>;
 
 export type ReadOptions = Options<{

@@ -63,6 +63,12 @@ function variable(name: string): string | undefined {
   return process.env[name] || undefined;
 }
 
+function spreadVariable(): boolean {
+  const value = variable("COORDD_SPREAD") ?? "0";
+  if (!["1", "true", "0", "false"].includes(value)) throw new TypeError("COORDD_SPREAD must be 1, true, 0 or false");
+  return value === "1" || value === "true";
+}
+
 function cleanToken(text: string, source: string): string {
   const token = text.trim(); // This also removes a byte order mark.
   if (!PRINTABLE.test(token)) throw new TypeError(`${source} must be a single line of printable ASCII characters`);
@@ -87,6 +93,7 @@ export class Config {
   endpoints: [Endpoint, ...Endpoint[]];
   readonly timeout: number;
   readonly standby: boolean;
+  readonly spread: boolean;
   readonly middleware: readonly Middleware[];
   readonly #onWarning: ClientOptions["onWarning"];
   #tokenFile: string | undefined;
@@ -97,7 +104,9 @@ export class Config {
   constructor(urls: string | readonly string[] | undefined, options: ClientOptions) {
     urls ??= variable("COORDD_ENDPOINTS") ?? "http://127.0.0.1:7400";
     const list = typeof urls === "string" ? urls.split(",") : urls;
-    const [first, ...others] = list.map((url) => url.trim()).filter(Boolean).map(parseEndpoint);
+    this.spread = options.spread ?? spreadVariable();
+    if (typeof this.spread !== "boolean") throw new TypeError("spread must be true or false");
+    const [first, ...others] = this.inOrderOfUse(list).map((url) => url.trim()).filter(Boolean).map(parseEndpoint);
     if (!first) throw new TypeError("the list of endpoints is empty");
     this.endpoints = [first, ...others];
     this.timeout = milliseconds(options.timeout ?? "30s", "timeout");
@@ -122,7 +131,7 @@ export class Config {
   }
 
   static fromRoute({ endpoints, token, tokenFile, tlsFiles, tlsContents: contents }: Route): Config {
-    const config = new Config(undefined, { token });
+    const config = new Config(undefined, { token, spread: false });
     config.endpoints = endpoints;
     config.#tokenFile = tokenFile;
     config.#tlsFiles = tlsFiles;
@@ -134,6 +143,11 @@ export class Config {
     const tlsContents = this.#tls?.contents;
     const hasLogger = Boolean(this.#onWarning);
     return { endpoints, token: this.#token, tokenFile: this.#tokenFile, tlsFiles: this.#tlsFiles, tlsContents, hasLogger };
+  }
+
+  inOrderOfUse<T>(nodes: readonly T[]): T[] {
+    const ranked = nodes.map((node) => ({ node, rank: this.spread ? Math.random() : 0 }));
+    return ranked.sort((a, b) => a.rank - b.rank).map(({ node }) => node);
   }
 
   warn(message: string, cause?: unknown): void {

@@ -28,7 +28,7 @@ export class Host {
   async #update(): Promise<void> {
     const found = await dns.lookup(this.endpoint.host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
     // Grouping the families keeps the two addresses of one failed machine apart.
-    const addresses = new Set(found.sort((a, b) => a.family - b.family).map(({ address }) => address));
+    const addresses = new Set(this.config.inOrderOfUse(found).sort((a, b) => a.family - b.family).map(({ address }) => address));
     // Known nodes keep their order, because a name server that rotates its records could lead back to a failed node.
     const nodes = this.nodes.filter((node) => addresses.delete(node.address));
     for (const address of addresses) {

@@ -54,6 +54,7 @@ type command struct {
 	SinceTime                                    time.Time `json:"since_time"`
 	IfMatch                                      *int64    `json:"if_match"`
 	Any, Initial, Preempt, Reverse, Linger       bool
+	Spread                                       bool
 	AskToYield                                   bool `json:"ask_to_yield"`
 	Value, Payload                               any
 	Arguments                                    json.RawMessage
@@ -403,7 +404,7 @@ func main() {
 		if c.Do == "client" {
 			var err error
 			c.client, err = coordd.New(coordd.Config{URLs: c.URLs, Token: c.Token, TokenFile: c.TokenFile, CA: c.CA, Cert: c.Cert,
-				Key: c.Key, Timeout: c.Timeout.duration(), Middleware: []coordd.Middleware{{Handle: announce}}})
+				Key: c.Key, Spread: c.Spread, Timeout: c.Timeout.duration(), Middleware: []coordd.Middleware{{Handle: announce}}})
 			c.end(nil, err)
 		} else if c.target != nil {
 			go func() { c.end(c.useTarget()) }()

@@ -268,6 +268,7 @@ final class Driver {
         builder = has("urls") ? builder.endpoints(command.get("urls").as(String[].class)) : builder;
         builder = has("token") ? builder.token(text("token")) : builder;
         builder = has("token_file") ? builder.tokenFile(Path.of(text("token_file"))) : builder;
+        builder = has("spread") ? builder.spread(flag("spread")) : builder;
         builder = has("ca") ? builder.ca(Path.of(text("ca"))) : builder;
         return (has("cert") ? builder.certificate(Path.of(text("cert")), Path.of(text("key"))) : builder).build();
     }

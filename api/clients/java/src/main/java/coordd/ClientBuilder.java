@@ -17,6 +17,7 @@ public final class ClientBuilder {
     private Path ca = file("COORDD_CA");
     private Path cert = file("COORDD_CERT");
     private Path key = file("COORDD_KEY");
+    private String spread = variable("COORDD_SPREAD").orElse("0");
     private SSLContext sslContext;
     private long timeout = 30 * Clock.SECOND;
 
@@ -33,6 +34,12 @@ public final class ClientBuilder {
     /** Lists all nodes as http://HOST:PORT, https://HOST:PORT or unix:/PATH. Commas also separate them (COORDD_ENDPOINTS). */
     public ClientBuilder endpoints(String... urls) {
         endpoints = String.join(",", List.of(urls));
+        return this;
+    }
+
+    /** Uses the nodes in a random order, so that many clients do not all use the first one (COORDD_SPREAD=1). */
+    public ClientBuilder spread(boolean enabled) {
+        spread = Boolean.toString(enabled);
         return this;
     }
 
@@ -83,6 +90,11 @@ public final class ClientBuilder {
     /** Checks the settings and returns a client. It does not connect yet. */
     public Client build() {
         Credentials credentials = new Credentials(token, tokenFile, ca, cert, key, sslContext);
-        return new Client(new Transport(List.of(endpoints.split(",")), credentials, timeout), List.copyOf(middleware));
+        boolean spreads = switch (spread) {
+            case "1", "true" -> true;
+            case "0", "false" -> false;
+            default -> throw new IllegalArgumentException("COORDD_SPREAD must be 1, true, 0 or false");
+        };
+        return new Client(new Transport(List.of(endpoints.split(",")), credentials, timeout, spreads), List.copyOf(middleware));
     }
 }

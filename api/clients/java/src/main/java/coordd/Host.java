@@ -7,6 +7,7 @@ import java.net.SocketAddress;
 import java.net.UnixDomainSocketAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
@@ -71,7 +72,10 @@ final class Host {
 
     private List<InetAddress> lookUp() {
         try {
-            return List.of(InetAddress.getAllByName(name));
+            InetAddress[] found = InetAddress.getAllByName(name);
+            List<InetAddress> ordered = transport.inOrderOfUse(List.of(found));
+            ordered.sort(Comparator.comparing(ip -> ip.getClass() != found[0].getClass())); // The preferred family stays first.
+            return ordered;
         } catch (UnknownHostException e) {
             return List.of();
         }

@@ -1,6 +1,8 @@
 package coordd;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -27,18 +29,28 @@ final class Transport {
     /** When a node last decided a request that was not a renewal. */
     volatile long lastDecision;
 
+    private final boolean spread;
     private final AtomicReference<Node> current;
     private final Map<Integer, Lane> lanes = new ConcurrentHashMap<>();
     private final AtomicInteger openWaits = new AtomicInteger();
 
-    Transport(List<String> endpoints, Credentials credentials, long timeout) {
+    Transport(List<String> endpoints, Credentials credentials, long timeout, boolean spread) {
+        this.spread = spread;
         this.credentials = credentials;
         this.timeout = timeout;
-        hosts = endpoints.stream().filter(each -> !each.isBlank()).map(each -> new Host(each.strip(), this)).toList();
+        hosts = inOrderOfUse(endpoints).stream().filter(each -> !each.isBlank()).map(each -> new Host(each.strip(), this)).toList();
         if (hosts.isEmpty()) {
             throw new IllegalArgumentException("the list of endpoints is empty");
         }
         current = new AtomicReference<>(nodes().get(0));
+    }
+
+    <T> List<T> inOrderOfUse(List<T> given) {
+        List<T> ordered = new ArrayList<>(given);
+        if (spread) {
+            Collections.shuffle(ordered);
+        }
+        return ordered;
     }
 
     List<Node> nodes() {

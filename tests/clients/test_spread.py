@@ -1,0 +1,50 @@
+"""How many clients share the nodes, and how they return after a failure."""
+
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from tests.clients.driver import Driver, environment
+from tests.clients.relay import Relay
+from tests.support.node import binary
+
+ATTEMPTS = 80  # A fair choice misses one of three nodes this often with a probability below 1e-13.
+
+
+def used(relays: list[Relay]) -> list[bool]:
+    return [bool(relay.requests) for relay in relays]
+
+
+def nodes_used_by_library(t: Any, driver: Driver, attempts: int, **options: Any) -> list[bool]:
+    relays = [t.relay() for _ in range(3)]
+    while attempts and not all(used(relays)):
+        client = driver.client([relay.url for relay in relays], **options)
+        client.do("get", key=t.name)
+        client.do("close")
+        attempts -= 1
+    return used(relays)
+
+
+def test_libraries_spread_only_on_request(everyone: Any, tmp_path: Path) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        assert nodes_used_by_library(t, t.driver, 5) == [True, False, False], t.name
+        assert all(nodes_used_by_library(t, t.driver, ATTEMPTS, spread=True)), t.name
+        with Driver(t.name, t.driver.command, tmp_path, COORDD_SPREAD="1") as driver:
+            assert all(nodes_used_by_library(t, driver, ATTEMPTS)), t.name
+        with Driver(t.name, t.driver.command, tmp_path, COORDD_SPREAD="maybe") as driver:
+            assert "COORDD_SPREAD" in driver.client(t.urls).created.error("invalid")["message"]
+
+
+def test_the_command_line_spreads_only_on_request(cases: Any) -> None:
+    def nodes_used(attempts: int, *options: str, status: int = 0, **variables: str) -> list[bool]:
+        relays = [cases()[0].relay() for _ in range(3)]
+        command = [binary(), "call", "lock.list", *options, "--endpoints", ",".join(relay.url for relay in relays)]
+        while attempts and not all(used(relays)):
+            assert subprocess.run(command, env=environment(**variables), check=False).returncode == status
+            attempts -= 1
+        return used(relays)
+
+    assert nodes_used(5) == nodes_used(5, COORDD_SPREAD="0") == [True, False, False]
+    assert all(nodes_used(ATTEMPTS, "--spread")) and all(nodes_used(ATTEMPTS, COORDD_SPREAD="1"))
+    assert not any(nodes_used(1, status=2, COORDD_SPREAD="maybe"))
