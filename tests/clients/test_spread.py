@@ -1,10 +1,11 @@
 """How many clients share the nodes, and how they return after a failure."""
 
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
-from tests.clients.driver import Driver, environment
+from tests.clients.driver import Driver, environment, eventually
 from tests.clients.relay import Relay
 from tests.support.node import binary
 
@@ -48,3 +49,20 @@ def test_the_command_line_spreads_only_on_request(cases: Any) -> None:
     assert nodes_used(5) == nodes_used(5, COORDD_SPREAD="0") == [True, False, False]
     assert all(nodes_used(ATTEMPTS, "--spread")) and all(nodes_used(ATTEMPTS, COORDD_SPREAD="1"))
     assert not any(nodes_used(1, status=2, COORDD_SPREAD="maybe"))
+
+
+def test_established_waits_pause_before_they_reconnect(everyone: Any) -> None:
+    def check(t: Any, word: str, do: str, **options: Any) -> None:
+        first, second = t.relay(), t.relay()
+        t.client([first.url, second.url]).send(do, **options)
+        eventually(lambda: first.matching(word) and time.monotonic() > first.matching(word)[-1].at + 1, "it is established")
+        failed = time.monotonic()
+        first.disconnect()
+        eventually(lambda: second.matching(word), f"{t.name} reconnects")
+        assert second.matching(word)[0].at >= failed + 0.1, t.name
+
+    def wait_for_a_lock(t: Any) -> None:
+        t.api("POST", "locks/{}/acquire?ttl=1h")
+        check(t, "/acquire", "lock", name=t.name)
+
+    everyone(wait_for_a_lock, lambda t: check(t, "/watch", "watch", prefix=f"/kv/{t.name}"))

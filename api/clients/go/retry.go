@@ -106,6 +106,15 @@ func (c *Client) backoff(failures int) time.Duration {
 	return between(longest/2, longest)
 }
 
+// stagger returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose
+// theirs together, and the pause lets their renewals reach the next node first. It takes little of the time that is left.
+func stagger(lasted, left time.Duration) time.Duration {
+	if lasted < time.Second {
+		return 0
+	}
+	return max(0, min(between(100*time.Millisecond, 500*time.Millisecond), left/4))
+}
+
 // attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
 // has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
 func (c *Client) attempt(
@@ -219,6 +228,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			giveUp = now() + patience // The request was waiting normally until now.
 		}
 		pause := max(failed.pause, c.backoff(failures))
+		pause += stagger(now()-sent, min(waitEnd, giveUp, keyEnd)-now()-pause)
 		hopeless := len(rejected) == len(c.hosts) && len(causes) >= len(c.endpoints())
 		if now()+pause >= min(giveUp, keyEnd) || hopeless || !sleep(ctx, pause) {
 			break

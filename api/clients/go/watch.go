@@ -58,7 +58,7 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 	defer unbind()
 	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil && options.SinceTime.IsZero()}
 	for ctx.Err() == nil {
-		node := c.current.Load()
+		node, opened := c.current.Load(), now()
 		failed, err := w.stream(ctx, node)
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 		if w.failures++; w.failures == 3*len(c.endpoints()) {
 			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)
 		}
-		sleep(ctx, max(failed.pause, c.backoff(w.failures)))
+		sleep(ctx, max(failed.pause, c.backoff(w.failures))+stagger(now()-opened, never))
 	}
 	return loopResult(ctx)
 }

@@ -50,10 +50,11 @@ struct client {
     uint64_t credentials_version; /* the version that libcurl was given for this request */
     bool from_node;               /* the response has a Coord-Node header */
     uint64_t retry_after_ms;
-    char address[64];     /* the IP address to which this attempt last tried to connect, or "" */
-    bool avoided;         /* this attempt has skipped an address that failed earlier */
-    bool resolving;       /* a name lookup has started, and has not produced an address */
-    bool signals_blocked; /* on_lookup has replaced `signal_mask` */
+    uint64_t next_stream_ms; /* no stream is opened before this time */
+    char address[64];        /* the IP address to which this attempt last tried to connect, or "" */
+    bool avoided;            /* this attempt has skipped an address that failed earlier */
+    bool resolving;          /* a name lookup has started, and has not produced an address */
+    bool signals_blocked;    /* on_lookup has replaced `signal_mask` */
     sigset_t signal_mask;
 };
 
@@ -587,6 +588,17 @@ static bool all_failed_with(const struct client *client, enum failure at_least)
     return true;
 }
 
+/* Returns an additional pause for a wait or stream that was established when it failed. All clients of a node
+ * lose theirs together, and the pause lets their renewals reach the next node first. */
+static uint64_t stagger_ms(const struct response *response)
+{
+    enum { ESTABLISHED_MS = 1000, LEAST_MS = 100, RANGE_MS = 400 };
+    uint32_t random;
+    if (boot_ms() < response->sent_ms + ESTABLISHED_MS) return 0;
+    if (getrandom(&random, sizeof random, 0) != sizeof random) abort();
+    return LEAST_MS + random % RANGE_MS;
+}
+
 /* Moves to the next endpoint and waits until it is due. Returns false if the request should fail instead. */
 static bool prepare_retry(struct client *client, uint64_t until_ms)
 {
@@ -594,7 +606,11 @@ static bool prepare_retry(struct client *client, uint64_t until_ms)
     client->node_index = next_endpoint(client);
     uint64_t due_ms = client->retries[client->node_index].due_ms;
     response->permanent |= !client->cluster->reached && all_failed_with(client, FAILURE_MISCONFIGURED);
-    if (response->permanent || boot_ms() >= until_ms) return false;
+    /* After `until_ms`, the caller itself repeats a long wait. */
+    uint64_t now = boot_ms(), end_ms = response->sent_ms + client->request->wait_ms;
+    if (now < until_ms) end_ms = lesser(end_ms, until_ms);
+    if (now < end_ms) client_pause(client, now + lesser(stagger_ms(response), (end_ms - now) / 4));
+    if (response->permanent || client->cancelled || now >= until_ms) return false;
     /* If no endpoint can be reached, a configuration mistake is more likely than a leader election. */
     if (!client->request->until_ms && all_failed_with(client, FAILURE_UNREACHABLE)) return false;
     client_pause(client, lesser(due_ms, until_ms));
@@ -609,6 +625,7 @@ bool client_send(struct client *client, const struct request *request, struct re
     struct response misconfigured = {0};
     enum failure failure;
     if (keyed) new_idempotency_key(key);
+    if (request->on_data && boot_ms() < client->next_stream_ms) client_pause(client, client->next_stream_ms);
     client->request = request;
     client->response = response;
     client->streaming = client->cancelled = false;
@@ -629,6 +646,7 @@ bool client_send(struct client *client, const struct request *request, struct re
     }
     if (client->cancelled || (client->streaming && !response->complete))
         client->node_index = (client->node_index + 1) % client->endpoints.count;
+    if (client->streaming) client->next_stream_ms = boot_ms() + stagger_ms(response);
     client->cluster->preferred_node = client->node_index;
     return response->status >= 200 && response->status < 300;
 }

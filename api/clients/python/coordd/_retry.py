@@ -154,6 +154,13 @@ def interpret_batch(outcome: Response | Failure, count: int) -> list[Json] | Set
     return Setback("the response does not match the batch", True)
 
 
+def stagger(lasted: float, left: float = math.inf) -> float:
+    """Returns an additional pause for a wait or stream that was established when it failed.
+
+    All clients of a node lose theirs together, and the pause lets their renewals reach the next node first."""
+    return max(0, min(random.SystemRandom().uniform(0.1, 0.5), left / 4)) if lasted >= 1 else 0
+
+
 def exhausted(request: Request, causes: dict[str, str]) -> Unknown | Unavailable:
     details = "; ".join(f"{url}: {cause}" for url, cause in causes.items())
     if request.doubtful_waits and request.method != "GET":
@@ -412,7 +419,7 @@ class Nodes:
             pause = max(result.pause, self.backoff(failures))
             if now() + pause >= min(give_up, key_end) or len(rejected) == self.count:
                 break
-            yield pause
+            yield pause + stagger(now() - sent, min(wait_end, give_up, key_end) - now() - pause)
             sent = now()
             if request.can_shorten_wait:
                 wait = max(0.0, wait_end - sent)

@@ -8,7 +8,7 @@ from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
 from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes,
-                     Setback, T, Turn, interpret, responds)
+                     Setback, T, Turn, interpret, responds, stagger)
 from ._signals import reraise_signal, suppress
 from ._threads import log
 from ._time import now
@@ -193,7 +193,7 @@ class Streams:
             await self.run(nodes.resolve(RESPONSE_LIMIT))
             endpoint, request, response, connection = nodes.current, position.request(), Response(), None
             data = nodes.count_wait(request, request.encode(endpoint, nodes.token(), 0))
-            setback = Setback("the stream ended", False)
+            setback, opened = Setback("the stream ended", False), now()
             try:
                 connection = await self._connect(endpoint, RESPONSE_LIMIT)
                 self._add_wait(connection)
@@ -233,4 +233,4 @@ class Streams:
             failures += 1
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)
-            await asyncio.sleep(max(setback.pause, nodes.backoff(failures)))
+            await asyncio.sleep(max(setback.pause, nodes.backoff(failures)) + stagger(now() - opened))

@@ -100,6 +100,14 @@ function setbackOf(problem: Problem, pause: number): Setback {
   throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
 }
 
+/**
+ * Returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose theirs
+ * together, and the pause lets their renewals reach the next node first.
+ */
+export function stagger(lasted: number, left = Infinity): number {
+  return lasted < 1000 ? 0 : Math.max(0, Math.min(100 + 400 * Math.random(), left / 4));
+}
+
 function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error {
   const details = [...setbacks].map(([node, { cause }]) => `${node.label}: ${cause}`).join("; ");
   return request.mayHaveRun
@@ -259,7 +267,7 @@ export class Nodes {
       if (now() + pause >= Math.min(giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }
-      await sleep(pause, signal, background);
+      await sleep(pause + stagger(now() - sent, Math.min(waitEnd, giveUp, keyEnd) - now() - pause), signal, background);
       sent = now();
       if (request.canShortenWait) wait = Math.max(0, Math.ceil(waitEnd - sent));
     }

@@ -6,11 +6,11 @@ import { messageOf } from "./config.js";
 import type { Connections } from "./connection.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
-import { interpret, RESPONSE_LIMIT, type Setback } from "./nodes.js";
+import { interpret, RESPONSE_LIMIT, stagger, type Setback } from "./nodes.js";
 import { fromBytesField, Request } from "./request.js";
 import { Response } from "./response.js";
 import { either, onAbort } from "./signals.js";
-import { deadline, sleep } from "./time.js";
+import { deadline, now, sleep } from "./time.js";
 
 const SILENCE_LIMIT = 15_000; // A node sends a bookmark every 5 s.
 
@@ -129,14 +129,14 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
   const [signal, detach] = either(keeper.closing, stop);
   try {
     while (!signal.aborted) {
-      const node = nodes.current;
+      const [node, opened] = [nodes.current, now()];
       const { cause, stay, pause = 0 } = yield* stream(node, position, signal);
       if (signal.aborted) break;
       if (!stay) nodes.leave(node);
       if (++position.failures === 3 * nodes.all.length) {
         keeper.warn(`a watch cannot reach any node and keeps trying: ${node.label}: ${cause}`);
       }
-      await sleep(Math.max(pause, nodes.backoff(position.failures)), signal);
+      await sleep(Math.max(pause, nodes.backoff(position.failures)) + stagger(now() - opened), signal);
     }
   } finally {
     detach();

@@ -85,6 +85,15 @@ final class Transport {
         return Math.max(outcome.pause(), Clock.between(longest / 2, longest));
     }
 
+    /**
+     * Returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose theirs
+     * together, and the pause lets their renewals reach the next node first.
+     */
+    static long stagger(long lasted, long left) {
+        long pause = Clock.between(100 * Clock.MILLISECOND, 500 * Clock.MILLISECOND);
+        return lasted < Clock.SECOND ? 0 : Math.max(0, Math.min(pause, left / 4));
+    }
+
     Reply send(Signal stop, Request request) {
         return send(stop, request, timeout);
     }

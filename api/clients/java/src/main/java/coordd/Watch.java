@@ -67,6 +67,7 @@ final class Watch {
     private void follow(Signal stop) throws Exception {
         while (!stop.cancelled()) {
             Node node = transport.current();
+            long opened = Clock.now();
             Signal ended = Signal.childOf(stop);
             Outcome outcome;
             try {
@@ -85,7 +86,7 @@ final class Watch {
                 if (failures >= transport.nodes().size()) {
                     unreachable.fire();
                 }
-                stop.sleep(transport.failOver(node, outcome, failures));
+                stop.sleep(transport.failOver(node, outcome, failures) + Transport.stagger(Clock.now() - opened, Clock.NEVER));
             }
         }
     }
