@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/primitive/kv/kv_revision.h"
+#include "coordd/watch/discovery.h"
 
 #include <stdio.h>
 
@@ -14,12 +15,14 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
     struct watches *watches = memory_new(sizeof *watches);
     watches->pending = pending;
     watches->leases = leases;
+    watches->discovery = discovery_new();
     return watches;
 }
 
 static void free_watcher(struct watches *watches, struct watcher *watcher)
 {
     hold_let_go(watches, watcher);
+    if (watcher->subscriptions) discovery_close(watches, watcher);
     watch_memory_done(watches, watcher);
     outline_release(watches, watcher->outline);
     CHAIN_REMOVE(&watches->states[watcher->state], watcher, of_state);
@@ -45,6 +48,7 @@ void watches_free(struct watches *watches)
         held_free(held);
     }
     shared_free(watches);
+    discovery_free(watches->discovery);
     topics_free(&watches->topics);
     map_free(&watches->outlines);
     map_free(&watches->readers);
@@ -83,6 +87,7 @@ bool watcher_has_room(const struct watcher *watcher)
 void watcher_resume(struct watches *watches, struct watcher *watcher)
 {
     enum watcher_state behind = watcher->place.revision ? WATCHER_IN_PARTS : WATCHER_WAITING;
+    if (watcher->subscriptions) behind = WATCHER_DISCOVERING;
     watcher_enter(watches, watcher, watcher->initial ? WATCHER_INITIAL : behind);
 }
 
@@ -243,7 +248,10 @@ void watches_open_anew(struct watches *watches, struct call *call)
     struct watch_request request = {0};
     call->work.operation->watch(&call->arena, call->work.args, &request);
     call->work.since_given = false;
-    add(watches, call, &request, true);
+    if (request.selections.count)
+        discovery_open(watches, call, &request);
+    else
+        add(watches, call, &request, true);
 }
 
 /* Opens a stream of watch.keys. Its response has the applied revision, and it starts without a bookmark. */
@@ -289,8 +297,9 @@ void watches_open(struct watches *watches, struct call *call)
     struct watch_request request = {0};
     uint64_t floor = events_floor(watches->view.rows), applied = watches->view.applied;
     call->work.operation->watch(&call->arena, call->work.args, &request);
-    bool gone = call->work.since_given && !history_is_complete(watches->view.rows, request.scopes[0].path,
-                                                               request.scopes[0].prefix, call->work.since),
+    bool gone = call->work.since_given && request.scope_count &&
+                !history_is_complete(watches->view.rows, request.scopes[0].path, request.scopes[0].prefix,
+                                     call->work.since),
          cut = call->work.since_given && !call->work.since && request.initial; /* see send_nothing_yet */
     if (request.refusal.size) {
         refuse(watches, call, OUTCOME_SENSELESS, NULL, request.refusal);
@@ -300,6 +309,8 @@ void watches_open(struct watches *watches, struct call *call)
         return;
     } else if (call->work.since_given && call->work.since > applied) {
         polls_ahead(watches, call);
+    } else if (request.selections.count) {
+        discovery_open(watches, call, &request);
     } else if (call->request.event_source && (gone || cut)) {
         watches_open_anew(watches, call);
     } else if (gone) {
@@ -347,6 +358,7 @@ void watches_applied(struct watches *watches, struct arena *arena, uint64_t inde
                      const struct lease_change *leases)
 {
     watches->view.applied = index;
+    discovery_applied(watches->discovery, index, events);
     if (events && watches->topics.count) revision_send_live(watches, arena, events);
     if (watches->waiters.count) polls_leases_ended(watches, arena, leases);
 }
@@ -362,6 +374,7 @@ void watches_switched(struct watches *watches)
             watcher_enter(watches, watcher, WATCHER_WAITING);
         }
     }
+    discovery_switched(watches->discovery);
     polls_wake_all(watches);
 }
 
@@ -375,7 +388,8 @@ static void give_sign(struct watches *watches, struct watcher *watcher, struct c
     if (known > watches->view.applied) known = watches->view.applied; /* It starts in the future. */
     if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
     if (ping) send_chunk(watches, watcher, ping, false);
-    if (watcher->initial || watcher_is_within_revision(watcher)) return;
+    discovery_wake(watches, watcher);
+    if (watcher->subscriptions || watcher->initial || watcher_is_within_revision(watcher)) return;
     if (!ping || watcher->resume_revision < known) watcher_send_bookmark(watches, watcher, known);
 }
 
@@ -397,6 +411,7 @@ void watches_turn(struct watches *watches)
     holds_catch_up(watches);
     watch_memory_step(watches);
     initial_step(watches);
+    discovery_step(watches);
     /* A watcher that has finished one large revision may need the next one. */
     uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
     for (size_t round = 0; round < ROUNDS_PER_TURN; round++) {
@@ -432,7 +447,7 @@ uint64_t watches_next_ms(const struct watches *watches)
     bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
                 parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due.first ||
                 watches->over.first || watches->ended || pending_has_granted(watches->pending);
-    if (busy) return 0;
+    if (busy || discovery_pending(watches)) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
     if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;
@@ -456,7 +471,9 @@ void watches_withdraw(struct watches *watches, enum outcome outcome, const char 
 
 struct watches_counts watches_counts(const struct watches *watches)
 {
-    return (struct watches_counts){watches->watchers.count, watches->state_counts[WATCHER_LIVE],
+    return (struct watches_counts){watches->watchers.count,
+                                   watches->state_counts[WATCHER_LIVE] +
+                                       watches->state_counts[WATCHER_DISCOVERED],
                                    watches->waiters.count, watches->resets};
 }
 

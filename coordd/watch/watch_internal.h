@@ -120,6 +120,8 @@ enum watcher_state {
     WATCHER_IN_PARTS,    /* It is being sent the revision after `seen` from the history, part by part. */
     WATCHER_STARVED,     /* Its next part or object waits for memory. */
     WATCHER_HURRIED,     /* only during holds_catch_up */
+    WATCHER_DISCOVERING, /* a discovery stream that is owed changes or a bookmark */
+    WATCHER_DISCOVERED,  /* a discovery stream that is up to date */
     WATCHER_STATES
 };
 
@@ -144,8 +146,9 @@ struct watcher {
      * events before `first_ordinal`. */
     struct event_place place;
     size_t first_ordinal;
-    struct outline *outline; /* of that revision once it is sent in parts, or NULL */
-    uint64_t starved_ms;     /* since when it has been denied memory; 0: it has not */
+    struct outline *outline;             /* of that revision once it is sent in parts, or NULL */
+    uint64_t starved_ms;                 /* since when it has been denied memory; 0: it has not */
+    struct subscriptions *subscriptions; /* of a discovery stream, or NULL */
     struct initial *initial;
     struct held *held;   /* the grant of a hold stream, or NULL */
     bool keys;           /* It follows the rules of watch.keys (coord/watch/watch_keys.h). */
@@ -213,6 +216,7 @@ struct watches {
     struct watches_view view;
     struct arena arena;                      /* scratch memory for one step */
     struct admin_ids admins, removed_admins; /* The admin tokens accepted now, and the last ones removed. */
+    struct discovery *discovery;
     struct topics topics;
     struct map readers;  /* chains of readers, by hash */
     struct map watchers; /* by call number */

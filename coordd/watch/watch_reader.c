@@ -3,7 +3,7 @@
 #include "coord/coord.h"
 #include "coord/wall_time.h"
 #include "coord/issuer/issuer.h"
-#include "coordd/watch/watch_internal.h"
+#include "coordd/watch/discovery.h"
 
 static struct slice ids_of(const struct admin_ids *admins)
 {
@@ -102,6 +102,7 @@ static bool has_lost_permission(const struct watcher *watcher)
     const struct identity *identity = watcher->topic->reader->identity;
     const struct topic *topic = watcher->topic;
     if (!identity) return false;
+    if (watcher->subscriptions) return identity->unknown || !discovery_is_permitted(watcher);
     if (watcher->held) return !identity_may(identity, MAY_USE, topic->path, false);
     return identity->unknown || !(topic->prefix ? identity_may_some(identity, MAY_READ, topic->path)
                                                 : identity_may(identity, MAY_READ, topic->path, false));
@@ -173,5 +174,6 @@ void watches_access(struct watches *watches)
         for (struct reader *reader = watches->readers.slots[i].value; reader; reader = reader->next)
             identify(watches, reader);
     end_streams_if(watches, has_lost_permission);
+    discovery_access_changed(watches);
     polls_wake_all(watches);
 }

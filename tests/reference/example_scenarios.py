@@ -131,6 +131,7 @@ def groups(api):
     api.show("group.get_member", **member)
     api.show("group.list")
     api.show("group.http_sd_all", prefix="web")
+    api.show("group.discover", groups="web")
     for operation in ("group.get", "group.members", "group.history", "group.pick", "group.nginx", "group.http_sd"):
         api.show(operation, group="web")
     api.show("group.wait", group="web", count=1, wait="30s")

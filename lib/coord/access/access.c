@@ -256,6 +256,9 @@ static bool admits_scopes(struct apply *apply, const struct operation *operation
 {
     struct watch_request request = {0};
     operation->watch(apply->arena, args, &request);
+    const struct slice *paths = request.reads.items;
+    for (size_t i = 0; i < request.reads.count; i++)
+        if (!access_allows(apply, MAY_READ, paths[i])) return false;
     for (size_t i = 0; i < request.scope_count; i++) {
         const struct watch_scope *scope = &request.scopes[i];
         bool some = scope->prefix && operation->kind == OPERATION_STREAM;

@@ -26,11 +26,13 @@ struct watch_scope {
 struct watch_request {
     struct watch_scope scopes[WATCH_SCOPES_MAX];
     size_t scope_count;
-    struct list types;    /* struct slice: the names of the wanted event types; empty selects all */
-    bool initial;         /* Streams only: start with a "present" event for each existing object. */
-    bool keys;            /* Streams only: it follows the rules of watch.keys (watch_keys.h). */
-    uint64_t revision;    /* Queries only: run again when this revision is applied, unless it is 0. */
-    struct slice refusal; /* If set, the request fails with OUTCOME_SENSELESS and this message. */
+    struct list types;      /* struct slice: the names of the wanted event types; empty selects all */
+    bool initial;           /* Streams only: start with a "present" event for each existing object. */
+    bool keys;              /* Streams only: it follows the rules of watch.keys (watch_keys.h). */
+    uint64_t revision;      /* Queries only: run again when this revision is applied, unless it is 0. */
+    struct slice refusal;   /* If set, the request fails with OUTCOME_SENSELESS and this message. */
+    struct list reads;      /* struct slice: paths that the caller must be able to read, besides the scopes */
+    struct list selections; /* struct selection: set for a stream of group.discover */
     /* The remaining members are for a stream that holds an object for as long as it is open. The command
      * `first` runs first, on behalf of the client, and if it fails, its error is the response. Otherwise
      * its result becomes the data of the first event, "held", and its `undo` operation runs when the

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/footprint.h"
-#include "coord/primitive/group/group.h"
+#include "coord/primitive/group/group_discover.h"
 #include "coord/watch/watch.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
@@ -525,6 +525,26 @@ static const struct operation operations[] = {
      .type = "application/json",
      .about = "Returns the Prometheus targets of all groups that the caller may read.",
      .description = "The request fails if the response would exceed 8 MiB, which is about 30,000 targets.",
+     .outcomes = "ok senseless"},
+    {.code = 211,
+     .name = "group.discover",
+     .may = MAY_PARTS,
+     .method = "GET",
+     .path = "/v1/discover",
+     .kind = OPERATION_STREAM,
+     .level = 8,
+     .args = &group_discover_record,
+     .watch = group_discover,
+     .about = "Streams the serving members of several groups, and then only their changes.",
+     .description =
+         "The caller needs `read` on each group. A `list` event empties the client's copy of a selection, "
+         "`serving` adds or replaces a member, and `withdrawn` removes one if it is there. The copies are "
+         "complete at each `bookmark`, whose revision resumes the stream on any node as `since`. "
+         "The fields `load`, `inflight`, `capacity`, `metrics`, `as_of`, `expires_in_ms` and `calls` always "
+         "have the values of a new member. "
+         "Without `groups`, the stream has what `coordd dns` needs to rank all readable groups: a `group` "
+         "event with each panic threshold, and a `member` event with the standing of each member that has "
+         "not left.",
      .outcomes = "ok senseless"},
 };
 const struct operation *const operation_group_observe = &operations[OP_OBSERVE];

@@ -1,6 +1,6 @@
 /* What watches see of groups and members. Codes of kinds are for ever. */
 #include "base/check.h"
-#include "coord/primitive/group/group.h"
+#include "coord/primitive/group/group_discover.h"
 
 struct member_event {
     struct slice group, id, address, zone;
@@ -85,6 +85,18 @@ const struct event_kind group_events[GROUP_EVENTS] = {
     OF_GROUP(GROUP_REMOVED, "removed"),
     OF_MEMBER(GROUP_HALF_OPEN, "half_open"),
 };
+
+bool group_event_subject(const struct event *event, struct slice *group, struct slice *id)
+{
+    if (event->kind->kept != &member_record) {
+        *group = slice_skip(event->path, strlen(GROUPS_PATH));
+        return event->kind->kept == &group_record;
+    }
+    const struct member_event *data = event->data;
+    *group = data->group;
+    *id = data->id;
+    return true;
+}
 
 static uint64_t until_ms(const struct member *member, enum group_event event)
 {

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/group/member_filter.h"
+#include "coord/primitive/group/group_discover.h"
 #include "coord/object/page.h"
 #include "coord/watch/watch.h"
 
@@ -211,6 +211,16 @@ static struct member_view view_member(const struct group *group, const struct me
         view.said = *said;
         view.calls = calls;
     }
+    return view;
+}
+
+const void *member_view_unreported(const struct group *group, const struct member *member)
+{
+    static const struct calls_view no_calls;
+    struct member_view *view = arena_alloc(group->apply->arena, sizeof *view);
+    *view = view_member(group, member);
+    view->expires_in_ms = member->lease ? member->ttl_ms : RECORD_UNKNOWN;
+    view->calls = &no_calls;
     return view;
 }
 

@@ -1,0 +1,42 @@
+#include "coordd/watch/roster_events.h"
+
+static void write_event(struct roster_writer *writer, const char *type, const struct discovered *subject,
+                        const struct record *shape, const void *data)
+{
+    struct apply *apply = writer->apply;
+    struct slice group = subject->selection.group;
+    struct event event = {.revision = apply->index, .time_ms = apply->time_ms, .shape = shape, .data = data};
+    event.path = subject->id.size ? member_path(apply, group, subject->id)
+                                  : access_path(apply->arena, GROUPS_PATH, group);
+    send_text(writer->watches, apply->arena, &event, type, true, writer->form, &writer->text);
+}
+
+void roster_write_list(struct roster_writer *writer)
+{
+    struct discovered subject = {.selection = writer->roster->selection};
+    write_event(writer, "list", &subject, &discovered_record, &subject);
+}
+
+void roster_write_entry(struct roster_writer *writer, const struct roster_entry *entry)
+{
+    struct arena mark = *writer->apply->arena;
+    struct discovered subject = {.selection = writer->roster->selection, .id = entry->by_name.key};
+    struct group group;
+    struct member member;
+    subject.selection.group = slice_take_until(&subject.id, 0);
+    group_load(&group, writer->apply, subject.selection.group);
+    bool exists = subject.id.size ? member_find(&group, subject.id, &member) : group.exists;
+    if (!exists || !roster_lists(writer->roster, entry)) {
+        write_event(writer, "withdrawn", &subject, &discovered_record, &subject);
+    } else if (!subject.id.size) {
+        struct ranked_group ranked = {group.name, group.config.panic_percent};
+        write_event(writer, "group", &subject, &ranked_group_record, &ranked);
+    } else if (roster_is_of_all(writer->roster)) {
+        struct ranked_member ranked = {group.name, member, entry->standing + 1U};
+        write_event(writer, "member", &subject, &ranked_member_record, &ranked);
+    } else {
+        subject.member = member_view_unreported(&group, &member);
+        write_event(writer, "serving", &subject, &discovered_record, &subject);
+    }
+    arena_rewind(writer->apply->arena, mark);
+}

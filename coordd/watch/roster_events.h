@@ -1,0 +1,20 @@
+/* Encodes the entries of an up-to-date roster as the events of group.discover. */
+#ifndef COORDD_WATCH_ROSTER_EVENTS_H
+#define COORDD_WATCH_ROSTER_EVENTS_H
+
+#include "coordd/watch/roster.h"
+#include "coordd/watch/watch_internal.h"
+
+struct roster_writer {
+    const struct watches *watches;
+    const struct roster *roster;
+    struct apply *apply;
+    enum stream_form form;
+    struct buffer text;
+};
+
+/* Writes the event that makes a client discard its copy. */
+void roster_write_list(struct roster_writer *writer);
+void roster_write_entry(struct roster_writer *writer, const struct roster_entry *entry);
+
+#endif
