@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from tests.clients.relay import PASS, Relay, response, stream
+from tests.clients.relay import PASS, Relay, first, response, stream
 from tests.support.access import ADMIN, ask, make_token
 from tests.support.client import ended
 from tests.support.cluster import Cluster
@@ -145,8 +145,13 @@ def test_unusual_json_of_one_object_does_not_hide_the_others(node, dns):
 
 
 def test_an_older_cluster_provides_its_eligible_members(node, tmp_path):
+    def older(request):
+        if "/discover" in request.target:
+            return response(404, "not_found")
+        return response(400, "bad_field") if "serving" in request.target else PASS
+
     join(node, "a", "10.0.0.1:80")
-    with Relay(node.port, lambda request: response(400, "bad_field") if "serving" in request.target else PASS) as relay:
+    with Relay(node.port, older) as relay:
         with Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
             dns.expect("web.group", ["10.0.0.1"])
 
@@ -185,12 +190,38 @@ def test_it_follows_changes_of_its_permissions(tmp_path):
 
 def test_it_finds_changes_that_its_watch_does_not_report(node, tmp_path):
     def silent_watch(request):
+        if "/discover" in request.target:
+            return response(404, "not_found", headers="")
         return stream({"type": "bookmark"}) if "/watch" in request.target else PASS
 
     with Relay(node.port, silent_watch) as relay, Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
         for address in "10.0.0.1", "10.0.0.2":
             join(node, "a", address, tags=["blue"])
             dns.expect("blue.web.group", [address])
+
+
+def test_it_leaves_a_silent_stream_and_resumes_without_listing_members(node, tmp_path):
+    with Relay(node.port, first(stream({"type": "bookmark"}), "/discover")) as relay:
+        with Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
+            join(node, "a", "10.0.0.1", tags=["blue"])
+            dns.expect("blue.web.group", ["10.0.0.1"])
+            relay.disconnect()
+            join(node, "b", "10.0.0.2")
+            dns.expect("web.group", ["10.0.0.1", "10.0.0.2"])
+            assert not relay.matching("/members") and not relay.matching("/discover")[-1].target.endswith("since=0")
+
+
+def test_it_changes_its_feed_with_the_version_of_the_cluster(node, tmp_path):
+    with Relay(node.port) as relay, Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
+        for number in range(3):
+            relay.rule = lambda _: response(503, "no_leader", True)
+            relay.disconnect()
+            node.request("DELETE", f"/v1/groups/g{number - 1}?force=true")
+            join(node, "a", "10.0.0.1", f"g{number}", tags=["blue"])
+            relay.rule = first(response(409, "cluster_level") if number == 1 else PASS, "/discover")
+            dns.expect(f"blue.g{number}.group", ["10.0.0.1"])
+            dns.expect(f"g{number - 1}.group", status="NXDOMAIN")
+        assert relay.matching("/watch")
 
 
 def test_invalid_options(client, dns):

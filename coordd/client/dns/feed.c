@@ -29,6 +29,34 @@ bool dns_feed_list(struct dns_feed *feed, const char *target, const char *field,
     return true;
 }
 
+static void collect_version(void *versions, json_t *group)
+{
+    json_object_set(versions, dns_feed_string(group, "group"), json_object_get(group, "version"));
+}
+
+json_t *dns_feed_versions(struct dns_feed *feed)
+{
+    json_t *versions = json_object();
+    if (dns_feed_list(feed, "/v1/groups", "groups", collect_version, versions, NULL)) return versions;
+    json_decref(versions);
+    return NULL;
+}
+
+void dns_feed_add_member(void *targets, json_t *member)
+{
+    uint64_t weight = (uint64_t)json_integer_value(json_object_get(member, "weight"));
+    /* A standby has the weight 0, but is listed only when it should receive traffic. */
+    dns_update_add_target(targets, slice_text(dns_feed_string(member, "address")),
+                          (uint16_t)larger(weight, 1));
+}
+
+void dns_feed_remove_tags(struct dns_feed *feed, const char *group, json_t *old, const json_t *kept)
+{
+    for (void *at = json_object_iter(old); at; at = json_object_iter_next(old, at))
+        if (!json_object_get(kept, json_object_iter_key(at)))
+            dns_update_name(&feed->updates, group, json_object_iter_key(at), NULL);
+}
+
 uint64_t dns_feed_relist_ms(size_t count)
 {
     return boot_ms() + RELIST_MS + RELIST_PER_OBJECT_MS * count;

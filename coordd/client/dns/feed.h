@@ -23,6 +23,12 @@ struct dns_feed {
  * receives the revision of the first page. Returns false on failure, with the cause in feed->response. */
 bool dns_feed_list(struct dns_feed *feed, const char *target, const char *field,
                    void (*on_item)(void *context, json_t *item), void *context, uint64_t *revision);
+/* Returns an object with the version of each group, or NULL on failure. */
+json_t *dns_feed_versions(struct dns_feed *feed);
+/* Appends a member to the struct buffer `targets`, for dns_update_name. */
+void dns_feed_add_member(void *targets, json_t *member);
+/* Removes the tags that are keys of `old` but not of `kept`. Either may be NULL. */
+void dns_feed_remove_tags(struct dns_feed *feed, const char *group, json_t *old, const json_t *kept);
 /* Returns the boot_ms time at which to list a zone of `count` objects again, even if no change is reported. A change of
  * this client's permissions never is. */
 uint64_t dns_feed_relist_ms(size_t count);
@@ -40,6 +46,9 @@ static inline const char *dns_feed_string(const json_t *object, const char *fiel
     return text ? text : "";
 }
 
+/* Follows the groups until the cluster rejects /v1/discover. For each group in the zone, `published` has an object whose
+ * keys are its tags. */
+void dns_feed_discover(struct dns_feed *feed, struct client *watcher, json_t *published);
 _Noreturn void dns_feed_groups(struct dns_feed *feed);
 _Noreturn void dns_feed_leaders(struct dns_feed *feed);
 

@@ -1,4 +1,4 @@
-/* Follows the members of all groups. A watch only reports which groups have changed, and the cluster is then asked
+/* Follows all groups where /v1/discover is not available. A watch reports which have changed, and the cluster is asked
  * which of their members may receive traffic. It ranks the members of each tag separately. */
 #include "coordd/client/dns/feed.h"
 
@@ -10,7 +10,7 @@
 #define PREFIX "/groups/"
 #define ALL_MEMBERS "" /* not a valid ID */
 
-enum { IDLE_POLL_MS = 500 };
+enum { IDLE_POLL_MS = 500, RETRY_DISCOVER_MS = 600000 };
 
 /* A set is a JSON object whose values are ignored. */
 struct groups {
@@ -19,6 +19,7 @@ struct groups {
     json_t *changed;    /* for each group that must be read again, the set of changed members; oldest first */
     json_t *revisions;  /* for each published group, the revision of its members when they were read */
     uint64_t relist_ms; /* when to look for missed changes next */
+    uint64_t end_ms;    /* when to try /v1/discover again */
     bool listed;        /* the watch has reported all existing groups */
     size_t unread;      /* how many of those have yet to be read */
     bool failed;        /* a read has failed */
@@ -28,14 +29,6 @@ static void add_to_set(json_t *sets, const char *name, const char *member)
 {
     if (!json_object_get(sets, name)) json_object_set_new(sets, name, json_object());
     json_object_set_new(json_object_get(sets, name), member, json_true());
-}
-
-static void collect_target(void *targets, json_t *member)
-{
-    uint64_t weight = (uint64_t)json_integer_value(json_object_get(member, "weight"));
-    /* A standby has the weight 0, but is listed only when it should receive traffic. */
-    dns_update_add_target(targets, slice_text(dns_feed_string(member, "address")),
-                          (uint16_t)larger(weight, 1));
 }
 
 static void collect_tags(void *tags, json_t *member)
@@ -56,7 +49,7 @@ static bool list_targets(struct dns_feed *feed, const char *group, const char *t
     target_add(&path, "/v1/groups/%s/members?%s=true", group, filter);
     if (tag) target_add(&path, "&tag=%s", tag);
     targets->size = 0;
-    bool listed = dns_feed_list(feed, target_text(&path), "members", collect_target, targets, revision);
+    bool listed = dns_feed_list(feed, target_text(&path), "members", dns_feed_add_member, targets, revision);
     buffer_free(&path);
     return listed;
 }
@@ -80,15 +73,6 @@ static bool any_has_changed(json_t *members, const json_t *changed)
     return json_object_get(changed, ALL_MEMBERS);
 }
 
-/* Removes the published tags that are not in `kept`, which may be NULL. */
-static void remove_tags(struct groups *groups, const char *group, const json_t *kept)
-{
-    json_t *old = json_object_get(groups->published, group);
-    for (void *at = json_object_iter(old); at; at = json_object_iter_next(old, at))
-        if (!json_object_get(kept, json_object_iter_key(at)))
-            dns_update_name(&groups->feed->updates, group, json_object_iter_key(at), NULL);
-}
-
 /* Reads only the tags of the members that have changed, because every member may have a unique tag. */
 static bool publish_tags(struct groups *groups, const char *group, const json_t *changed)
 {
@@ -104,7 +88,7 @@ static bool publish_tags(struct groups *groups, const char *group, const json_t 
             done = publish_name(groups->feed, group, tag, NULL);
     }
     if (listed) {
-        remove_tags(groups, group, tags);
+        dns_feed_remove_tags(groups->feed, group, old, tags);
         json_object_set(groups->published, group, tags);
     }
     json_decref(tags);
@@ -114,7 +98,7 @@ static bool publish_tags(struct groups *groups, const char *group, const json_t 
 
 static void remove_group(struct groups *groups, const char *group)
 {
-    remove_tags(groups, group, NULL);
+    dns_feed_remove_tags(groups->feed, group, json_object_get(groups->published, group), NULL);
     dns_update_name(&groups->feed->updates, group, NULL, NULL);
     dns_feed_flush(groups->feed);
     json_object_del(groups->revisions, group);
@@ -134,18 +118,13 @@ static bool publish_group(struct groups *groups, const char *group, const json_t
     return true;
 }
 
-static void collect_version(void *versions, json_t *group)
-{
-    json_object_set(versions, dns_feed_string(group, "group"), json_object_get(group, "version"));
-}
-
 /* The watch reports nothing while its node hangs, or when this client gains or loses the permission for a group. */
 static void find_missed_changes(struct groups *groups)
 {
     const char *name;
-    json_t *versions = json_object(), *value;
+    json_t *versions = dns_feed_versions(groups->feed), *value;
     groups->relist_ms = dns_feed_relist_ms(json_object_size(groups->published));
-    if (dns_feed_list(groups->feed, "/v1/groups", "groups", collect_version, versions, NULL)) {
+    if (versions) {
         json_object_foreach(versions, name, value)
         {
             const json_t *known = json_object_get(groups->revisions, name);
@@ -167,6 +146,7 @@ static int publish_next(void *context)
     struct groups *groups = context;
     if (groups->listed && !groups->unread && boot_ms() >= groups->relist_ms) find_missed_changes(groups);
     void *next = json_object_iter(groups->changed);
+    if (groups->listed && !next && boot_ms() >= groups->end_ms) return -1;
     if (!groups->listed || !next) return IDLE_POLL_MS;
     CHECK(groups->unread <= json_object_size(groups->changed));
     groups->failed = !publish_group(groups, json_object_iter_key(next), json_object_iter_value(next));
@@ -202,8 +182,10 @@ void dns_feed_groups(struct dns_feed *feed)
     struct response response = {0};
     struct client *watcher = cli_client(feed->args);
     if (!watcher) _exit(EXIT_NO_RESPONSE);
-    client_set_poll_hook(watcher, NULL, publish_next, &groups);
     for (;;) {
+        dns_feed_discover(feed, watcher, groups.published);
+        client_set_poll_hook(watcher, NULL, publish_next, &groups);
+        groups.end_ms = boot_ms() + RETRY_DISCOVER_MS;
         /* The new watch will not mention the groups that were deleted in the meantime. */
         for (void *at = json_object_iter(groups.published); at;
              at = json_object_iter_next(groups.published, at))
@@ -213,6 +195,6 @@ void dns_feed_groups(struct dns_feed *feed)
         events_read(watcher, &request, handle_event, &groups, &response);
         while (response.status == 403 && json_object_size(groups.published))
             remove_group(&groups, json_object_iter_key(json_object_iter(groups.published)));
-        dns_feed_back_off(feed, groups.failed ? &feed->response : &response);
+        if (boot_ms() < groups.end_ms) dns_feed_back_off(feed, groups.failed ? &feed->response : &response);
     }
 }
