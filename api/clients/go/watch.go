@@ -91,12 +91,26 @@ func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error)
 		"prefix": w.Prefix, "path": w.Path, "types": w.Types, "since": w.Since, "since_time": w.SinceTime,
 		"initial": w.Initial && w.Since == nil && w.SinceTime.IsZero(),
 	}))
-	encoded, err := r.encode(node, w.client.credentials.token(), 0)
+	failed, err := w.client.stream(parent, node, r, w.read)
+	if failed != streamEnded && refusal(err).Code == "revision_gone" {
+		w.Since, w.SinceTime, w.reset = nil, time.Time{}, true
+		return &setback{cause: err.Error(), stay: true}, nil
+	}
+	return failed, err
+}
+
+var streamEnded = &setback{cause: "the stream ended"}
+
+// stream passes the lines of one stream to read. It returns streamEnded and the error of read, or why no stream was opened.
+func (c *Client) stream(
+	parent context.Context, node *endpoint, r *request, read func(context.Context, *bufio.Reader) error,
+) (*setback, error) {
+	encoded, err := r.encode(node, c.credentials.token(), 0)
 	if err != nil {
 		return nil, err
 	}
 	encoded.Header.Set("Accept", "application/x-ndjson")
-	defer w.client.pools.countWait(encoded)()
+	defer c.pools.countWait(encoded)()
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	silence := time.AfterFunc(responseLimit, cancel)
@@ -110,13 +124,9 @@ func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error)
 	}
 	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
 		defer response.Body.Close()
-		return &setback{cause: "the stream ended"}, w.read(parent, bufio.NewReader(guardedReader{response.Body, silence}))
+		return streamEnded, read(parent, bufio.NewReader(guardedReader{response.Body, silence}))
 	}
 	failed, err := interpret(r, readOutcome(response))
-	if refusal(err).Code == "revision_gone" {
-		w.Since, w.SinceTime, w.reset = nil, time.Time{}, true
-		return &setback{cause: err.Error(), stay: true}, nil
-	}
 	return either(failed, &setback{cause: response.Status}), err
 }
 

@@ -12,7 +12,7 @@ from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, 
 from ._signals import reraise_signal, suppress
 from ._threads import log
 from ._time import now
-from ._watch import SILENCE_LIMIT, STARTED, Batch, Position
+from ._watch import SILENCE_LIMIT, STARTED, Batch, Reader
 from ._wire import Response
 from .errors import Refused
 
@@ -182,7 +182,7 @@ class Streams:
         async with self._probing[step.endpoint]:
             return await self.run(responds(step, start))
 
-    async def watch(self, nodes: Nodes, position: Position) -> AsyncGenerator[Batch, None]:
+    async def watch(self, nodes: Nodes, position: Reader) -> AsyncGenerator[Batch, None]:
         """Reconnects until the caller stops reading, the client is closed, or a node rejects the request.
 
         It first yields STARTED, as soon as its starting revision is fixed or each node has failed."""
@@ -233,4 +233,4 @@ class Streams:
             failures += 1
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)
-            await asyncio.sleep(max(setback.pause, nodes.backoff(failures)) + stagger(now() - opened))
+            await asyncio.sleep(max(position.pause_after(setback), nodes.backoff(failures)) + stagger(now() - opened))

@@ -4,8 +4,9 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
+from typing import Any, Protocol
 
+from ._retry import Setback
 from ._wire import Json, Request, from_bytes_field, text_of
 
 SILENCE_LIMIT = 15.0  # A node sends a bookmark every 5 s.
@@ -37,6 +38,19 @@ class Batch:
 STARTED = Batch(0, [], False)
 
 
+class Reader(Protocol):
+    """What Streams.watch needs to follow a stream. `pause_after` may raise an error to give up."""
+
+    stream_ended: bool
+
+    @property
+    def fixed(self) -> bool: ...
+    def request(self) -> Request: ...
+    def feed(self, line: bytes | bytearray) -> Batch | None: ...
+    def history_gone(self) -> None: ...
+    def pause_after(self, setback: Setback) -> float: ...
+
+
 class Position:
     def __init__(self, prefix: str | None, path: str | None, types: Sequence[str] | None, initial: bool,
                  since: int | None, since_time: str | int | datetime | None) -> None:
@@ -57,6 +71,9 @@ class Position:
         self._events, self.stream_ended = [], False
         initial = self._initial and self._revision is None and self._time is None
         return Request("watch", self._selection | {"since": self._revision, "since_time": self._time, "initial": initial or None})
+
+    def pause_after(self, setback: Setback) -> float:
+        return setback.pause
 
     def history_gone(self) -> None:
         self._revision, self._time, self._reset, self.stream_ended = None, None, True, True

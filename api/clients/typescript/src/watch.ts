@@ -32,6 +32,13 @@ function eventOf({ type, revision, data = null }: Line, pathField: BytesField): 
   return { type, path, rawPath, revision, data, value, text: value && value.toString() };
 }
 
+export interface Reader<L> {
+  streamEnded: boolean;
+  request(): Request;
+  feed(line: L): Batch | undefined;
+  historyGone?(): void;
+}
+
 /** Remembers where to resume. */
 class Position {
   streamEnded = false;
@@ -84,7 +91,7 @@ class Position {
 }
 
 /** Yields the batches of one stream, and returns why it ended. The time that the caller spends on a batch is not silence. */
-async function* stream(node: Connections, position: Position, signal: AbortSignal): AsyncGenerator<Batch, Setback> {
+export async function* stream<L>(node: Connections, position: Reader<L>, signal: AbortSignal): AsyncGenerator<Batch, Setback> {
   const request = position.request();
   const socket = node.openStream(request.encode(0)).on("error", () => {}); // The next read reports the error.
   const forget = onAbort(signal, () => socket.destroy());
@@ -114,7 +121,7 @@ async function* stream(node: Connections, position: Position, signal: AbortSigna
   } catch (error) {
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
     if (error.code !== "revision_gone") throw error;
-    position.historyGone();
+    position.historyGone?.();
     return { cause: error.message, stay: true };
   } finally {
     forget();

@@ -1,9 +1,5 @@
 package coordd;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import java.io.ByteArrayOutputStream;
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -12,8 +8,6 @@ import java.util.Set;
 /** Delivers whole revisions in order, and resumes at any node. */
 final class Watch {
     private static final Route ROUTE = new Route("watch", "GET", "/v1/watch", false, "", false, 0);
-    private static final long SILENCE_LIMIT = 15 * Clock.SECOND; // A node sends a bookmark every 5 s.
-    private static final Outcome ENDED = Outcome.failed("the stream ended", false);
 
     private final Transport transport;
     private final Map<String, Object> arguments;
@@ -68,13 +62,7 @@ final class Watch {
         while (!stop.cancelled()) {
             Node node = transport.current();
             long opened = Clock.now();
-            Signal ended = Signal.childOf(stop);
-            Outcome outcome;
-            try {
-                outcome = stream(ended, node);
-            } finally {
-                ended.fire();
-            }
+            Outcome outcome = stream(stop, node);
             if (outcome.refusedWith("revision_gone") && hasPosition()) {
                 startOver();
             } else if (outcome.refused()) {
@@ -91,70 +79,16 @@ final class Watch {
         }
     }
 
-    private Outcome stream(Signal ended, Node node) throws Exception {
+    private Outcome stream(Signal stop, Node node) throws Exception {
         Request request = new Request(ROUTE, arguments);
-        request.accept = "application/x-ndjson";
         if (hasPosition()) {
             request.arguments.remove("initial");
         }
-        Runnable cancelTimeout = transport.threads.after(Transport.RESPONSE_LIMIT, ended::fire);
-        Response response;
-        try {
-            Connection connection = new Connection(node.host);
-            ended.listen(connection::close);
-            connection.connectOnce(node, ended);
-            response = connection.send(request.encode(node.host, 0, transport.countWait(ended)));
-            if (response.status != 200 || !response.fromNode) {
-                return Outcome.read(response, ROUTE);
-            }
-        } catch (IOException e) {
-            return ended.fired() ? Outcome.failed("timed out", false) : Outcome.failed(e, false);
-        } finally {
-            cancelTimeout.run();
-        }
-        readLines(ended, response);
-        return ENDED;
-    }
-
-    private void readLines(Signal ended, Response response) throws Exception {
         events.clear(); // This stream repeats an incomplete revision.
-        ByteArrayOutputStream line = new ByteArrayOutputStream();
-        for (byte[] piece = nextPiece(ended, response); piece != null; piece = nextPiece(ended, response)) {
-            int start = 0;
-            for (int at = 0; at < piece.length; at++) {
-                if (piece[at] == '\n') {
-                    line.write(piece, start, at - start);
-                    start = at + 1;
-                    if (ended.fired() || !accept(line.toString(UTF_8))) {
-                        return;
-                    }
-                    line.reset();
-                }
-            }
-            line.write(piece, start, piece.length - start);
-        }
+        return new EventStream(transport, this::accept).read(stop, node, request);
     }
 
-    /** The timer runs only during a read, so a slow consumer does not look like a silent node. */
-    private byte[] nextPiece(Signal ended, Response response) {
-        Runnable cancelTimeout = transport.threads.after(SILENCE_LIMIT, ended::fire);
-        try {
-            return response.nextPiece();
-        } catch (IOException e) {
-            return null;
-        } finally {
-            cancelTimeout.run();
-        }
-    }
-
-    /** Returns whether the stream continues. */
-    private boolean accept(String text) throws Exception {
-        Json line;
-        try {
-            line = Json.parse(text);
-        } catch (IllegalArgumentException e) {
-            return text.isBlank();
-        }
+    private boolean accept(Json line) throws Exception {
         failures = 0;
         String type = line.text("type");
         long revision = line.number("revision");
