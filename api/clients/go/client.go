@@ -26,6 +26,7 @@ type Client struct {
 	alarms      alarms
 	pools       pools
 	lanes       lanes
+	discovery   discoveryStream
 	current     atomic.Pointer[endpoint] // All requests go to this node until it fails.
 
 	open         context.Context // It ends when Close is called.

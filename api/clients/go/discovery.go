@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math/rand"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,25 +20,53 @@ const (
 	discoveryRetryPause     = time.Second           // This also applies while the group does not exist.
 	discoveryPause          = 20 * time.Millisecond // A burst of changes causes few reads.
 	discoveryPausePerMember = time.Millisecond
+	discoveryPollPeriod     = 5 * time.Minute // How long a list is polled after no node has provided the stream.
 )
 
 // DiscoverOptions select the members that have this tag and version.
-type DiscoverOptions struct{ Tag, Version string }
+type DiscoverOptions struct {
+	Tag, Version string
+	// SkipLoad saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date.
+	SkipLoad bool
+}
+
+// A memberList and its members are immutable.
+type memberList struct {
+	members  []*api.GroupMember
+	revision int64
+}
+
+func (l *memberList) find(id string) (int, bool) {
+	return slices.BinarySearchFunc(l.members, id, func(m *api.GroupMember, id string) int { return strings.Compare(m.ID, id) })
+}
+
+// withLoad returns the member with the fields that only the Raft leader knows, if this list has them.
+func (l *memberList) withLoad(member *api.GroupMember) *api.GroupMember {
+	at, found := l.find(member.ID)
+	if !found || l.members[at].Token != member.Token {
+		return member
+	}
+	to, from := *member, l.members[at]
+	to.Load, to.Inflight, to.Capacity, to.Metrics = from.Load, from.Inflight, from.Capacity, from.Metrics
+	to.AsOf, to.ExpiresInMs, to.Calls = from.AsOf, from.ExpiresInMs, from.Calls
+	return &to
+}
 
 // A Discovery is a watched copy of the members of a group that should receive traffic. The cluster decides which members
 // those are. It keeps its last list while the cluster is unreachable, and is safe for concurrent use.
 type Discovery struct {
-	client   *Client
-	group    string
-	options  DiscoverOptions
-	snapshot atomic.Pointer[api.GroupMembers]
-	stop     func()
+	client    *Client
+	selection selection
+	skipLoad  bool
+	updating  sync.Mutex
+	snapshot  atomic.Pointer[memberList]
+	stop      func()
 }
 
 // Discover reads the members, and then follows the group until the Discovery or the client is closed.
 // The context limits only the first read.
 func (c *Client) Discover(ctx context.Context, group string, options DiscoverOptions) (*Discovery, error) {
-	d := &Discovery{client: c, group: group, options: options}
+	d := &Discovery{client: c, selection: selection{group, options.Tag, options.Version}, skipLoad: options.SkipLoad}
 	if err := d.refresh(ctx, 0); err != nil {
 		return nil, err
 	}
@@ -50,11 +80,18 @@ func (c *Client) Discover(ctx context.Context, group string, options DiscoverOpt
 }
 
 // Members returns the members that should receive traffic, ordered by ID.
-func (d *Discovery) Members() []api.GroupMember { return slices.Clone(d.snapshot.Load().Members) }
+func (d *Discovery) Members() []api.GroupMember {
+	shared := d.snapshot.Load().members
+	members := make([]api.GroupMember, len(shared))
+	for i, member := range shared {
+		members[i] = *member
+	}
+	return members
+}
 
 // Pick returns a random member in proportion to its weight, or false if there is none. It sends no request.
 func (d *Discovery) Pick() (api.GroupMember, bool) {
-	members, sum := d.snapshot.Load().Members, int64(0)
+	members, sum := d.snapshot.Load().members, int64(0)
 	if len(members) == 0 {
 		return api.GroupMember{}, false
 	}
@@ -63,7 +100,7 @@ func (d *Discovery) Pick() (api.GroupMember, bool) {
 	}
 	for i, point := 0, rand.Int63n(sum); ; i++ {
 		if point -= max(members[i].Weight, 1); point < 0 {
-			return members[i], true
+			return *members[i], true
 		}
 	}
 }
@@ -72,27 +109,90 @@ func (d *Discovery) Pick() (api.GroupMember, bool) {
 func (d *Discovery) Close() { d.stop() }
 
 func (d *Discovery) follow(ctx context.Context) {
-	for failing := false; ; {
+	for failing, pollUntil := false, now(); ; {
+		streams := !failing && now() >= pollUntil
+		if streams && !d.followStream(ctx) {
+			pollUntil = now() + discoveryPollPeriod
+		}
 		last := d.snapshot.Load()
-		since, pause := last.Revision, discoveryPause+discoveryPausePerMember*time.Duration(len(last.Members))
+		since, pause := last.revision, discoveryPause+discoveryPausePerMember*time.Duration(len(last.members))
 		if failing || since == 0 {
 			since, pause = 0, discoveryRetryPause
+		} else if streams {
+			since = 0
 		}
 		if !sleep(ctx, pause) {
 			return
 		}
 		err := d.refresh(ctx, since)
 		if err != nil && !failing && ctx.Err() == nil && !d.client.closed() {
-			d.client.log().Warn("coordd: keeping the last known members", "group", d.group, "error", err)
+			d.client.log().Warn("coordd: keeping the last known members", "group", d.selection.Group, "error", err)
 		}
 		failing = err != nil
 	}
 }
 
-// refresh first waits for a change unless since is 0. Below cluster level 7, it stores the eligible members.
+// followStream lasts until no node provides the stream, and returns whether any node did.
+func (d *Discovery) followStream(ctx context.Context) bool {
+	ctx, release := context.WithCancel(ctx)
+	defer release()
+	unsubscribe := d.client.discovery.subscribe(d, release)
+	for !d.skipLoad && sleep(ctx, between(discoveryWait*5/6, discoveryWait)) {
+		if reported, err := d.read(ctx, 0); err == nil {
+			d.applyLoad(reported)
+		}
+	}
+	<-ctx.Done()
+	return unsubscribe()
+}
+
+func (d *Discovery) apply(events []memberEvent, revision int64) {
+	d.updating.Lock()
+	defer d.updating.Unlock()
+	last := d.snapshot.Load()
+	next := &memberList{last.members, revision}
+	if len(events) > 0 {
+		next.members = slices.Clone(last.members)
+	}
+	for _, event := range events {
+		switch at, found := next.find(event.Data.ID); {
+		case event.Type == "list":
+			next.members = nil
+		case event.Type == "withdrawn" && found:
+			next.members = slices.Delete(next.members, at, at+1)
+		case event.Type == "serving" && event.Data.Member != nil:
+			if !found {
+				next.members = slices.Insert(next.members, at, nil)
+			}
+			next.members[at] = last.withLoad(event.Data.Member)
+		}
+	}
+	d.snapshot.Store(next)
+}
+
+func (d *Discovery) applyLoad(reported *memberList) {
+	d.updating.Lock()
+	defer d.updating.Unlock()
+	last := d.snapshot.Load()
+	next := &memberList{revision: last.revision}
+	for _, member := range last.members {
+		next.members = append(next.members, reported.withLoad(member))
+	}
+	d.snapshot.Store(next)
+}
+
 func (d *Discovery) refresh(ctx context.Context, since int64) error {
-	yes, limit, version := true, int64(memberPageSize), d.options.Version
-	query := api.GroupMembersArgs{Group: d.group, Tag: d.options.Tag, Version: version, Serving: &yes, Limit: &limit}
+	list, err := d.read(ctx, since)
+	if err == nil {
+		d.snapshot.Store(list)
+	}
+	return err
+}
+
+// read first waits for a change unless since is 0. Below cluster level 7, it returns the eligible members.
+func (d *Discovery) read(ctx context.Context, since int64) (*memberList, error) {
+	yes, limit, version := true, int64(memberPageSize), d.selection.Version
+	query := api.GroupMembersArgs{Group: d.selection.Group, Tag: d.selection.Tag, Version: version, Serving: &yes, Limit: &limit}
 	found, err := d.readPages(ctx, query, since)
 	if problem := refusal(err); problem.Status == 400 || problem.Code == "cluster_level" {
 		query.Version, query.Serving, query.Eligible = "", nil, &yes
@@ -102,10 +202,11 @@ func (d *Discovery) refresh(ctx context.Context, since int64) error {
 	if refusal(err).Code == "group_not_found" {
 		found, err = api.GroupMembers{}, nil
 	}
-	if err == nil {
-		d.snapshot.Store(&found)
+	list := &memberList{revision: found.Revision}
+	for i := range found.Members {
+		list.members = append(list.members, &found.Members[i])
 	}
-	return err
+	return list, err
 }
 
 func (d *Discovery) readPages(ctx context.Context, query api.GroupMembersArgs, since int64) (all api.GroupMembers, err error) {

@@ -104,6 +104,8 @@ async def perform(scope, do, client=None, target=None, **options):
             with await c.discover(**options) as scope.found:
                 emit(scope.id, "granted")
                 await scope.finish.wait()
+        case "members":
+            return other.found.members
         case "pick":
             return common.picks(other.found, options["count"])
         case "work":

@@ -96,6 +96,8 @@ def perform(scope, do, client=None, target=None, **options):
             with c.discover(**options) as scope.found:
                 emit(scope.id, "granted")
                 scope.finish.wait()
+        case "members":
+            return other.found.members
         case "pick":
             return common.picks(other.found, options["count"])
         case "work":

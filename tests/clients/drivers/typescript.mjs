@@ -137,6 +137,7 @@ const COMMANDS = {
     await scope.finished;
     scope.found.close();
   },
+  members: (_, { found }) => found.members,
   pick: (_, { found }, { count }) =>
     ({ members: found.members.map(({ id }) => id), picks: Array.from({ length: count }).flatMap(() => found.pick()?.id ?? []) }),
   work: (scope, c, { queue, deferred, ...options }) =>

@@ -430,10 +430,13 @@ class Client(BlockingCalls):
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
             on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), None, None, max_stall)
 
-    def discover(self, group: str, *, tag: str | None = None, version: str | None = None) -> discovery.Discovery:
-        """Returns a watched list of the members that should receive traffic. Create it once, and share it."""
+    def discover(self, group: str, *, tag: str | None = None, version: str | None = None,
+                 skip_load: bool = False) -> discovery.Discovery:
+        """Returns a watched list of the members that should receive traffic. Create it once, and share it.
+
+        `skip_load` saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date."""
         query = {"group": group, "tag": tag, "version": version}
-        return discovery.Discovery(lambda: self._engine, query, self._run(discovery.read(self._nodes, query)))
+        return discovery.Discovery(lambda: self._engine, query, self._run(discovery.read(self._nodes, query)), skip_load)
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,

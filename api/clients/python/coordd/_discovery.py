@@ -5,13 +5,16 @@ import itertools
 import os
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from . import _flows as flows
 from ._background import Remote
+from ._discovery_stream import Subscription, selection_of
 from ._engine import Engine
 from ._retry import Flow, Nodes
+from ._signals import suppress
 from ._threads import log
+from ._time import now
 from ._wire import Json
 from .errors import Refused
 
@@ -22,12 +25,19 @@ PAGE_SIZE = 1000
 POLL_WAIT = 30  # A change of the group's settings does not end a long poll, so the list is read again after this time.
 RETRY_PAUSE = 1.0  # This also applies while the group does not exist.
 PAUSE, PAUSE_PER_MEMBER = 0.02, 0.001  # A burst of changes causes few reads.
+POLL_PERIOD = 300  # How long a list is polled after no node has provided the stream.
+LOAD_FIELDS = "load", "inflight", "capacity", "metrics", "as_of", "expires_in_ms", "calls"  # Only the Raft leader knows these.
 
 
 class Snapshot:
     def __init__(self, members: "list[GroupMember]", revision: int | None) -> None:
         self.members, self.revision = members, revision
         self.weight_sums = list(itertools.accumulate(member["weight"] or 1 for member in members))
+
+
+def _with_load(member: Any, reported: Json) -> Any:
+    known = reported.get(member["id"])
+    return member | {name: known.get(name) for name in LOAD_FIELDS} if known and known["token"] == member["token"] else member
 
 
 def _read_pages(nodes: Nodes, query: Json, since: int | None) -> Flow[Snapshot]:
@@ -62,7 +72,8 @@ def read(nodes: Nodes, query: Json, since: int | None = None) -> Flow[Snapshot]:
 class Discovery:
     """It follows the group until it or its client is closed, and keeps its last list while the cluster is unreachable."""
 
-    def __init__(self, engine: Callable[[], Engine], query: Json, first: Snapshot) -> None:
+    def __init__(self, engine: Callable[[], Engine], query: Json, first: Snapshot, skip_load: bool) -> None:
+        self._skip_load = skip_load
         self._engine, self._query, self._snapshot, self._closed = engine, query, first, False
         self._start()
 
@@ -78,20 +89,55 @@ class Discovery:
         return self._snapshot
 
     async def _follow(self, engine: Engine) -> None:
-        failing = False
+        failing, poll_until = False, now()
         while True:
+            streams = not failing and now() >= poll_until
+            if streams and not await self._follow_stream(engine):
+                poll_until = now() + POLL_PERIOD
+            if engine.closed:
+                return
             since = None if failing else self._snapshot.revision
             await asyncio.sleep(PAUSE + PAUSE_PER_MEMBER * len(self._snapshot.members) if since else RETRY_PAUSE)
             if engine.closed:
                 return
             try:
-                self._snapshot, failing = await engine.streams.run(read(engine.nodes, self._query, since)), False
+                self._snapshot = await engine.streams.run(read(engine.nodes, self._query, None if streams else since))
+                failing = False
             except Exception as error:
                 if engine.closed:
                     return
                 if not failing:
                     log.warning("keeping the last known members of %r: %s", self._query["group"], error)
                 failing = True
+
+    async def _follow_stream(self, engine: Engine) -> bool:
+        subscription = Subscription(selection_of(self._query), self._snapshot.revision or 0, self._apply)
+        loads = None if self._skip_load else asyncio.create_task(self._follow_load(engine))
+        try:
+            return await engine.discovery.serve(subscription)
+        finally:
+            if loads and not engine.loop.is_closed():
+                loads.cancel()
+
+    async def _follow_load(self, engine: Engine) -> None:
+        while True:
+            await asyncio.sleep(random.SystemRandom().uniform(POLL_WAIT * 5 / 6, POLL_WAIT))
+            with suppress(Exception):
+                reported = {each["id"]: each for each in (await engine.streams.run(read(engine.nodes, self._query))).members}
+                last = self._snapshot
+                self._snapshot = Snapshot([_with_load(each, reported) for each in last.members], last.revision)
+
+    def _apply(self, events: list[Json], revision: int) -> None:
+        last = {each["id"]: each for each in self._snapshot.members}
+        members = dict(last)
+        for event in events:
+            if event["type"] == "list":
+                members.clear()
+            elif event["type"] == "withdrawn":
+                members.pop(event["data"]["id"], None)
+            elif event["type"] == "serving":
+                members[event["data"]["id"]] = _with_load(event["data"]["member"], last)
+        self._snapshot = Snapshot([members[each] for each in sorted(members)], revision)
 
     @property
     def members(self) -> "list[GroupMember]":

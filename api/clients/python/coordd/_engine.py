@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar
 
 from . import _flows as flows
+from ._discovery_stream import DiscoveryStream
 from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
 from ._retry import Flow, Nodes
 from ._standby import Slot, standby
@@ -50,6 +51,7 @@ class Engine:
         self.nodes, self.loop = nodes, loop
         self.renewal_loop = renewal_loop or loop  # It runs `_tick` and everything that `_tick` starts.
         self.streams = Streams(nodes, loop)
+        self.discovery = DiscoveryStream(nodes, self.streams)
         self._renewal_streams = Streams(nodes, self.renewal_loop)
         self._reserving: set[asyncio.Task[Any]] = set()
         self.tenures: set[Tenure] = set()
@@ -237,6 +239,7 @@ class Engine:
 
     async def close(self) -> None:
         self.closed = True
+        self.discovery.release_all()
         self.streams.end_waits()
         self.renewal_loop.call_soon_threadsafe(self._tick)
         self._lose_all("the client was closed")  # The work may still be running, so its scope does the release.

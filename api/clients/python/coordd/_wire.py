@@ -25,6 +25,8 @@ BATCHED_READS = {name for name, row in OPERATIONS.items() if name.endswith(".get
 UNRESERVED = re.compile(r"[\w.~-]*", re.ASCII).fullmatch
 json_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
+STREAMS = {name: ("GET", path, False, "", False, 0, dict[str, Any]())
+           for name, path in (("watch", "/v1/watch"), ("group.discover", "/v1/discover"))}
 
 
 def from_bytes_field(value: Any) -> bytes:
@@ -85,7 +87,7 @@ class Request:
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
                  repeatable: bool = False, items: list[bytes] | None = None) -> None:
         """A `repeatable` write, such as a release, is harmless to execute twice and gets no key. `items` form an array body."""
-        row = ("GET", "/v1/watch", False, "", False, 0, dict[str, Any]()) if operation == "watch" else OPERATIONS.get(operation)
+        row = OPERATIONS.get(operation) or STREAMS.get(operation)
         if not row or not row[0]:
             raise ValueError(f"{operation!r} is not an operation that can be called")
         self.method, self._path, keyed, self._raw_body, self.returns_text, default_wait_ms, self._conversions = row
@@ -158,7 +160,7 @@ class Request:
             if arguments.get(name, "") in ("", b""):
                 raise ValueError(f"{self.operation} needs the argument {name!r}")
             target += _escape(arguments.pop(name)) + rest
-        accept = "application/x-ndjson" if self.operation == "watch" else "application/json"
+        accept = "application/x-ndjson" if self.operation in STREAMS else "application/json"
         headers = f"Accept: {'text/plain' if self.returns_text else accept}\r\n"
         if self.key:
             headers += f"Idempotency-Key: {self.key}\r\n"

@@ -351,10 +351,13 @@ class Client(AsyncCalls):
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
             on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), max_stall)
 
-    async def discover(self, group: str, *, tag: str | None = None, version: str | None = None) -> discovery.Discovery:
-        """Returns a watched list of the members that should receive traffic. Create it once, and share it."""
+    async def discover(self, group: str, *, tag: str | None = None, version: str | None = None,
+                       skip_load: bool = False) -> discovery.Discovery:
+        """Returns a watched list of the members that should receive traffic. Create it once, and share it.
+
+        `skip_load` saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date."""
         query = {"group": group, "tag": tag, "version": version}
-        return discovery.Discovery(lambda: self._engine, query, await self._run(discovery.read(self._nodes, query)))
+        return discovery.Discovery(lambda: self._engine, query, await self._run(discovery.read(self._nodes, query)), skip_load)
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None,

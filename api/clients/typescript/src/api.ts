@@ -286,6 +286,8 @@ export type DiscoverOptions = Options<{
   tag: string;
   /** Selects the members that have exactly this version. */
   version: string;
+  /** Saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date. */
+  skipLoad: boolean;
   /** Cancels the first read, or closes the list. */
   signal: AbortSignal;
 }>;

@@ -2,11 +2,12 @@
 
 import type { DiscoverOptions, Discovery } from "./api.js";
 import { messageOf } from "./config.js";
+import { DiscoveryStream, type MemberEvent, type Selection } from "./discovery_stream.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { Request, type Fields } from "./request.js";
 import { either, onAbort } from "./signals.js";
-import { sleep } from "./time.js";
+import { now, sleep } from "./time.js";
 import type { GroupMember, GroupMembers } from "./types.js";
 
 const PAGE_SIZE = 1000;
@@ -14,22 +15,43 @@ const POLL_WAIT = 30_000; // A change of the group's settings does not end a lon
 const RETRY_PAUSE = 1000; // This also applies while the group does not exist.
 const PAUSE = 20; // A burst of changes causes few reads.
 const PAUSE_PER_MEMBER = 1;
+const POLL_PERIOD = 300_000; // How long a list is polled after no node has provided the stream.
 
 type Snapshot = Pick<GroupMembers, "members" | "revision">;
 
+/** Returns where the ID is or belongs. A node orders IDs by their UTF-8 bytes. */
+function placeOf(members: GroupMember[], id: string): number {
+  const bytes = Buffer.from(id);
+  let low = 0;
+  for (let high = members.length; low < high; ) {
+    const middle = (low + high) >> 1;
+    if (bytes.compare(Buffer.from(members[middle]?.id ?? "")) > 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Adds the fields that only the Raft leader knows, if `reported` has them. */
+function withLoad(member: GroupMember, reported: GroupMember[]): GroupMember {
+  const known = reported[placeOf(reported, member.id)];
+  if (known?.id !== member.id || known.token !== member.token) return member;
+  const { load, inflight, capacity, metrics, as_of, expires_in_ms, calls } = known;
+  return { ...member, load, inflight, capacity, metrics, as_of, expires_in_ms, calls };
+}
+
 export async function discover(keeper: Keeper, group: string, options: DiscoverOptions): Promise<Discovery> {
-  const { tag, version, signal, ...others } = options;
+  const { tag, version, skipLoad = false, signal, ...others } = options;
   for (const name of Object.keys(others)) throw new TypeError(`${JSON.stringify(name)} is not an option of discover`);
-  return new WatchedGroup(keeper, { group, tag, version, limit: PAGE_SIZE }, signal).start();
+  return new WatchedGroup(keeper, { group, tag, version, limit: PAGE_SIZE }, signal).start(skipLoad);
 }
 
 class WatchedGroup implements Discovery {
   readonly #closed = new AbortController();
   readonly #keeper: Keeper;
-  readonly #query: Fields;
+  readonly #query: Fields & Selection;
   #snapshot: Snapshot = { members: [], revision: 0 };
 
-  constructor(keeper: Keeper, query: Fields, signal: AbortSignal | undefined) {
+  constructor(keeper: Keeper, query: Fields & Selection, signal: AbortSignal | undefined) {
     this.#keeper = keeper;
     this.#query = query;
     const [stop, detach] = either(keeper.closing, signal);
@@ -37,14 +59,14 @@ class WatchedGroup implements Discovery {
     onAbort(this.#closed.signal, detach);
   }
 
-  async start(): Promise<this> {
+  async start(skipLoad: boolean): Promise<this> {
     try {
       this.#snapshot = await this.#read(0);
     } catch (error) {
       this.close();
       throw error;
     }
-    void this.#follow();
+    void this.#follow(skipLoad);
     return this;
   }
 
@@ -65,13 +87,15 @@ class WatchedGroup implements Discovery {
     this.close();
   }
 
-  async #follow(): Promise<void> {
+  async #follow(skipLoad: boolean): Promise<void> {
     const { signal } = this.#closed;
-    for (let failing = false; ; ) {
+    for (let failing = false, pollUntil = now(); ; ) {
+      const streams = !failing && now() >= pollUntil;
+      if (streams && !(await this.#followStream(skipLoad))) pollUntil = now() + POLL_PERIOD;
       const since = failing ? 0 : this.#snapshot.revision;
       await sleep(since ? PAUSE + PAUSE_PER_MEMBER * this.members.length : RETRY_PAUSE, signal);
       try {
-        this.#snapshot = await this.#read(since);
+        this.#snapshot = await this.#read(streams ? 0 : since);
         failing = false;
       } catch (error) {
         if (signal.aborted) return;
@@ -80,6 +104,35 @@ class WatchedGroup implements Discovery {
         failing = true;
       }
     }
+  }
+
+  #followStream(skipLoad: boolean): Promise<boolean> {
+    const ended = new AbortController();
+    if (!skipLoad) void this.#followLoad(ended.signal);
+    return DiscoveryStream.of(this.#keeper.nodes)
+      .serve(this.#query, this.#snapshot.revision, (events) => this.#apply(events), this.#closed.signal)
+      .finally(() => ended.abort());
+  }
+
+  async #followLoad(ended: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(POLL_WAIT * (1 - Math.random() / 6), ended);
+      if (ended.aborted) return;
+      const reported = await this.#read(0).catch(() => undefined);
+      if (reported) this.#snapshot.members = this.members.map((member) => withLoad(member, reported.members));
+    }
+  }
+
+  #apply(events: MemberEvent[]): void {
+    const members = [...this.members];
+    for (const { type, data } of events) {
+      if (type === "list") members.length = 0;
+      if (!data || (type !== "serving" && type !== "withdrawn")) continue;
+      const at = placeOf(members, data.id);
+      if (members[at]?.id === data.id) members.splice(at, 1);
+      if (type === "serving") members.splice(at, 0, withLoad(data.member, this.#snapshot.members));
+    }
+    this.#snapshot.members = members;
   }
 
   /** With `since`, it first waits for a change. Below cluster level 7, it returns the eligible members. */

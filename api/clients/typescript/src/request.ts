@@ -56,10 +56,12 @@ interface RequestOptions {
 type Lane = "ordinary" | "ending" | "renewal";
 
 const WATCH: Operation = { method: "GET", path: "/v1/watch" };
+const DISCOVER: Operation = { method: "GET", path: "/v1/discover" };
 /** The form of queue.enqueue whose body is the array in the argument `tasks`. */
 export const ENQUEUE_BATCH = "queue.enqueue (batch)";
 const UNLISTED = new Map<string, Operation>([
   ["watch", WATCH],
+  ["group.discover", DISCOVER],
   [ENQUEUE_BATCH, { ...OPERATIONS.get("queue.enqueue"), ...OPERATIONS.get("queue.enqueue_many") }],
 ]);
 const BATCHES = new Set(["queue.claim", "queue.claim_any", "queue.next", ENQUEUE_BATCH, "batch"]);
@@ -247,7 +249,8 @@ export class Request {
     }
     const json = this.operation === ENQUEUE_BATCH ? fields?.tasks : fields;
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : json ? stringify(json) : "";
-    const accept = this.#row === WATCH ? "application/x-ndjson" : this.returnsText ? "text/plain" : "application/json";
+    const streams = this.#row === WATCH || this.#row === DISCOVER;
+    const accept = streams ? "application/x-ndjson" : this.returnsText ? "text/plain" : "application/json";
     let headers = `Accept: ${accept}\r\n`;
     if (this.key !== undefined) headers += `Idempotency-Key: ${this.key}\r\n`;
     if (this.#fence !== undefined) headers += `Coord-Fence: ${this.#fence}\r\n`;

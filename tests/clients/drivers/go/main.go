@@ -54,6 +54,7 @@ type command struct {
 	SinceTime                                    time.Time `json:"since_time"`
 	IfMatch                                      *int64    `json:"if_match"`
 	Any, Initial, Preempt, Reverse, Linger       bool
+	SkipLoad                                     bool `json:"skip_load"`
 	Spread                                       bool
 	AskToYield                                   bool `json:"ask_to_yield"`
 	Value, Payload                               any
@@ -355,6 +356,8 @@ func (c *command) useTarget() (result any, err error) {
 		c.target.finish()
 	case "cancel", "stop":
 		c.target.cancel()
+	case "members":
+		result = c.target.found.Load().Members()
 	case "pick":
 		result = picks(c.target.found.Load(), c.Count)
 	case "check":
@@ -416,7 +419,7 @@ func main() {
 }
 
 func (c *command) discover(client *coordd.Client) error {
-	found, err := client.Discover(c.ctx, c.Group, coordd.DiscoverOptions{Tag: c.Tag, Version: c.Version})
+	found, err := client.Discover(c.ctx, c.Group, coordd.DiscoverOptions{Tag: c.Tag, Version: c.Version, SkipLoad: c.SkipLoad})
 	if err != nil {
 		return err
 	}

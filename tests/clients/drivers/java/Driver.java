@@ -168,6 +168,9 @@ final class Driver {
             case "stop" -> target.running.join().closeAsync();
             case "check" -> target.grant.check();
             case "proclaim" -> ((Term) target.grant).proclaim(command.get("value"));
+            case "members" -> {
+                return target.found.members();
+            }
             case "pick" -> {
                 var picks = Stream.generate(target.found::pick).limit(number("count")).flatMap(each -> each.stream());
                 return Map.of("members", target.found.members().stream().map(Api.GroupMember::id).toList(),
@@ -230,6 +233,7 @@ final class Driver {
 
     private void discover() throws Exception {
         DiscoverOptions options = has("tag") ? DiscoverOptions.all().tag(text("tag")) : DiscoverOptions.all();
+        options = flag("skip_load") ? options.skipLoad() : options;
         try (Discovery opened = client.discover(text("group"), has("version") ? options.version(text("version")) : options)) {
             found = opened;
             emit("granted", Map.of());

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.UnaryOperator;
 
 /**
  * A watched copy of the members of a group that should receive traffic. The cluster decides which members those are.
@@ -22,11 +23,14 @@ public final class Discovery implements AutoCloseable {
     /** A burst of changes causes few reads. */
     private static final long PAUSE = 20 * Clock.MILLISECOND;
     private static final long PAUSE_PER_MEMBER = Clock.MILLISECOND;
+    /** How long a list is polled after no node has provided the stream. */
+    private static final long POLL_PERIOD = 300 * Clock.SECOND;
 
     private final Transport transport;
     private final String group;
     private final DiscoverOptions selection;
     private final Signal closed = new Signal();
+    private final Object updating = new Object();
     private volatile Snapshot snapshot;
     private volatile CompletableFuture<Void> changed = new CompletableFuture<>();
 
@@ -89,9 +93,17 @@ public final class Discovery implements AutoCloseable {
 
     private void follow(Signal stop) {
         boolean failing = false;
-        while (stop.sleep(failing || snapshot.revision == 0 ? RETRY_PAUSE : PAUSE + PAUSE_PER_MEMBER * members().size())) {
+        long pollUntil = Clock.now();
+        while (true) {
+            boolean streams = !failing && Clock.now() >= pollUntil;
+            if (streams && !followStream(stop)) {
+                pollUntil = Clock.now() + POLL_PERIOD;
+            }
+            if (!stop.sleep(failing || snapshot.revision == 0 ? RETRY_PAUSE : PAUSE + PAUSE_PER_MEMBER * members().size())) {
+                return;
+            }
             try {
-                publish(read(stop, failing ? 0 : snapshot.revision));
+                publish(read(stop, failing || streams ? 0 : snapshot.revision));
                 failing = false;
             } catch (RuntimeException e) {
                 if (!failing && !stop.cancelled()) {
@@ -99,6 +111,33 @@ public final class Discovery implements AutoCloseable {
                 }
                 failing = true;
             }
+        }
+    }
+
+    /** Lasts until no node provides the stream, and returns whether any node did. */
+    private boolean followStream(Signal stop) {
+        DiscoveryStream.Subscription subscription = new DiscoveryStream.Subscription(
+                Json.of(selection.arguments()), snapshot.revision, events -> update(last -> MemberLists.apply(last, events)));
+        Signal ended = Signal.childOf(stop, subscription.released);
+        transport.discovery.add(subscription);
+        while (ended.sleep(selection.skipsLoad ? Clock.NEVER : Clock.between(POLL_WAIT.toNanos() * 5 / 6, POLL_WAIT.toNanos()))) {
+            List<Api.GroupMember> reported = readLoad(ended);
+            update(last -> last.stream().map(each -> MemberLists.withLoad(each, reported)).toList());
+        }
+        return transport.discovery.remove(subscription);
+    }
+
+    private List<Api.GroupMember> readLoad(Signal stop) {
+        try {
+            return read(stop, 0).members;
+        } catch (RuntimeException e) {
+            return List.of();
+        }
+    }
+
+    private void update(UnaryOperator<List<Api.GroupMember>> change) {
+        synchronized (updating) {
+            publish(new Snapshot(change.apply(snapshot.members), snapshot.revision));
         }
     }
 

@@ -23,6 +23,7 @@ final class Transport {
     final Gate ordinary = new Gate(32);
     final Gate finishing = new Gate(16);
     final Gate startingWaits = new Gate(32);
+    final DiscoveryStream discovery = new DiscoveryStream(this);
     final Credentials credentials;
     final List<Host> hosts;
     final long timeout;

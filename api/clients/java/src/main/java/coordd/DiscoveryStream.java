@@ -1,0 +1,143 @@
+package coordd;
+
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.StringJoiner;
+import java.util.function.Consumer;
+
+/** Updates all discovered lists of a client over one connection. */
+final class DiscoveryStream {
+    private static final Route ROUTE = new Route("group.discover", "GET", "/v1/discover", false, "", false, 0);
+    /** Lists that are created together cause few streams. */
+    private static final long PAUSE = 20 * Clock.MILLISECOND;
+
+    private final Transport transport;
+    private final List<Subscription> subscriptions = new ArrayList<>();
+    private Signal replaced = new Signal();
+
+    static final class Subscription {
+        /** It fires when no node provides the stream. */
+        final Signal released = new Signal();
+        private final String selection;
+        private final Consumer<List<Json>> apply;
+        private long revision;
+        private boolean served;
+
+        Subscription(Json query, long revision, Consumer<List<Json>> apply) {
+            selection = selectionOf(query);
+            this.revision = revision;
+            this.apply = apply;
+        }
+    }
+
+    DiscoveryStream(Transport transport) {
+        this.transport = transport;
+    }
+
+    private static String selectionOf(Json fields) {
+        return escape(fields.text("group")) + ";tag=" + escape(fields.text("tag")) + ";version=" + escape(fields.text("version"));
+    }
+
+    private static String escape(String name) {
+        return name.replace("%", "%25").replace(",", "%2C").replace(";", "%3B");
+    }
+
+    synchronized void add(Subscription subscription) {
+        subscriptions.add(subscription);
+        restart();
+    }
+
+    /** Returns whether a stream has updated the list. */
+    synchronized boolean remove(Subscription subscription) {
+        if (subscriptions.remove(subscription)) {
+            restart();
+        }
+        return subscription.served;
+    }
+
+    private void restart() {
+        replaced.fire();
+        if (!subscriptions.isEmpty() && !transport.jobs.closed.fired()) {
+            replaced = Signal.childOf(transport.jobs.closed);
+            transport.threads.execute(new Reader(replaced));
+        }
+    }
+
+    private synchronized Request request() {
+        StringJoiner groups = new StringJoiner(",");
+        subscriptions.forEach(each -> groups.add(each.selection + ";since=" + each.revision));
+        long newest = subscriptions.stream().mapToLong(each -> each.revision).max().orElse(0);
+        return new Request(ROUTE, Map.of("groups", groups.toString(), "since", newest));
+    }
+
+    private synchronized void deliver(Signal stop, Map<String, List<Json>> events, long revision) {
+        if (stop.fired()) {
+            return;
+        }
+        for (Subscription each : subscriptions) {
+            if (events.containsKey(each.selection)) {
+                each.apply.accept(events.get(each.selection));
+            }
+            each.revision = revision;
+            each.served = true;
+        }
+    }
+
+    private synchronized void releaseAll(Signal stop) {
+        if (!stop.fired()) {
+            subscriptions.forEach(each -> each.released.fire());
+            subscriptions.clear();
+        }
+    }
+
+    /** Resumes the stream until a node rejects it or each node has failed, and applies the events at each bookmark. */
+    private final class Reader implements Runnable {
+        private final Signal stop;
+        private final Map<String, List<Json>> events = new HashMap<>();
+        private int failures;
+
+        Reader(Signal stop) {
+            this.stop = stop;
+        }
+
+        @Override
+        public void run() {
+            try {
+                follow();
+            } catch (Exception e) {
+                Log.warn("the discovery stream has failed, so the lists are polled", e);
+            } finally {
+                releaseAll(stop);
+            }
+        }
+
+        private void follow() throws Exception {
+            long pause = PAUSE;
+            while (failures < transport.nodes().size() && stop.sleep(pause)) {
+                Node node = transport.current();
+                long opened = Clock.now();
+                failures++;
+                events.clear();
+                Outcome outcome = new EventStream(transport, this::accept).read(stop, node, request());
+                if (outcome.setback() == null || outcome.status() == 429 || stop.cancelled()) {
+                    return;
+                }
+                transport.failOver(node, outcome, failures);
+                pause = PAUSE + Transport.stagger(Clock.now() - opened, Clock.NEVER);
+            }
+        }
+
+        private boolean accept(Json event) {
+            if (event.text("type").equals("bookmark")) {
+                deliver(stop, events, event.number("revision"));
+                events.clear();
+                failures = 0;
+            } else {
+                events.computeIfAbsent(selectionOf(event.get("data")), key -> new ArrayList<>()).add(event);
+            }
+            return !event.text("type").equals("end");
+        }
+    }
+}

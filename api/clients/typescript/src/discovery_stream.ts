@@ -1,0 +1,117 @@
+// Updates all discovered lists of a client over one connection.
+
+import { stagger, type Nodes } from "./nodes.js";
+import { Request } from "./request.js";
+import { onAbort } from "./signals.js";
+import { now, sleep } from "./time.js";
+import type { GroupMember } from "./types.js";
+import { stream, type Reader } from "./watch.js";
+
+const PAUSE = 20; // Lists that are created together cause few streams.
+
+export interface Selection {
+  group: string;
+  tag: string | undefined;
+  version: string | undefined;
+}
+
+export interface MemberEvent {
+  type: string;
+  revision: number;
+  data?: Selection & { id: string; member: GroupMember };
+}
+
+interface Subscription {
+  selection: string;
+  revision: number;
+  served: boolean;
+  apply(events: MemberEvent[]): void;
+  release(): void;
+}
+
+function textOf({ group, tag, version }: Selection): string {
+  const escape = (name: string | undefined) => String(name ?? "").replace(/[%,;]/g, encodeURIComponent);
+  return `${escape(group)};tag=${escape(tag)};version=${escape(version)}`;
+}
+
+/** Applies the events of one stream at each bookmark. */
+class MemberReader implements Reader<MemberEvent> {
+  streamEnded = false;
+  served = false;
+  readonly #events = new Map<string, MemberEvent[]>();
+
+  constructor(private readonly subscriptions: Subscription[]) {}
+
+  request(): Request {
+    const groups = this.subscriptions.map(({ selection, revision }) => `${selection};since=${revision}`).join();
+    return new Request("group.discover", { groups, since: Math.max(...this.subscriptions.map(({ revision }) => revision)) });
+  }
+
+  feed(event: MemberEvent): undefined {
+    this.streamEnded = event.type === "end";
+    if (event.type === "bookmark") {
+      for (const each of this.subscriptions) {
+        const events = this.#events.get(each.selection);
+        if (events) each.apply(events);
+        each.revision = event.revision;
+        each.served = this.served = true;
+      }
+      this.#events.clear();
+    } else if (event.data) {
+      const selection = textOf(event.data);
+      const events = this.#events.get(selection) ?? [];
+      events.push(event);
+      this.#events.set(selection, events);
+    }
+    return undefined;
+  }
+}
+
+export class DiscoveryStream {
+  static readonly #ofClient = new WeakMap<Nodes, DiscoveryStream>();
+  readonly #subscriptions = new Set<Subscription>();
+  #replaced = new AbortController();
+
+  private constructor(private readonly nodes: Nodes) {}
+
+  static of(nodes: Nodes): DiscoveryStream {
+    const shared = this.#ofClient.get(nodes) ?? new DiscoveryStream(nodes);
+    this.#ofClient.set(nodes, shared);
+    return shared;
+  }
+
+  /** Updates a list until the signal is aborted or no node provides the stream. Returns whether any node did. */
+  async serve(selection: Selection, revision: number, apply: Subscription["apply"], signal: AbortSignal): Promise<boolean> {
+    const subscription = { selection: textOf(selection), revision, served: false, apply, release: () => {} };
+    const released = new Promise<void>((resolve) => (subscription.release = resolve));
+    this.#subscriptions.add(subscription);
+    void this.#restart();
+    await released.finally(onAbort(signal, subscription.release));
+    if (this.#subscriptions.delete(subscription)) void this.#restart();
+    return subscription.served;
+  }
+
+  async #restart(): Promise<void> {
+    this.#replaced.abort();
+    if (!this.#subscriptions.size) return;
+    const { signal } = (this.#replaced = new AbortController());
+    await this.#follow(signal).catch(() => {}); // Each list then reads its group, and reports the error if that fails too.
+    if (signal.aborted) return;
+    for (const each of this.#subscriptions) each.release();
+    this.#subscriptions.clear();
+  }
+
+  /** Resumes the stream until a node rejects it or each node has failed. */
+  async #follow(signal: AbortSignal): Promise<void> {
+    for (let failures = 0, pause = PAUSE; failures < this.nodes.all.length; ) {
+      await sleep(pause, signal);
+      signal.throwIfAborted();
+      const [node, opened, reader] = [this.nodes.current, now(), new MemberReader([...this.#subscriptions])];
+      const end = await stream(node, reader, signal).next();
+      if (signal.aborted || (end.done && end.value.stay)) return;
+      this.nodes.leave(node);
+      failures = reader.served ? 0 : failures + 1;
+      pause = PAUSE + stagger(now() - opened);
+    }
+  }
+}
