@@ -1,5 +1,6 @@
 #include "coordd/watch/discovery.h"
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "coordd/watch/roster_events.h"
@@ -361,6 +362,7 @@ void discovery_step(struct watches *watches)
     apply_begin(&step.apply, view->rows, &watches->arena, view->applied, view->term, view->time_ms);
     while (discovery->outdated) {
         struct feed *feed = discovery->feeds.first;
+        CHECK(feed);
         CHAIN_REMOVE(&discovery->feeds, feed, link);
         CHAIN_APPEND(&discovery->feeds, feed, link);
         discovery->outdated = update_feed(&step, feed) ? discovery->outdated - 1 : discovery->feed_count;

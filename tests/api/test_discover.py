@@ -120,14 +120,3 @@ def test_permissions(guarded: Any) -> None:
         assert next_batch(everything) == [("end", "")]
     with follow("") as denied:
         assert denied.refusal()[0] == 403
-
-
-def test_selections_above_the_memory_budget_end_their_stream(own_node: Any) -> None:
-    node, group, tags = own_node(wrapper=["prlimit", f"--data={256 << 20}"]), "g" * 150, [str(each) for each in range(32)]
-    join(node, group, [f"{each:0128}" for each in range(1000)], tags=tags, version="1")
-    revision = node.request("GET", f"/v1/groups/{group}")[2]["revision"]
-    groups = ",".join(f"{group};tag={tag};version={version}" for tag in tags for version in ("", "1"))
-    with closing(Stream(node.port, f"/v1/discover?since={revision}&groups={groups}")) as stream:
-        assert "no memory left for discovery" in stream.event()["detail"]
-    with Copy((group, "1", "")).connect(node) as copy:
-        copy.catch_up(node)

@@ -1,0 +1,118 @@
+// links: daemon support
+/* Discovery streams when the node runs out of time or memory, or misses changes. tests/api/test_discover.py has the rest. */
+#include "base/memory_share.h"
+#include "coordd/watch/roster.h"
+
+#define OTHER_PRIMITIVE (&group_primitive)
+#include "tests/unit/watch/watches_test.h"
+
+/* Stores a member, and reports that with this number of events. */
+static void put_member(struct world *world, const char *name, size_t id, size_t events)
+{
+    struct group group;
+    struct member member = {.id = arena_printf(&world->arena, "%zu", id),
+                            .state = MEMBER_ALIVE,
+                            .weight = 1,
+                            .health = HEALTH_PASS};
+    begin(world);
+    group_load(&group, &world->apply, slice_text(name));
+    member_put(&group, &member);
+    while (events--) group_emit(&group, &member, GROUP_JOINED);
+    group_save(&group);
+    end(world);
+}
+
+static void discover(struct world *world, struct stream *stream, const char *groups, uint64_t since)
+{
+    struct slice args = slice_text(groups);
+    struct call *call = open_as(stream, "", 0);
+    call->request.operation = call->work.operation = operation_by_name(SLICE("group.discover"));
+    call->work.args = memcpy(arena_alloc(&call->arena, sizeof args), &args, sizeof args);
+    call->work.since_given = true;
+    call->work.since = since;
+    watches_open(world->watches, call);
+}
+
+static size_t occurrences(const struct stream *stream, const char *word)
+{
+    size_t count = 0;
+    for (const char *at = (const char *)stream->text.data; (at = strstr(at, word)); at++) count++;
+    return count;
+}
+
+/* Returns the number of iterations that the node needed. */
+static size_t expect(struct world *world, struct stream *stream, size_t lists, size_t members)
+{
+    size_t turns = 0;
+    for (; !watches_next_ms(world->watches); turn(world)) assert_true(++turns < 1000);
+    buffer_add_byte(&stream->text, 0);
+    assert_int_equal(occurrences(stream, "\"list\""), lists);
+    assert_int_equal(occurrences(stream, "\"serving\""), members);
+    assert_int_equal(occurrences(stream, "\"bookmark\""), 1);
+    buffer_free(&stream->text);
+    return turns;
+}
+
+static void a_slow_node_works_in_steps(void **state)
+{
+    struct stream stream = {0};
+    for (size_t i = 0; i < 60; i++) put_member(*state, i % 2 ? "a" : "b", i, 1);
+    clock_step_ms = 100;
+    discover(*state, &stream, "a,b", 0);
+    assert_true(expect(*state, &stream, 2, 60) > 30);
+    put_member(*state, "b", 60, 1);
+    expect(*state, &stream, 0, 1);
+}
+
+static void a_snapshot_causes_a_new_list(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    put_member(world, "a", 1, 1);
+    discover(world, &stream, "a", 1);
+    expect(world, &stream, 0, 0);
+    put_member(world, "a", 2, 0);
+    watches_switched(world->watches);
+    expect(world, &stream, 1, 2);
+}
+
+static void only_copies_that_lack_a_forgotten_change_get_a_new_list(void **state)
+{
+    struct stream live = {0}, outdated = {0}, current = {0};
+    put_member(*state, "a", 1, 1);
+    discover(*state, &live, "a", 0);
+    expect(*state, &live, 1, 1);
+    put_member(*state, "a", 2, 1);
+    for (size_t i = 0; i <= MEMBER_LOG_SIZE / 256; i++) put_member(*state, "b", 1, 256);
+    expect(*state, &live, 1, 2);
+    discover(*state, &outdated, "a;since=1", 2);
+    expect(*state, &outdated, 1, 2);
+    discover(*state, &current, "a", 2);
+    expect(*state, &current, 0, 0);
+}
+
+static void the_largest_roster_yields_to_the_memory_budget(void **state)
+{
+    struct stream small = {0}, large = {0};
+    char name[256] = {0};
+    memset(name, 'g', sizeof name - 1);
+    memory_set_limit(128 << 20);
+    for (size_t i = 0; i <= chunk_bytes_budget() / (sizeof(struct roster_entry) + sizeof name); i++)
+        put_member(*state, name, i, 0);
+    put_member(*state, "a", 1, 1);
+    discover(*state, &large, name, 0);
+    discover(*state, &small, "a", 0);
+    expect(*state, &small, 1, 1);
+    buffer_add_byte(&large.text, 0);
+    assert_true(large.last && occurrences(&large, "no memory left") && !small.last);
+    buffer_free(&large.text);
+    memory_set_limit(UINT64_MAX);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {TEST(the_largest_roster_yields_to_the_memory_budget),
+                                       TEST(a_slow_node_works_in_steps), TEST(a_snapshot_causes_a_new_list),
+                                       TEST(only_copies_that_lack_a_forgotten_change_get_a_new_list)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
