@@ -15,7 +15,7 @@ from tests.cluster.largest.specification import BODY_MAX, json_max, limit
 AS_GIVEN = frozenset({
     # These have a syntax, or they name something that the cluster has chosen.
     "cron", "time_zone", "cursor", "until", "types", "may", "queue id", "cluster id", "peer", "cluster node", "cluster to",
-    "cluster.promote name",
+    "cluster.promote name", "group.discover groups",
     # These would exclude another parameter, or the objects that the scenario has created.
     "guard.put election", "kv from", "kv to", "kv.compare prefix", "kv.range key", "queue.purge group", "queue.redrive group",
     "group.broadcast zone", "group.broadcast tag", "schedule.patch queue", "queue.next queues",

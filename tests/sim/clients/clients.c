@@ -2,6 +2,7 @@
  * of the cluster and move leadership. Each does one thing after another, believes what it is told, and leaves
  * when it takes too long. All others are processes (processes.c). */
 #include "tests/sim/clients/clients.h"
+#include "tests/sim/clients/discoverer.h"
 
 #include "base/check.h"
 #include "coord/level.h"
@@ -58,6 +59,7 @@ void clients_open(void)
     nesters_open();
     relays_open();
     callers_open();
+    discoverer_open();
 }
 
 void clients_stop(void)
@@ -271,6 +273,7 @@ void clients_step(void)
     processes_step();
     holders_step();
     readers_step();
+    discoverer_step();
     nesters_step();
     relays_step();
     callers_step();
