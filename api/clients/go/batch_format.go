@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+
+	"coordd/internal/decode"
 )
 
 const batchItemBytes = 16 << 10 // A larger call gains nothing from a batch.
@@ -94,7 +96,7 @@ func (l *lane) distribute(whole outcome, groups []callGroup) error {
 			Body       json.RawMessage `json:"body"`
 		} `json:"responses"`
 	}
-	if json.Unmarshal(whole.body, &parts) != nil || len(parts.Responses) != len(groups) {
+	if decode.Unmarshal(whole.body, &parts) != nil || len(parts.Responses) != len(groups) {
 		return errors.New("the response does not match the batch")
 	}
 	for i, part := range parts.Responses {

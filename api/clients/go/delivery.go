@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coordd/api"
+	"coordd/internal/decode"
 )
 
 // claimAgeMax is the most that a task may lose of its timeout if the age of its claim is unknown.
@@ -46,7 +47,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	var grants []*Grant
 	for i, data := range result.Tasks {
 		task := &d.tasks[i]
-		if err := json.Unmarshal(data, task); err != nil {
+		if err := decode.Unmarshal(data, task); err != nil {
 			return d, fmt.Errorf("coordd: a claimed task cannot be decoded: %w", err)
 		}
 		t := terms{Token: task.Token, Lease: task.Lease, ExpiresInMs: *either(task.ExpiresInMs, new(int64))}

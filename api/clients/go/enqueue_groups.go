@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"coordd/internal/decode"
 )
 
 const (
@@ -78,7 +80,7 @@ func (g callGroup) distribute(part outcome) bool {
 		Code  string
 		Tasks []json.RawMessage
 	}
-	_ = json.Unmarshal(part.body, &body)
+	_ = decode.Unmarshal(part.body, &body)
 	nodeFailed := part.status == 500 || part.status == 503 || part.status == 504 || part.status == 429 && body.Code != "queue_full"
 	rejected := part.status >= 300 && !nodeFailed
 	for i, call := range g.calls {
