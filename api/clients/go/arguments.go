@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -51,20 +52,41 @@ func withoutZeros(arguments api.Args) api.Args {
 	return arguments
 }
 
+type argumentTag struct {
+	name     string
+	optional bool
+}
+
+var argumentTags sync.Map // It caches the results of tagsOf.
+
+func tagsOf(record reflect.Type) []argumentTag {
+	if tags, found := argumentTags.Load(record); found {
+		return tags.([]argumentTag)
+	}
+	tags := make([]argumentTag, record.NumField())
+	for i := range tags {
+		tags[i].name, tags[i].optional = strings.CutSuffix(record.Field(i).Tag.Get("json"), ",omitempty")
+	}
+	argumentTags.Store(record, tags)
+	return tags
+}
+
 // argumentsOf returns the fields of a generated struct.
 func argumentsOf(record any) api.Args {
 	if arguments, untyped := record.(api.Args); untyped {
 		return arguments
 	}
 	value, arguments := reflect.Indirect(reflect.ValueOf(record)), api.Args{}
-	for i := 0; value.Kind() == reflect.Struct && i < value.NumField(); i++ {
-		name, optional := strings.CutSuffix(value.Type().Field(i).Tag.Get("json"), ",omitempty")
+	if value.Kind() != reflect.Struct {
+		return arguments
+	}
+	for i, tag := range tagsOf(value.Type()) {
 		switch field := value.Field(i); {
-		case name == "" || optional && field.IsZero():
+		case tag.name == "" || tag.optional && field.IsZero():
 		case field.Kind() == reflect.Interface:
-			arguments[name] = document{field.Interface()}
+			arguments[tag.name] = document{field.Interface()}
 		default:
-			arguments[name] = field.Interface()
+			arguments[tag.name] = field.Interface()
 		}
 	}
 	return arguments

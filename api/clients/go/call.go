@@ -58,6 +58,9 @@ func Call[R any](ctx context.Context, c *Client, arguments api.Operation[R], opt
 // Call is the untyped form of the function Call. It decodes the response into result, unless result is nil.
 // An operation that returns plain text needs a *string.
 func (c *Client) Call(ctx context.Context, operation string, arguments api.Args, result any, options ...Option) error {
+	if len(options) == 0 { // Only options modify the arguments, so no copy is needed.
+		return c.call(ctx, operation, callOptions{arguments: arguments}, result)
+	}
 	return c.call(ctx, operation, optionsOf(arguments, options), result)
 }
 
