@@ -3,6 +3,7 @@ package coordd
 import (
 	"context"
 	"math/bits"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -148,6 +149,9 @@ func (c *Client) sendBatches(l *lane) {
 		}
 		for _, call := range calls {
 			close(call.done)
+		}
+		if len(calls) > directCalls { // Fewer callers should return to single requests.
+			runtime.Gosched() // The callers that were just woken can join the next batch.
 		}
 	}
 }
