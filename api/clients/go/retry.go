@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"coordd/internal/decode"
 )
 
 const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
@@ -25,7 +27,7 @@ type reply struct {
 }
 
 func (r reply) decode(result any) error {
-	if err := json.Unmarshal(r.body, result); err != nil {
+	if err := decode.Unmarshal(r.body, result); err != nil {
 		return fmt.Errorf("coordd: the request was executed, but its response cannot be decoded: %w", err)
 	}
 	return nil
@@ -65,7 +67,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected()}, nil
 	}
 	if fromNode && (o.status < 300 || o.status == 304) {
-		if r.returnsText || len(o.body) == 0 || o.validated || json.Valid(o.body) {
+		if r.returnsText || len(o.body) == 0 || o.validated || decode.Valid(o.body) {
 			return nil, nil
 		}
 		return &setback{cause: "the response is not valid JSON", doubtful: true}, nil
