@@ -61,7 +61,7 @@ public class ThreadLock implements Lock {
         }
     }
 
-    /** Returns false only if the lock is held. During an outage, it throws at most 3 seconds after the given time. */
+    /** Returns false only if the lock is held. During an outage, it throws within about 3 seconds after the given time. */
     @Override
     public final boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
         Duration wait = Duration.ofNanos(Math.max(unit.toNanos(time), 0));
