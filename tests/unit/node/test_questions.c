@@ -173,6 +173,21 @@ static void depose_leader(void)
     assert_int_equal(follower.request.questions.all.first->state, QUESTION_SENT);
 }
 
+static void fall_behind(void)
+{
+    commit_words("kv.put", "key=k value=v");
+    exchange_frames();
+    read_index_respond(node);
+    assert_int_equal(node->request.questions.all.first == NULL, kind == DELEGATED_RENEWAL);
+    expect_success();
+}
+
+static void a_follower_serves_nothing_from_older_rows(void **state)
+{
+    (void)state;
+    for (kind = 0; kind < KINDS; kind++) run_case(QUESTION_SENT, fall_behind);
+}
+
 static void a_new_leader_must_confirm_each_question_again(void **state)
 {
     (void)state;
@@ -206,6 +221,7 @@ static void a_former_leader_drops_the_questions_of_followers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_follower_serves_nothing_from_older_rows),
         cmocka_unit_test(a_new_leader_must_confirm_each_question_again),
         cmocka_unit_test(only_calls_that_have_not_run_time_out),
         cmocka_unit_test(only_reads_end_with_their_client),
