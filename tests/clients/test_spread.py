@@ -5,8 +5,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from tests.clients.driver import Driver, environment, eventually
-from tests.clients.relay import Relay
+from tests.clients.driver import LONG, Driver, environment, eventually
+from tests.clients.relay import PASS, Relay, response
 from tests.support.node import binary
 
 ATTEMPTS = 80  # A fair choice misses one of three nodes this often with a probability below 1e-13.
@@ -66,3 +66,24 @@ def test_established_waits_pause_before_they_reconnect(everyone: Any) -> None:
         check(t, "/acquire", "lock", name=t.name)
 
     everyone(wait_for_a_lock, lambda t: check(t, "/watch", "watch", prefix=f"/kv/{t.name}"))
+
+
+def test_renewals_stay_at_a_node_that_has_no_room_for_waits(everyone: Any) -> None:
+    def check(t: Any, word: str, do: str, **options: Any) -> None:
+        overloaded = response(503, "overloaded", True)
+        full, other = t.relay(), t.relay()
+        client = t.client([full.url, other.url])
+        t.api("PUT", "groups/{}?suspect=1s")  # This shortens the time between heartbeats.
+        client.hold("member", group=t.name, member="m", ttl=LONG)
+        full.rule = lambda request: overloaded if word in request.target else PASS
+        client.send(do, **options)
+        eventually(lambda: other.matching(word), f"{t.name} waits at the other node")
+        full.requests.clear()
+        eventually(lambda: len(full.matching("heartbeat")) >= 2 or other.matching("heartbeat"), f"{t.name} renews")
+        assert not other.matching("heartbeat"), (t.name, do)
+        full.rule = lambda _: overloaded
+        eventually(lambda: other.matching("heartbeat"), f"the renewals of {t.name} fail over")
+
+    everyone(lambda t: check(t, "/acquire", "lock", name=t.name, ttl=LONG),
+             lambda t: check(t, "/watch", "watch", prefix=f"/kv/{t.name}"),
+             lambda t: check(t, "/discover", "discover", group=t.name))

@@ -28,6 +28,7 @@ type Client struct {
 	lanes       lanes
 	discovery   discoveryStream
 	current     atomic.Pointer[endpoint] // All requests go to this node until it fails.
+	renewsAt    atomic.Pointer[endpoint] // If it is set, renewals go to this node instead.
 
 	open         context.Context // It ends when Close is called.
 	markClosed   context.CancelFunc

@@ -106,7 +106,7 @@ func (s *discoveryStream) follow(ctx context.Context, c *Client) {
 		if err != nil || failed.stay || ctx.Err() != nil {
 			return
 		}
-		c.leave(node)
+		c.failOver(node, failed.full)
 		pause = discoveryPause + stagger(now()-opened, never)
 	}
 }

@@ -50,6 +50,7 @@ type setback struct {
 	doubtful bool // The attempt may have been executed.
 	pause    time.Duration
 	stay     bool // The node is healthy, so the next attempt goes there, too.
+	full     bool // The node has no room for the request.
 }
 
 // notForwarded recognizes the statuses of a proxy that does not forward a path, or a request of this size.
@@ -88,7 +89,8 @@ func interpret(r *request, o outcome) (*setback, error) {
 	problem := Problem{Status: o.status, Code: body.Code, Detail: either(body.Detail, excerpt), Body: o.body}
 	mayHaveRun := o.status == 500 || o.status == 504
 	if (body.Retryable || mayHaveRun || o.status == 503) && !slices.Contains(objectStates, problem.Code) {
-		return &setback{problem.describe(), mayHaveRun || problem.Code == "duplicate_in_flight", pause, o.status == 429}, nil
+		doubtful := mayHaveRun || problem.Code == "duplicate_in_flight"
+		return &setback{problem.describe(), doubtful, pause, o.status == 429, problem.Code == "overloaded"}, nil
 	}
 	if o.status == 423 && strings.HasSuffix(problem.Code, "_held") {
 		return nil, &HeldError{problem, either(body.Holder, body.Leader, Holder{Owner: body.Owner})}
@@ -96,7 +98,15 @@ func interpret(r *request, o outcome) (*setback, error) {
 	return nil, &RefusedError{problem}
 }
 
-func (c *Client) leave(node *endpoint) {
+func (c *Client) leave(node *endpoint) { c.failOver(node, false) }
+
+// failOver moves to the next node. If a node only has no room for a wait, the renewals keep their connections to it.
+func (c *Client) failOver(node *endpoint, onlyFull bool) {
+	if !onlyFull {
+		c.renewsAt.CompareAndSwap(node, nil)
+	} else if node == c.current.Load() {
+		c.renewsAt.CompareAndSwap(nil, node)
+	}
 	node.refresh()
 	all := c.endpoints()
 	c.current.CompareAndSwap(node, all[(slices.Index(all, node)+1)%len(all)])
@@ -187,6 +197,9 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 	for ; ctx.Err() == nil; failures++ {
 		leave, queued := c.admit(ctx, r, wait, &giveUp)
 		node := c.current.Load()
+		if r.priority == renewing {
+			node = either(c.renewsAt.Load(), node)
+		}
 		if leave == nil {
 			if ctx.Err() == nil {
 				causes[node] = either(causes[node], "timed out while earlier requests got no response")
@@ -221,7 +234,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			rejected[node.host] = true
 		}
 		if !failed.stay {
-			c.leave(node)
+			c.failOver(node, failed.full && wait > 0)
 		}
 		if failed.doubtful && r.key != "" {
 			keyEnd = min(keyEnd, sent+max(keyRetention, wait+limit))

@@ -67,7 +67,7 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 			break
 		}
 		if !failed.stay {
-			c.leave(node)
+			c.failOver(node, failed.full)
 		}
 		if w.failures++; w.failures == 3*len(c.endpoints()) {
 			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)

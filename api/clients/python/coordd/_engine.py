@@ -182,7 +182,7 @@ class Engine:
         self._due = deque(flows.due_renewals([tenure for tenure in tenures if tenure.may_renew(time)], time))
         self._start_renewals()
         due_soon = any(time > (each.renewed_at + each.renew_at) / 2 for each in tenures)
-        if due_soon and not (self._renewals or self._reserving or self._renewal_streams.has_reserve(self.nodes.current)):
+        if due_soon and not (self._renewals or self._reserving or self._renewal_streams.has_reserve(self.nodes.for_renewals)):
             self._spawn(self._reserving, self._reserve(tenures))
         times = [self._next_event(each, time) if each.renew_at > time else min(each.stop_at, each.limit) for each in tenures]
         self._tick_by(min([time + TICK_LIMIT, *times]))
@@ -214,7 +214,7 @@ class Engine:
 
     async def _reserve(self, tenures: list[Tenure]) -> None:
         with _hurry(tenures):
-            await self._renewal_streams.reserve(self.nodes.current)
+            await self._renewal_streams.reserve(self.nodes.for_renewals)
 
     async def _renew(self, group: list[Tenure]) -> None:
         try:

@@ -106,6 +106,7 @@ class Setback:
     doubtful: bool  # The attempt may have been executed.
     pause: float = 0.0
     stay: bool = False  # The node is healthy, so the next attempt goes there, too.
+    full: bool = False  # The node has no room for the request.
 
 
 def interpret(outcome: Response | Failure, returns_text: bool = False, has_fallback: bool = False) -> Any:
@@ -134,7 +135,8 @@ def setback_of(status: int, problem: Json, pause: float) -> Setback:
     """Raises Held or Refused if the error has decided the request."""
     code = problem.get("code", "")
     if code not in OBJECT_STATES and (problem.get("retryable") or status in (500, 503, 504)):
-        return Setback(str(Refused(problem)), status in (500, 504) or code == "duplicate_in_flight", pause, stay=status == 429)
+        return Setback(str(Refused(problem)), status in (500, 504) or code == "duplicate_in_flight", pause, stay=status == 429,
+                       full=code == "overloaded")
     raise (Held if status == 423 and code.endswith("_held") else Refused)(problem)
 
 
@@ -180,6 +182,7 @@ class Nodes:
         self._place = self._hosts[0], config.endpoints[0]
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.
         self.on_move: Callable[[int], object] | None = None  # It receives the new position.
+        self._renews_at: Endpoint | None = None
         self.closings = 0
         self.waits: set[Request] = set()
         self.lock_calls: set[object] = set()
@@ -191,6 +194,10 @@ class Nodes:
     def current(self) -> Endpoint:
         host, node = self._place
         return Nodes.redirect or (node if node in host.nodes else host.nodes[0])
+
+    @property
+    def for_renewals(self) -> Endpoint:
+        return Nodes.redirect or self._renews_at or self.current
 
     @property
     def position(self) -> int:
@@ -219,7 +226,10 @@ class Nodes:
         while not self.current.address and self._place[0].resolving and (waited := now() - start) < limit:
             yield min(0.001 + waited / 4, 0.05)
 
-    def leave(self, endpoint: Endpoint) -> None:
+    def leave(self, endpoint: Endpoint, only_full: bool = False) -> None:
+        """If a node only has no room for a wait, the renewals keep their connections to it."""
+        if endpoint is self.for_renewals and not Nodes.redirect:
+            self._renews_at = endpoint if only_full else None
         self._refresh(ADDRESS_AGE_AFTER_FAILURE)
         if endpoint is self.current:
             places = [(host, node) for host in self._hosts for node in host.nodes]
@@ -391,7 +401,7 @@ class Nodes:
                 yield from self.resolve(limit)
             if self.closings > closings:
                 raise Closed
-            endpoint = self.current
+            endpoint = self.for_renewals if request.urgent else self.current
             try:
                 result, outcome = yield from self._attempt(request, endpoint, wait, limit, failures)
             except (Held, Refused) as error:
@@ -411,7 +421,7 @@ class Nodes:
             if isinstance(outcome, Failure) and outcome.tls_rejected:
                 rejected.add(endpoint)
             if not result.stay:
-                self.leave(endpoint)
+                self.leave(endpoint, result.full and wait > 0)
             if result.doubtful and request.key:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
             if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:

@@ -229,7 +229,7 @@ class Streams:
                     self._waiting.discard(connection)
                     connection.abort()
             if not setback.stay:
-                nodes.leave(endpoint)
+                nodes.leave(endpoint, setback.full)
             failures += 1
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)

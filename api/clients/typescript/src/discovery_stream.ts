@@ -109,7 +109,7 @@ export class DiscoveryStream {
       const [node, opened, reader] = [this.nodes.current, now(), new MemberReader([...this.#subscriptions])];
       const end = await stream(node, reader, signal).next();
       if (signal.aborted || (end.done && end.value.stay)) return;
-      this.nodes.leave(node);
+      this.nodes.leave(node, end.done && end.value.full);
       failures = reader.served ? 0 : failures + 1;
       pause = PAUSE + stagger(now() - opened);
     }

@@ -36,6 +36,8 @@ export interface Setback {
   pause?: number;
   /** The node is healthy, so the next attempt goes there, too. */
   stay?: boolean;
+  /** The node has no room for the request. */
+  full?: boolean;
   tlsRejected?: boolean;
 }
 
@@ -95,7 +97,7 @@ function setbackOf(problem: Problem, pause: number): Setback {
   const code = problem.code ?? "";
   if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
     const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";
-    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429 };
+    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full: code === "overloaded" };
   }
   throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
 }
@@ -124,6 +126,7 @@ export class Nodes {
   readonly #pools = { ordinary: new Gate(POOL_SIZE), ending: new Gate(POOL_SIZE) };
   readonly #lanes: Record<string, BatchLane<Batched>[]> = {};
   readonly #groups = new EnqueueGroups();
+  #renewsAt: Connections | undefined;
   #resolvedAt = -Infinity;
   #lookups: Promise<void> | undefined;
   /** When a node last executed or rejected a request that came through a pool. */
@@ -133,6 +136,7 @@ export class Nodes {
     const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => {
       this.all = hosts.flatMap((host) => host.nodes);
       if (!this.all.includes(this.current)) this.current = hosts[0].nodes[0];
+      this.#renewsAt = this.all.find((node) => node === this.#renewsAt);
     });
     const hosts: [Host, ...Host[]] = [hostOf(config.endpoints[0]), ...config.endpoints.slice(1).map(hostOf)];
     this.#named = hosts.filter((host) => host.named);
@@ -140,7 +144,9 @@ export class Nodes {
     this.current = hosts[0].nodes[0];
   }
 
-  leave(node: Connections): void {
+  /** If a node only has no room for a wait, the renewals keep their connections to it. */
+  leave(node: Connections, onlyFull = false): void {
+    if (node === (this.#renewsAt ?? this.current)) this.#renewsAt = onlyFull ? node : undefined;
     if (node === this.current) this.current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node;
     this.#resolve(ADDRESS_AGE_AFTER_FAILURE);
   }
@@ -255,11 +261,11 @@ export class Nodes {
     let wait = request.wait;
     const waitEnd = sent + wait;
     for (let failures = 1; ; failures++) {
-      const node = this.current;
+      const node = (request.lane === "renewal" && this.#renewsAt) || this.current;
       const result = await this.#attempt(request, node, wait, limit, failures, signal);
       if ("value" in result) return { value: result.value as T, sent };
       setbacks.set(node, result);
-      if (!result.stay) this.leave(node);
+      if (!result.stay) this.leave(node, result.full && wait > 0);
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
       const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
       if (wasWaiting) giveUp = now() + patience;

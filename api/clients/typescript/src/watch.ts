@@ -137,9 +137,9 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
   try {
     while (!signal.aborted) {
       const [node, opened] = [nodes.current, now()];
-      const { cause, stay, pause = 0 } = yield* stream(node, position, signal);
+      const { cause, stay, full, pause = 0 } = yield* stream(node, position, signal);
       if (signal.aborted) break;
-      if (!stay) nodes.leave(node);
+      if (!stay) nodes.leave(node, full);
       if (++position.failures === 3 * nodes.all.length) {
         keeper.warn(`a watch cannot reach any node and keeps trying: ${node.label}: ${cause}`);
       }

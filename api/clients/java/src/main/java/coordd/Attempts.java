@@ -132,7 +132,7 @@ final class Attempts {
         if (sent >= keyEnd || stop.cancelled()) {
             return null;
         }
-        node = transport.current();
+        node = request.priority == Request.Priority.RENEWING ? transport.forRenewals() : transport.current();
         Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait ? request.doubtfulWaits : Set.of());
         earlier.remove(wait);
         Outcome outcome = exchange(wait, limit);
@@ -170,7 +170,7 @@ final class Attempts {
     /** Returns false if there is to be no further attempt. */
     private boolean pauseAfter(Outcome outcome) {
         setbacks.put(node, outcome);
-        long pause = transport.failOver(node, outcome, number);
+        long pause = transport.failOver(node, outcome, number, wait > 0);
         if (outcome.doubtful() && request.key != null) {
             keyEnd = Math.min(keyEnd, sent + Math.max(Transport.KEY_RETENTION, wait + limit));
         }

@@ -124,7 +124,7 @@ final class DiscoveryStream {
                 if (outcome.setback() == null || outcome.status() == 429 || stop.cancelled()) {
                     return;
                 }
-                transport.failOver(node, outcome, failures);
+                transport.failOver(node, outcome, failures, true);
                 pause = PAUSE + Transport.stagger(Clock.now() - opened, Clock.NEVER);
             }
         }

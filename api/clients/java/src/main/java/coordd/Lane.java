@@ -129,7 +129,7 @@ final class Lane {
             whole = Outcome.failed("the response does not match the batch", true);
         }
         if (whole.setback() != null) {
-            transport.failOver(node, whole, 1);
+            transport.failOver(node, whole, 1, false);
         }
         for (int i = 0; i < groups.size(); i++) {
             if (!groups.get(i).distribute(whole.setback() == null ? outcomeOf(parts.get(i)) : whole)) {

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
@@ -32,6 +33,7 @@ final class Transport {
 
     private final boolean spread;
     private final AtomicReference<Node> current;
+    private final AtomicReference<Node> renewsAt = new AtomicReference<>();
     private final Map<Integer, Lane> lanes = new ConcurrentHashMap<>();
     private final AtomicInteger openWaits = new AtomicInteger();
 
@@ -76,10 +78,18 @@ final class Transport {
         return current.get();
     }
 
+    /** If a node only has no room for a wait, the renewals keep their connections to it. */
+    Node forRenewals() {
+        return Objects.requireNonNullElse(renewsAt.get(), current());
+    }
+
     /** Leaves a node unless it is only busy. Returns a pause that is short until every node has been tried. */
-    long failOver(Node node, Outcome outcome, int failures) {
+    long failOver(Node node, Outcome outcome, int failures, boolean waits) {
         List<Node> all = nodes();
         if (outcome.status() != 429 || outcome.doubtful()) {
+            if (node == forRenewals()) {
+                renewsAt.set(waits && outcome.body().text("code").equals("overloaded") ? node : null);
+            }
             node.host.refresh();
             current.compareAndSet(node, all.get((all.indexOf(node) + 1) % all.size()));
         }

@@ -74,7 +74,8 @@ final class Watch {
                 if (failures >= transport.nodes().size()) {
                     unreachable.fire();
                 }
-                stop.sleep(transport.failOver(node, outcome, failures) + Transport.stagger(Clock.now() - opened, Clock.NEVER));
+                long pause = transport.failOver(node, outcome, failures, true);
+                stop.sleep(pause + Transport.stagger(Clock.now() - opened, Clock.NEVER));
             }
         }
     }
