@@ -6,23 +6,8 @@ from typing import Any
 import pytest
 
 from tests.clients.driver import LONG, eventually
+from tests.clients.members import join, lists, member, pick
 from tests.clients.relay import PASS, Request, first, response, shut, success
-
-
-def join(t: Any, id: str, **details: Any) -> None:
-    t.api("PUT", "groups/{}/members/" + id, {"ttl": "1h", **details})
-
-
-def member(t: Any, id: str = "m") -> Any:
-    return t.api("GET", "groups/{}/members/" + id)
-
-
-def pick(found: Any, count: int = 1) -> Any:
-    return found.tell("pick", count=count).result()
-
-
-def lists(found: Any, *ids: str) -> None:
-    eventually(lambda: pick(found)["members"] == list(ids), f"{found.driver.name} lists {ids}")
 
 
 def test_the_list_follows_the_ranking_of_the_cluster(everyone: Any) -> None:

@@ -6,8 +6,8 @@ from urllib.parse import unquote
 import pytest
 
 from tests.clients.driver import eventually
+from tests.clients.members import join, lists, member
 from tests.clients.relay import PASS, response
-from tests.clients.test_discovery import join, lists, member
 
 
 def values(found: Any, field: str) -> list[Any]:
