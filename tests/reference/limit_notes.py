@@ -6,7 +6,8 @@ NOTES = {
     "Requests and connections": [
         paragraph("""A request with `Priority: u=7` does not get the last eighth of `--connections-max`. At that limit, a node
             admits 12.5% more connections from addresses that have few, and then closes connections that have been idle for
-            10 s. Finally, it accepts 64 more only for renewals and health checks."""),
+            10 s. Finally, it accepts spare connections only for renewals and health checks: 585 for each GiB of memory,
+            up to four times the limit, but at least 64."""),
         "Each of the following may use an eighth of the node's [memory limit](../sizing.md#memory):",
         table(("Use", "Range", "When the share is used up"), [
             ("[Bytes in flight](../sizing.md#bytes-in-flight)", "32 MiB to 1 GiB", "Large requests and reads fail."),
