@@ -89,6 +89,7 @@ uint64_t entry_time_known_ms(struct node *node)
 uint64_t entry_time_next(struct node *node)
 {
     uint64_t time_ms = entry_time_now_ms(node);
+    node->time.entries.stamped_term = node->leader.term;
     if (time_ms > node->time.entries.stamped_ms) node->time.entries.stamped_ms = time_ms;
     return node->time.entries.stamped_ms;
 }
@@ -99,15 +100,30 @@ void entry_time_start_leading(struct node *node, uint64_t committed_ms)
     node->time.entries.stamped_ms = committed_ms;
 }
 
+/* Returns an upper bound on the leader's time for a process that has not tracked it yet. The entry is newer than
+ * this node's request for a session, or than its own leadership. The wall clock counts only if a delay since
+ * then explains the difference. */
+static uint64_t first_bound_ms(const struct node *node, uint64_t stamp_ms)
+{
+    const struct entry_time *time = &node->time.entries;
+    uint64_t since_ms =
+        time->paced_at_ms ? time->paced_at_ms : node->request.session.until_ms - SESSION_TTL_MS;
+    uint64_t max_ms = stamp_ms + (node->now_ms > since_ms ? node->now_ms - since_ms : 0);
+    return target_ms(node) <= max_ms ? max_ms : stamp_ms;
+}
+
 /* The entry may have been delayed. The leader's time is therefore at least the entry's timestamp, and at
  * most the time that this node has tracked so far. Within those bounds, the value closest to the correct
  * time is used. Entries may be arbitrarily old, and are ignored, until one has opened this process's
  * session or the process has been the leader. */
 void entry_time_follow(struct node *node, uint64_t stamp_ms)
 {
+    /* Once one of this node's own timestamps is committed, its time is the cluster's. */
+    if (node->apply.term == node->time.entries.stamped_term) node->time.entries.paced_by_wall = false;
     if (node->leader.term || (!node->request.session.id && !node->time.entries.paced_at_ms)) return;
     bool tracked = node->time.entries.paced_at_ms && !node->time.entries.paced_by_wall;
-    uint64_t correct_ms = target_ms(node), max_ms = tracked ? paced_now_ms(node) : stamp_ms;
+    uint64_t correct_ms = target_ms(node),
+             max_ms = tracked ? paced_now_ms(node) : first_bound_ms(node, stamp_ms);
     uint64_t time_ms = correct_ms < max_ms ? correct_ms : max_ms;
     set_paced_time(node, time_ms > stamp_ms ? time_ms : stamp_ms);
     node->time.entries.paced_by_wall = false;

@@ -8,10 +8,11 @@
 struct node;
 
 struct entry_time {
-    uint64_t stamped_ms;  /* On the leader, the timestamp of the newest entry. */
-    uint64_t paced_ms;    /* The entry time at paced_at_ms. */
-    uint64_t paced_at_ms; /* A time on the monotonic clock; 0 while the entry time is unknown. */
-    bool paced_by_wall;   /* paced_ms came from the wall clock, not from another leader's entry. */
+    uint64_t stamped_ms;   /* On the leader, the timestamp of the newest entry. */
+    uint64_t paced_ms;     /* The entry time at paced_at_ms. */
+    uint64_t paced_at_ms;  /* A time on the monotonic clock; 0 while the entry time is unknown. */
+    uint64_t stamped_term; /* The last term in which this node put a timestamp on an entry. */
+    bool paced_by_wall;    /* paced_ms came from the wall clock, and no committed entry has confirmed it. */
 };
 
 /* On the leader, returns the current entry time. */

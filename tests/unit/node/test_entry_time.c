@@ -88,6 +88,32 @@ static void what_was_committed_by_a_wrong_clock_stays(void **state)
     assert_true(lead(&node, stamp_ms) >= stamp_ms);
 }
 
+static void an_entry_from_before_an_outage_does_not_set_it_back(void **state)
+{
+    (void)state;
+    struct node node = {.now_ms = fake.clock.now_ms,
+                        .time.clock = {.correct_ms = fake_true_ms(), .known = true}};
+    uint64_t stamp_ms = lead(&node, fake_true_ms());
+    node.apply.term = node.leader.term;
+    pass(&node, SECOND);
+    entry_time_now_ms(&node);
+    pass(&node, 30 * SECOND);
+    follow(&node, stamp_ms);
+    assert_int_equal(lead(&node, stamp_ms), fake_true_ms());
+}
+
+static void a_late_first_entry_does_not_set_it_back(void **state)
+{
+    (void)state;
+    struct node node = {.now_ms = fake.clock.now_ms,
+                        .request.session = {.id = 1, .until_ms = fake.clock.now_ms + SESSION_TTL_MS},
+                        .time.clock = {.correct_ms = fake_true_ms(), .known = true}};
+    uint64_t stamp_ms = fake_true_ms();
+    pass(&node, 30 * SECOND);
+    follow(&node, stamp_ms);
+    assert_int_equal(lead(&node, stamp_ms), fake_true_ms());
+}
+
 static void it_never_falls(void **state)
 {
     (void)state;
@@ -212,6 +238,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_wrong_clock_is_forgotten_when_another_leads, begin),
         cmocka_unit_test_setup(what_was_committed_by_a_wrong_clock_stays, begin),
+        cmocka_unit_test_setup(an_entry_from_before_an_outage_does_not_set_it_back, begin),
+        cmocka_unit_test_setup(a_late_first_entry_does_not_set_it_back, begin),
         cmocka_unit_test_setup(it_never_falls, begin),
         cmocka_unit_test_setup(it_went_on_while_the_cluster_was_stopped, begin),
         cmocka_unit_test_setup(its_own_clock_does_not_count_before_others_were_heard, begin),
