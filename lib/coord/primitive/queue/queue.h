@@ -413,8 +413,8 @@ static inline bool task_is_stopping(const struct task *task)
 {
     return task->state == TASK_CLAIMED && task->cancel_ms;
 }
-/* Returns whether the owner is stopping, and so gives up its key to a new task that requests the key. */
-bool task_gives_key_up(const struct apply *apply, const struct task *owner);
+/* Returns whether the owner is about to end, and so gives up its key to a new task that requests the key. */
+bool task_gives_key_up(struct apply *apply, const struct task *owner);
 /* Makes the task the owner of its key, in place of any current owner. */
 void task_take_key(struct queue *queue, struct task *task);
 /* Deletes a terminal task with all its rows. */
@@ -633,7 +633,7 @@ enum queue_work {
     WORK_LANES = 'L',      /* Deferred (queue 0 [kind name]): checks all lanes after this one. */
     WORK_HAND_OUT = 'h',   /* Deferred work that dispatches the tasks of a queue (queue). */
     WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
-    WORK_DEPENDANTS = 'd', /* Deferred (parent, 1 byte of state, last child processed). */
+    WORK_DEPENDANTS = 'd', /* Deferred: see struct pass in queue_dependencies.c. */
     WORK_DELETE = 'x',     /* Deferred (queue 0, the numbers of a deletion). */
     WORK_LETTER = 'c',     /* Deferred (id): creates the dead-letter copy. */
     WORK_CONTENTS = 'b',   /* Deferred (id): deletes the body and the result of a deleted task. */

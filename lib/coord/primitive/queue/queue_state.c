@@ -74,7 +74,7 @@ bool task_key_owner(struct queue *queue, struct slice name, struct task *owner)
     return id;
 }
 
-bool task_gives_key_up(const struct apply *apply, const struct task *owner)
+bool task_gives_key_up(struct apply *apply, const struct task *owner)
 {
     return task_is_stopping(owner) && rule_holds(apply, RULE_CANCELLED_TASKS);
 }
