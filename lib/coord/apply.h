@@ -54,16 +54,19 @@ struct apply {
     uint64_t bytes_moved;             /* The bytes that this entry has read and written (budget.h). */
     uint64_t continues_at; /* The revision at which the client may read the rest of a query, or 0. */
     uint64_t unfinished;   /* The request that this entry worked on and a later one completes, or 0. */
+    uint64_t steps;        /* The background work that this entry has done (background/README.md). */
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;
     struct quota_scratch quota;
     /* The pending actions of leases that expired in this entry. */
     CHAIN(on_expire_chain, on_expire) on_expire;
-    bool storage_full; /* The leader's disk is full, so schedules must not pile up tasks. */
-    bool node_stops;   /* This entry cancels a wait because the client's node is stopping. */
-    bool in_txn;       /* A transaction is running, so no operation may wait. */
-    bool reads_only;   /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
+    bool is_entry;      /* This is a log entry, not a read. */
+    bool moves_horizon; /* Internal: the entry has acted on a deadline (background/due.h). */
+    bool storage_full;  /* The leader's disk is full, so schedules must not pile up tasks. */
+    bool node_stops;    /* This entry cancels a wait because the client's node is stopping. */
+    bool in_txn;        /* A transaction is running, so no operation may wait. */
+    bool reads_only;    /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
     /* The blocked request that is being run again, or NULL for a new request. */
     const struct blocked_request *blocked_request;
     /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */
@@ -160,9 +163,9 @@ struct slice wait_by(struct apply *apply, uint64_t index);
  * turn. */
 bool wait_is_fenced(struct apply *apply, uint64_t index);
 
-/* Defers work. The primitive's `deferred` hook is soon called once with `tag` in a separate entry, oldest
- * work first. Use this to avoid granting the same object twice in one entry, because a fencing token is
- * the index of the granting entry. */
+/* Defers work. The primitive's `deferred` hook is soon called once with `tag` in a separate entry, after
+ * the primitive's earlier calls of this function. For grants and for small pieces, use the functions of
+ * background/work_turns.h. */
 void work_defer(struct apply *apply, uint8_t primitive, struct slice tag);
 
 /* Sets a timer. The primitive's `timer` hook is called with (at_ms, tag) in an entry whose time is at_ms

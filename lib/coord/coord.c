@@ -10,6 +10,7 @@
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
 #include "coord/object/storage_quota.h"
+#include "coord/background/due.h"
 
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena)
 {
@@ -85,6 +86,7 @@ static bool hides_its_caller(const struct apply *apply, const struct command *co
 void coord_apply(struct apply *apply, const struct command *command)
 {
     apply->origin = command->origin;
+    apply->is_entry = true;
     if (hides_its_caller(apply, command))
         apply_answer(apply, OUTCOME_ACCESS_BEGINS, NULL, NULL);
     else if (storage_quota_admits(apply, command->operation, command->args))
@@ -93,6 +95,7 @@ void coord_apply(struct apply *apply, const struct command *command)
     if (command->present.count) offer_accept_present(apply, command->present);
     retry_answered(apply);
     events_keep(apply);
+    if (apply->moves_horizon) due_move_horizon(apply);
 }
 
 void coord_query(struct apply *apply, const struct operation *operation, const void *args)

@@ -50,7 +50,7 @@ void coord_apply(struct apply *apply, const struct command *command);
 /* Runs the query if apply->caller is authorized, and otherwise responds with an error. */
 void coord_query(struct apply *apply, const struct operation *operation, const void *args);
 
-/* Returns true if there is deferred work. Each "pulse" entry does one piece of it. */
+/* Returns true if there is deferred work. Each "pulse" entry does some of it. */
 bool coord_has_deferred(struct rows *rows);
 
 /* Returns the entry time at which the earliest timer is due, or UINT64_MAX if there is no timer. From then

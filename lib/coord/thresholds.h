@@ -16,6 +16,8 @@ enum { DISPATCH_CLAIMS_MAX = 64, LANE_TASKS_MAX = 64 };
 /* Each row has a name, a value, and what is counted. The code must make progress with any value from 1. */
 #define THRESHOLDS(X)                                                                                        \
     X(timers, 256, "timers that one entry runs")                                                             \
+    X(deferred_steps, 256, "steps of deferred work after which an entry starts no further piece")            \
+    X(turn_steps, 32, "steps of one object's background work before it is the next one's turn")              \
     X(blocked_retries, 1000, "blocked requests that one pass runs again")                                    \
     X(page_names, 10000, "names that one page of a list inspects")                                           \
     X(page_leases, 10000, "leases that one page inspects")                                                   \
@@ -42,7 +44,7 @@ enum { DISPATCH_CLAIMS_MAX = 64, LANE_TASKS_MAX = 64 };
     X(measured_tasks, 500, "tasks of an older level whose size one step computes")                           \
     X(evicted_tasks, 500, "tasks of one state that one step evicts for a quota")                             \
     X(eviction_queues, 1000, "queues that one step inspects to find tasks to evict")                         \
-    X(usage_rows, 20000, "rows that one measurement of usage inspects")                                      \
+    X(usage_rows, 20000, "rows that one measurement of usage inspects; at least 2")                          \
     X(summary_objects, 1000, "objects of one kind that the summary inspects")                                \
     X(retimed_schedules, 64, "schedules that one step adjusts after the wall clock was set")                 \
     X(member_step, 256, "members that one timer fails or deletes")                                           \

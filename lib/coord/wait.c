@@ -7,9 +7,8 @@
  * proposes when the deadline passed or the client went away. The answer may be an offer first (offer.h),
  * which the node takes by wait.take, unless the entry itself names the node's session as present.
  *
- * Deferred work is done in an entry of its own: row KEY_DEFERRED, entry index, number -> primitive code,
- * what. While there is some, the leader proposes entries with the command `pulse`; each does the oldest
- * piece.
+ * While there is deferred work, the leader proposes entries with the command `pulse`
+ * (background/work_turns.h).
  *
  * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_WALL_TIMER for a time of
  * day (wall_time.h). When the time of the first has come, the leader proposes entries with the command `due`;
@@ -30,6 +29,8 @@
 #include "coord/txn/txn.h"
 #include "coord/wait_abort.h"
 #include "coord/thresholds.h"
+#include "coord/background/timer_line.h"
+#include "coord/background/work_turns.h"
 
 enum { TIMER_COST = 8, TIMER_HEAD = 10 /* kind, time, primitive code */ };
 
@@ -42,7 +43,7 @@ static void put_work(struct rows *rows, struct key key, uint8_t primitive, struc
     rows_put(rows, key_slice(&key), slice_of(value, what.size + 1));
 }
 
-/* Takes the row of a wait or of deferred work away; what it held, in the arena. */
+/* Takes the row of a wait away; what it held, in the arena. */
 static const struct primitive *take_work(struct apply *apply, struct slice key, struct slice value,
                                          struct slice *what)
 {
@@ -114,34 +115,18 @@ void wait_forget(struct apply *apply, uint64_t index)
         rows_delete(apply->rows, key_slice(&key));
 }
 
-void work_defer(struct apply *apply, uint8_t primitive, struct slice tag)
-{
-    struct key key = key_numbered(KEY_DEFERRED, apply->index);
-    key_number(&key, apply->deferred_count++);
-    put_work(apply->rows, key, primitive, tag);
-}
-
-static bool first_deferred(struct rows *rows, struct slice *key, struct slice *value)
-{
-    struct key from = key_of(KEY_DEFERRED);
-    return rows_seek(rows, key_slice(&from), key, value);
-}
-
 bool coord_has_deferred(struct rows *rows)
 {
     struct slice key, value;
-    return first_deferred(rows, &key, &value);
+    struct key from = key_of(KEY_DEFERRED);
+    return rows_seek(rows, key_slice(&from), &key, &value);
 }
 
 static void apply_deferred(struct apply *apply, const void *args)
 {
     (void)args;
-    struct slice key, value, what;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
-    if (!first_deferred(apply->rows, &key, &value)) return;
-    key = arena_copy(apply->arena, key);
-    const struct primitive *primitive = take_work(apply, key, value, &what);
-    primitive->deferred(apply, what);
+    work_run(apply);
 }
 
 static void set_timer(struct apply *apply, enum key_kind list, uint64_t at_ms, uint8_t primitive,
@@ -220,6 +205,21 @@ uint64_t coord_timer_ms(struct rows *rows)
     return first_due_ms(rows, &list);
 }
 
+/* Returns its cost. */
+static uint64_t run_timer(struct apply *apply, uint64_t at_ms, uint8_t code, struct slice tag)
+{
+    if (code == TIMER_LINE_CODE) {
+        uint64_t before = apply->steps;
+        timer_line_alarm(apply, tag);
+        return apply->steps > before ? (apply->steps - before) * TIMER_COST : TIMER_COST;
+    }
+    const struct primitive *primitive = primitive_by_code(code);
+    CHECK(primitive && primitive->timer);
+    primitive->timer(apply, at_ms, tag);
+    /* Idempotency keys must expire as fast as batches create them, or they would delay all other timers. */
+    return code == TXN_CODE && rule_holds(apply, RULE_RETRY_BLOCKS) ? 1 : TIMER_COST;
+}
+
 static void apply_timers(struct apply *apply, const void *arguments)
 {
     const struct timer_args *args = arguments;
@@ -228,17 +228,13 @@ static void apply_timers(struct apply *apply, const void *arguments)
     uint64_t at_ms;
     apply->storage_full = args->storage_full;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
-    /* Idempotency keys must expire as fast as batches create them, or they would delay all other timers. */
-    uint32_t retry_cost = rule_holds(apply, RULE_RETRY_BLOCKS) ? 1 : TIMER_COST;
-    for (uint32_t cost = 0; cost < thresholds.timers * TIMER_COST &&
+    apply->moves_horizon = true;
+    for (uint64_t cost = 0; cost < thresholds.timers * TIMER_COST &&
                             first_due_ms(apply->rows, &list) <= apply->time_ms &&
                             first_timer(apply->rows, list, &key, &at_ms);) {
         key = arena_copy(apply->arena, key);
         rows_delete(apply->rows, key);
-        const struct primitive *primitive = primitive_by_code(key.data[TIMER_HEAD - 1]);
-        CHECK(primitive && primitive->timer);
-        cost += primitive->code == TXN_CODE ? retry_cost : TIMER_COST;
-        primitive->timer(apply, at_ms, slice_skip(key, TIMER_HEAD));
+        cost += run_timer(apply, at_ms, key.data[TIMER_HEAD - 1], slice_skip(key, TIMER_HEAD));
         if (budget_moved_over(apply, MOVED_DEFER)) return;
     }
 }
@@ -312,7 +308,7 @@ static const struct operation operations[] = {
                   .kind = OPERATION_COMMAND,
                   .args = &deferred_record,
                   .apply = apply_deferred,
-                  .about = "Runs the oldest item of deferred work."},
+                  .about = "Runs deferred work."},
     [OP_WAIT_CANCEL] = {.code = 21,
                         .name = "wait.cancel",
                         .kind = OPERATION_COMMAND,
@@ -371,6 +367,7 @@ static void check_timers(struct rows *rows, enum key_kind list)
     struct key from = key_of(list);
     struct slice key, value;
     while (rows_next(rows, &from, 1, &key, &value)) {
+        if (key.data[TIMER_HEAD - 1] == TIMER_LINE_CODE) continue;
         const struct primitive *primitive = primitive_by_code(key.data[TIMER_HEAD - 1]);
         CHECK(primitive && primitive->timer);
     }
@@ -382,6 +379,7 @@ static void check_waits(struct rows *rows, struct arena *arena)
     static const enum key_kind kinds[] = {KEY_WAIT, KEY_DEFERRED};
     check_timers(rows, KEY_TIMER);
     check_timers(rows, KEY_WALL_TIMER);
+    timer_line_check(rows);
     offer_check(rows, arena);
     for (size_t i = 0; i < 2; i++) {
         struct key from = key_of(kinds[i]);

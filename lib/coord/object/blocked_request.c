@@ -10,6 +10,7 @@
 #include "coord/txn/txn.h"
 #include "coord/object/waiters.h"
 #include "coord/thresholds.h"
+#include "coord/background/work_turns.h"
 
 enum { BLOCKED_REQUEST_CODE = 20 };
 
@@ -198,7 +199,7 @@ static bool next_blocked(struct apply *apply, struct retry_pass *pass, struct bl
     pass->visited++;
     budget_move(apply, MOVED_INSPECTED);
     if (apply->in_txn || apply->blocked_request || enough) {
-        work_defer(apply, BLOCKED_REQUEST_CODE, pass->queue);
+        work_defer_grant(apply, BLOCKED_REQUEST_CODE, pass->queue, WORK_NEEDS_ENTRY);
         return false;
     }
     key_bytes(&key, pass->place);

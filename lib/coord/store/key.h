@@ -23,7 +23,7 @@ enum key_kind {
     KEY_SESSION = 's',         /* node ID -> the node's session lease */
     KEY_WAIT = 'w',            /* index -> primitive code, tag */
     KEY_ABORT = '%',           /* abort ID, identity -> abort_row (wait_abort.h) */
-    KEY_DEFERRED = 'p',        /* index, number -> primitive code, tag */
+    KEY_DEFERRED = 'p',        /* position -> primitive code, tag (background/work_turns.h) */
     KEY_TIMER = 'd',           /* entry time, primitive code, tag -> empty */
     KEY_LOCK = 'L',            /* name -> lock_row */
     KEY_LOCK_HOLDER = 'H',     /* name 0, fencing token -> holder_row */
@@ -113,6 +113,10 @@ enum key_kind {
     KEY_USAGE = ':',           /* see object/quota_rows.h */
     KEY_ISSUER = '[',          /* name -> issuer (issuer/issuer.h) */
     KEY_ISSUER_INDEX = ']',    /* see issuer.h */
+    KEY_HORIZON = 0x81,        /* (none) -> the time up to which deadlines have passed (background/due.h) */
+    KEY_TIMER_LINE = 0x82,     /* the timers of objects that have many (background/timer_line.h) */
+    KEY_WORK_TURN = 0x83,      /* (none) -> the deferred work that is next (background/work_turns.h) */
+    KEY_QUEUE_PASS = 0x84,     /* the progress of passes over tasks (queue_backlog.h) */
 };
 
 enum {

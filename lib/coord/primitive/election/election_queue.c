@@ -4,6 +4,7 @@
 #include "coord/offer.h"
 #include "coord/primitive/election/election.h"
 #include "coord/thresholds.h"
+#include "coord/background/work_turns.h"
 
 static struct slice term_what(struct election *election)
 {
@@ -124,7 +125,7 @@ static void defer_rest(struct election *election)
 {
     if (election->row.deferred) return;
     election->row.deferred = election->changed = true;
-    work_defer(election->apply, ELECTION_CODE, election->name);
+    work_defer_grant(election->apply, ELECTION_CODE, election->name, WORK_SHARES_ENTRY);
 }
 
 /* Those who cannot be elected any more leave on the way; at level 1 the end of their lease is about to tell

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "coord/offer.h"
+#include "coord/background/work_turns.h"
 
 /* --- the row --- */
 
@@ -103,7 +104,7 @@ void lock_many_wake(struct lock *lock, const struct lock_request *waiter)
     struct key what = {.size = 0};
     key_byte(&what, 0); /* no name begins so */
     key_number(&what, waiter->arrived);
-    work_defer(apply, LOCK_CODE, key_slice(&what));
+    work_defer_grant(apply, LOCK_CODE, key_slice(&what), WORK_NEEDS_ENTRY);
 }
 
 /* --- granting and ending --- */

@@ -7,6 +7,7 @@
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/thresholds.h"
+#include "coord/background/work_turns.h"
 
 /* Would it fit beside the present holders (but for `without`, which it replaces)? */
 bool lock_fits(const struct lock *lock, const struct lock_request *request, const struct holder_row *without)
@@ -254,7 +255,7 @@ static void defer_rest(struct lock *lock)
 {
     if (lock->row.deferred) return;
     lock->row.deferred = lock->changed = true;
-    work_defer(lock->apply, LOCK_CODE, lock->name);
+    work_defer_grant(lock->apply, LOCK_CODE, lock->name, WORK_SHARES_ENTRY);
 }
 
 /* The first of the queue, if there is one. Those who cannot be granted anything any more leave on the way. */
