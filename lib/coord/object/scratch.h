@@ -13,9 +13,10 @@ struct kv_scratch {
 };
 
 struct queue_scratch {
-    uint64_t tasks_shared; /* the number of tasks dispatched to claims */
-    uint64_t bytes_shared; /* the size of those tasks in the responses */
-    uint64_t lost_lease;   /* the last lease whose end caused the loss of a task */
+    uint64_t tasks_shared;    /* the number of tasks dispatched to claims */
+    uint64_t bytes_shared;    /* the size of those tasks in the responses */
+    uint64_t overdue_skipped; /* the number of overdue tasks that dispatch has skipped */
+    uint64_t lost_lease;      /* the last lease whose end caused the loss of a task */
     /* These two fields keep queue_suspect_ends from repeating its work. They are the last lease on which the
      * attempt of a suspect task ended, and the queue of that task. An empty name stands for all queues. */
     uint64_t checked_lease;

@@ -264,10 +264,11 @@ static void nothing_counts_twice(void **state)
     assert_state(world, 3, TASK_READY);
 }
 
-/* The news of its death are still under way when it is redriven: they are no longer true. */
-static void who_is_redriven_before_the_others_are_told_has_not_failed(void **state)
+/* From level 8 on, the dependent is cancelled whenever it is visited (test_slices.c). */
+static void at_level_7_a_quick_redrive_spares_the_dependents(void **state)
 {
     struct coord_world *world = *state;
+    level_begin(world->rows, 7);
     enqueue(world, "");
     enqueue(world, ",'after':['1']");
     take(world, 1);
@@ -520,7 +521,7 @@ int main(void)
         TEST(who_is_redriven_waits_again),
         TEST(who_needs_one_that_failed_is_not_redriven),
         TEST(nothing_counts_twice),
-        TEST(who_is_redriven_before_the_others_are_told_has_not_failed),
+        TEST(at_level_7_a_quick_redrive_spares_the_dependents),
         TEST(one_that_failed_already_counts_at_once),
         TEST(nobody_is_held_behind_what_cannot_come),
         TEST(at_level_1_they_are_held),

@@ -48,13 +48,15 @@ static void a_new_limit_counts_for_what_is_ready(void **state)
     assert_int_equal(claim_all(world), 2); /* with the one that is claimed */
 }
 
-static void nothing_is_handed_out_before_all_know_of_it(void **state)
+static void a_new_limit_holds_before_all_tasks_are_visited(void **state)
 {
     struct coord_world *world = *state;
     DO("queue.put", "{" Q ",'group_concurrency':0}");
     enqueue_alike(world, 600, "\"group\":\"g\"");
     assert_int_equal(DO("queue.claim", "{" Q ",'worker':'w','max':2}"), OUTCOME_OK);
     DO("queue.put", "{" Q ",'group_concurrency':3}");
+    assert_int_equal(DO("queue.claim", "{" Q ",'worker':'w','max':9}"), OUTCOME_OK);
+    assert_int_equal(queue_of(world, "q").row.counts[TASK_CLAIMED], 3);
     assert_int_equal(DO("queue.claim", "{" Q ",'worker':'w','max':9,'wait':'1m'}"), 0);
     DO("queue.enqueue", "{" Q ",'group':'g'}");
     settle(world);
@@ -218,7 +220,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         COORD_TEST(a_new_limit_counts_for_what_is_ready),
-        COORD_TEST(nothing_is_handed_out_before_all_know_of_it),
+        COORD_TEST(a_new_limit_holds_before_all_tasks_are_visited),
         COORD_TEST(a_lower_limit_counts_for_what_has_passed),
         COORD_TEST(what_comes_back_keeps_to_a_lower_limit),
         COORD_TEST(a_head_that_waits_lets_others_go_when_that_is_wanted),

@@ -154,6 +154,13 @@ static void claim_some(struct lives *lives)
        N(draw(lives, 3)), N(1 + draw(lives, 4)), N(draw(lives, 3) ? 0 : 60000));
 }
 
+/* The task or its claim has ended, although its timer has not run. */
+static bool is_overdue(const struct coord_world *world, const struct task *task)
+{
+    uint64_t end_ms = task->state == TASK_SCHEDULED ? task->deadline_ms : task->timer_ms;
+    return end_ms && end_ms <= world->time_ms;
+}
+
 /* With its token, or that of an attempt before: then nothing may come of it. */
 static void finish_one(struct lives *lives)
 {
@@ -174,6 +181,10 @@ static void finish_one(struct lives *lives)
     uint64_t digest = rows_digest(world->rows);
     enum outcome outcome = DO(name, "{'queue':'%.*s','id':'%llu','token':%llu%s}", SLICE_ARGS(task.queue),
                               N(id), N(token ? token - stale : 1), more);
+    if (is_overdue(world, &task)) {
+        assert_int_equal(outcome, OUTCOME_CLAIM_LOST);
+        return;
+    }
     if (claimed && !stale) {
         assert_int_equal(outcome, OUTCOME_OK);
         return;
@@ -203,9 +214,13 @@ static void cancel_one(struct lives *lives)
     if (!lives->last) return;
     uint64_t id = 1 + draw(lives, lives->last);
     struct task task = task_of(world, id);
+    bool overdue = is_overdue(world, &task);
     enum outcome outcome = DO("queue.cancel", "{'queue':'%.*s','id':'%llu','grace':%llu}",
                               SLICE_ARGS(task.queue), N(id), N(draw(lives, 2) * 2000));
-    assert_int_equal(outcome, task_is_terminal(lives->tasks[id].state) ? OUTCOME_TASK_OVER : OUTCOME_OK);
+    /* A task that has timed out is over only if it gets no further attempt. */
+    bool ended = overdue && (task.cancel_ms || task_of(world, id).state != TASK_CANCELLED);
+    assert_int_equal(outcome,
+                     ended || task_is_terminal(lives->tasks[id].state) ? OUTCOME_TASK_OVER : OUTCOME_OK);
 }
 
 static void redrive(struct lives *lives)

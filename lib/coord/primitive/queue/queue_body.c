@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/primitive/queue/queue_error.h"
+#include "coord/background/work_turns.h"
 
 enum { CHECKSUM_SPEEDUP = 4 /* Verifying a row costs about a quarter as much as copying it. */ };
 
@@ -36,7 +37,8 @@ void task_delete_contents(struct apply *apply, const struct task *task)
 {
     bool has_body = !task->is_plain, may_have_result = task->state == TASK_DONE;
     if ((has_body || may_have_result || task->long_errors) && budget_moved_over(apply, MOVED_DEFER)) {
-        work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_CONTENTS, task_tag(apply, task->id)));
+        work_defer_for(apply, QUEUE_CODE, task->queue,
+                       queue_work_tag(apply, WORK_CONTENTS, task_tag(apply, task->id)));
         return;
     }
     if (has_body) delete_row(apply, KEY_TASK_BODY, task->id);

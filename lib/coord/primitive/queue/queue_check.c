@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_turns.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 struct edges {
     uint64_t needs, parents, dependants;
@@ -15,6 +16,7 @@ struct lane_tally {
     uint64_t held, unclaimed, waiting, deferred;
 };
 struct queue_tally {
+    bool has_overdue; /* The timer of such a ready task will dispatch. */
     uint64_t counts[TASK_STATES + 1];
     uint64_t ready, waiters, minutes, hand_outs, looks; /* hand_outs, looks: deferred */
     uint64_t suspects; /* of the ready: a claim may have to wait for another */
@@ -127,13 +129,12 @@ static void tally_deferred(struct checking *checking)
 
 /* --- tasks --- */
 
-static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue_work work, struct slice rest)
+static void check_timer(struct checking *checking, struct slice queue, uint64_t timer_ms,
+                        enum queue_work work, struct slice rest)
 {
     struct slice what = queue_work_tag(&checking->apply, work, rest);
-    struct key key = key_numbered(work == WORK_WALL_TIME ? KEY_WALL_TIMER : KEY_TIMER, timer_ms);
-    key_byte(&key, QUEUE_CODE);
-    key_bytes(&key, what);
-    CHECK(!timer_ms || is_there(checking, &key));
+    struct line_timer timer = {queue, what, QUEUE_CODE, work == WORK_WALL_TIME};
+    CHECK(!timer_ms || timer_line_has(checking->apply.rows, timer_ms, timer));
 }
 
 static void check_rows(struct checking *checking, const struct task *task)
@@ -191,6 +192,8 @@ static void check_place(struct checking *checking, const struct task *task)
         queue_load(&queue, &checking->apply, task->queue);
         bool suspect = task_is_suspect(&queue, task);
         queue_of(checking, task->queue)->suspects += suspect;
+        if (task->timer_ms && task->timer_ms <= due_horizon_ms(checking->apply.rows))
+            queue_of(checking, task->queue)->has_overdue = true;
         struct ready_place place = {task->rank, task->id};
         CHECK(suspect || !ready_before(place, queue.row.passed) ||
               (!ready_before(place, queue.row.first) && !ready_before(queue.row.last, place)));
@@ -253,8 +256,8 @@ static void check_tasks(struct checking *checking)
         CHECK(task.timer_ms || task.day_timer_ms || task.state != TASK_SCHEDULED);
         CHECK(task.day_timer_ms ==
               (task.state == TASK_SCHEDULED && task.by_wall_time ? task.not_before_ms : 0));
-        check_timer(checking, task.day_timer_ms, WORK_WALL_TIME, task_tag(&checking->apply, id));
-        check_timer(checking, task.timer_ms, WORK_TASK, task_tag(&checking->apply, id));
+        check_timer(checking, task.queue, task.day_timer_ms, WORK_WALL_TIME, task_tag(&checking->apply, id));
+        check_timer(checking, task.queue, task.timer_ms, WORK_TASK, task_tag(&checking->apply, id));
         checking->timers += task.timer_ms != 0;
         checking->highest = id;
     }
@@ -263,9 +266,9 @@ static void check_tasks(struct checking *checking)
 /* There are no more than those that were looked for. */
 static void check_strays(struct checking *checking)
 {
-    struct key last = key_of(KEY_TASK_ID), from;
-    struct slice rest, value;
-    uint64_t timers = 0, attached = 0;
+    struct key last = key_of(KEY_TASK_ID);
+    struct slice value;
+    uint64_t attached = 0;
     CHECK(checking->highest <= rows_number(checking->apply.rows, key_slice(&last)));
     CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_BODY)) ==
           checking->bodies + task_contents_left(checking->apply.rows, KEY_TASK_BODY));
@@ -277,9 +280,7 @@ static void check_strays(struct checking *checking)
     CHECK(task_index_count(checking->apply.rows, KEY_READY) == checking->ready);
     CHECK(rows_count(checking->apply.rows, key_of(KEY_LANE_TASK)) == checking->waiting);
     CHECK(rows_count(checking->apply.rows, key_of(KEY_TASK_KEY)) == checking->owners);
-    for (from = key_of(KEY_TIMER); next_row(checking, &from, &rest, &value);)
-        timers += rest.size > 9 && rest.data[8] == QUEUE_CODE && rest.data[9] == WORK_TASK;
-    CHECK(timers == checking->timers);
+    CHECK(timer_line_count(checking->apply.rows, QUEUE_CODE, WORK_TASK) == checking->timers);
     struct long_key next;
     struct slice key;
     for (long_key_of(&next, KEY_ATTACHMENT); rows_next_long(checking->apply.rows, &next, 1, &key, &value);)
@@ -297,7 +298,7 @@ static void check_waits(const struct queue *queue, const struct queue_tally *of)
     bool open = !row->paused && !row->renews && (!most || row->counts[TASK_CLAIMED] < most);
     bool some = of->ready > of->suspects && (of->suspects < thresholds.dispatch_skipped ||
                                              rule_holds(queue->apply, RULE_SUSPECTS_PASSED));
-    if (of->waiters && some && open) CHECK(row->deferred || row->rate_timer_ms);
+    if (of->waiters && some && open) CHECK(row->deferred || row->rate_timer_ms || of->has_overdue);
 }
 
 static void check_queue(struct checking *checking, struct slice name)
@@ -316,8 +317,8 @@ static void check_queue(struct checking *checking, struct slice name)
     CHECK(queue.exists ||
           (!queue_live(row) && !over && !row->waiters && !row->sweep_timer_ms && !row->rate_timer_ms));
     CHECK(row->sweep_timer_ms || (!over && !of->minutes));
-    check_timer(checking, row->sweep_timer_ms, WORK_SWEEP, name);
-    check_timer(checking, row->rate_timer_ms, WORK_RATE, name);
+    check_timer(checking, name, row->sweep_timer_ms, WORK_SWEEP, name);
+    check_timer(checking, name, row->rate_timer_ms, WORK_RATE, name);
     check_waits(&queue, of);
     memset(of, 0, sizeof *of);
 }
@@ -370,7 +371,8 @@ static void check_lanes(struct checking *checking)
         CHECK(lane.held == of->held && lane.unclaimed == of->unclaimed && lane.waiting == of->waiting);
         CHECK(!lane.deferred || of->deferred);
         CHECK(lane.held || lane.waiting || lane.deferred || lane.timer_ms);
-        check_timer(checking, lane.timer_ms, WORK_LANE, rest);
+        struct slice tag = rest;
+        check_timer(checking, slice_take_until(&tag, 0), lane.timer_ms, WORK_LANE, rest);
         used += lane.held || lane.waiting;
         queue_load(&queue, &checking->apply, slice_take_until(&rest, 0));
         check_room(checking, &queue, rest, &lane);

@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/queue_claim_any.h"
 #include "coord/primitive/queue/queue_footprint.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 /* --- what is asked --- */
 
@@ -327,10 +328,19 @@ static void queue_take(struct queue *queue, const struct claim_ask *request, con
     queue_share_later(queue, end);
 }
 
+/* This precedes the check of the claim's lease, which can end with a task that has timed out. */
+static void catch_up(struct apply *apply, struct slice queue, const struct claim_ask *request)
+{
+    const struct slice *names = request->queues.items;
+    if (!request->queues.count) timer_line_catch_up(apply, queue, 0);
+    for (size_t i = 0; i < request->queues.count; i++) timer_line_catch_up(apply, names[i], 0);
+}
+
 void queue_claim(struct apply *apply, const void *arguments)
 {
     const struct claim_ask *args = arguments;
     struct queue queue;
+    catch_up(apply, args->queue, args);
     if (!usable(apply, args)) return;
     queue_load(&queue, apply, args->queue);
     queue_take(&queue, args, NULL);
@@ -340,8 +350,9 @@ void queue_claim(struct apply *apply, const void *arguments)
 void queue_claim_any(struct apply *apply, const void *arguments)
 {
     const struct claim_ask *args = arguments;
-    if (claim_any_admits(apply, args, false) && usable(apply, args))
-        claim_any_take(apply, args, new_waiter(apply, args, NULL));
+    if (!claim_any_admits(apply, args, false)) return;
+    catch_up(apply, args->queue, args);
+    if (usable(apply, args)) claim_any_take(apply, args, new_waiter(apply, args, NULL));
 }
 
 bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer)
@@ -352,7 +363,7 @@ bool queue_claim_is_over(struct apply *apply, const struct operation_result *ans
     struct task task;
     for (size_t i = 0; i < claimed->tasks.count; i++)
         if (task_get(apply, task_id_of(tasks[i].id), &task) && task.state == TASK_CLAIMED &&
-            task.token == tasks[i].token)
+            task.token == tasks[i].token && !task_is_overdue(apply, &task))
             return false;
     return claimed->tasks.count;
 }
@@ -405,6 +416,7 @@ void queue_next(struct apply *apply, const void *arguments)
     uint64_t lease = args->claim ? args->claim->lease : 0;
     bool any = args->claim && args->claim->queues.count;
     if (any && !claim_any_admits(apply, args->claim, true)) return;
+    if (args->claim) catch_up(apply, args->queue, args->claim);
     if (args->claim && !usable(apply, args->claim)) return;
     queue_load(&queue, apply, args->queue);
     if (lease) lease_attach(apply, lease, QUEUE_CODE, queue_waiter_tag(apply, args->queue, apply->index));

@@ -5,6 +5,7 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/background/work_turns.h"
 
 static bool may_use_dead_letter(const struct queue *queue)
 {
@@ -59,7 +60,8 @@ void task_bury(struct queue *queue, struct task *task, enum dead_reason reason)
     struct task_body body;
     task->letter_due = queue->config.dead_letter.size && budget_moved_over(apply, MOVED_DEFER);
     if (task->letter_due)
-        work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_LETTER, task_tag(apply, task->id)));
+        work_defer_for(apply, QUEUE_CODE, task->queue,
+                       queue_work_tag(apply, WORK_LETTER, task_tag(apply, task->id)));
     bool letter = !task->letter_due && read_letter(queue, task, &scratch, &body);
     task->dead_reason = reason;
     task_enter(queue, task, TASK_DEAD);

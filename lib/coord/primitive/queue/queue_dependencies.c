@@ -8,6 +8,9 @@
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/task_usage.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
+#include "coord/coord.h"
+#include "coord/background/work_turns.h"
 
 static struct key edge_key(uint64_t parent, uint64_t child)
 {
@@ -25,14 +28,29 @@ static struct slice numbers(struct apply *apply, uint64_t first, uint64_t second
     return arena_copy(apply->arena, key_slice(&rest));
 }
 
+static struct key pass_key(uint64_t parent)
+{
+    struct key key = key_of(KEY_QUEUE_PASS);
+    key_byte(&key, WORK_DEPENDANTS);
+    key_number(&key, parent);
+    return key;
+}
+
 /* --- a task gets parents --- */
+
+/* A new task must not overtake older dependents in its group, so it waits for the pass that visits them. */
+static bool follows_older_dependants(struct apply *apply, const struct task *child, uint64_t parent)
+{
+    struct key key = pass_key(parent);
+    return !child->state && child->group.size && rows_has(apply->rows, key_slice(&key));
+}
 
 void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_t *state)
 {
     struct key key = edge_key(parent, child->id);
     struct task task;
     CHECK(task_get(apply, parent, &task));
-    bool fulfilled = task.state == TASK_DONE;
+    bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, parent);
     if (task_has_failed(task.state)) fulfilled = child->on_dep_fail == DEP_FAIL_RUN;
     rows_put(apply->rows, key_slice(&key), fulfilled ? SLICE("+") : slice_of(NULL, 0));
     task.dependants++;
@@ -57,21 +75,66 @@ bool after_known(struct apply *apply, const struct task *child, struct list *par
     return true;
 }
 
+bool task_is_doomed(struct apply *apply, const struct task *task)
+{
+    struct list parents;
+    if (task->state != TASK_BLOCKED || !rule_holds(apply, RULE_DEPENDENTS_SETTLED) ||
+        !coord_has_deferred(apply->rows) || budget_moved_over(apply, MOVED_DEFER))
+        return false;
+    budget_move(apply, task->parents * MOVED_INSPECTED);
+    return !after_known(apply, task, &parents);
+}
+
 /* --- a parent is over --- */
 
-static void want_dependants(struct apply *apply, uint64_t parent, uint64_t state, uint64_t after)
+/* A pass over the dependents of a parent. The passes of one queue run one after the other. */
+struct pass {
+    uint64_t parent, state;
+    uint64_t after; /* The last child that was visited. */
+    /* The entry in which the parent ended, the highest task ID at that time, and its queue. A pass that began below
+ * RULE_DEPENDENTS_SETTLED has none of these. */
+    uint64_t index, newest;
+    struct slice queue;
+};
+
+static struct slice pass_tag(struct apply *apply, const struct pass *pass)
 {
     struct key rest;
     rest.size = 0;
-    key_number(&rest, parent);
-    key_byte(&rest, (uint8_t)state);
-    key_number(&rest, after);
-    work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_DEPENDANTS, key_slice(&rest)));
+    key_number(&rest, pass->parent);
+    key_byte(&rest, (uint8_t)pass->state);
+    key_number(&rest, pass->after);
+    if (pass->index) {
+        key_number(&rest, pass->index);
+        key_number(&rest, pass->newest);
+        key_bytes(&rest, pass->queue);
+    }
+    return queue_work_tag(apply, WORK_DEPENDANTS, key_slice(&rest));
+}
+
+static struct pass parse_pass(struct slice rest)
+{
+    struct pass pass = {0};
+    struct slice state;
+    CHECK(take_u64be(&rest, &pass.parent) && take_bytes(&rest, 1, &state) && take_u64be(&rest, &pass.after));
+    CHECK(!rest.size || (take_u64be(&rest, &pass.index) && take_u64be(&rest, &pass.newest)));
+    pass.state = state.data[0];
+    pass.queue = rest;
+    return pass;
 }
 
 void dependants_emit(struct queue *queue, const struct task *task)
 {
-    if (task->dependants) want_dependants(queue->apply, task->id, task->state, 0);
+    struct apply *apply = queue->apply;
+    struct pass pass = {.parent = task->id, .state = task->state, .queue = queue->name};
+    if (!task->dependants) return;
+    if (rule_holds(apply, RULE_DEPENDENTS_SETTLED)) {
+        struct key key = pass_key(task->id);
+        if (task->state == TASK_DONE) rows_put(apply->rows, key_slice(&key), (struct slice){0});
+        pass.index = apply->index;
+        pass.newest = task_last_id(apply);
+    }
+    work_defer_for(apply, QUEUE_CODE, queue->name, pass_tag(apply, &pass));
 }
 
 /* Only the dead can be redriven: behind others nothing is held, it would be for ever. */
@@ -110,7 +173,9 @@ static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uin
     bool failed = task_has_failed(state);
     if (failed && after_failed(apply, &child, state) == DEP_FAIL_HOLD) return;
     queue_load(&queue, apply, child.queue);
-    if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
+    if (task_is_overdue(apply, &child))
+        task_end_if_overdue(&queue, &child);
+    else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
         task_cancel(&queue, &child, after_reason(apply, parent, state));
     else
         fulfil(&queue, &child, &edge);
@@ -125,23 +190,37 @@ static bool still_so(struct apply *apply, uint64_t parent, uint64_t state)
     return !task_get(apply, parent, &task) || task.state == state;
 }
 
+/* The death of a parent that has been redriven still holds for the children that were waiting for it. */
+static bool was_waiting(struct apply *apply, const struct pass *pass, uint64_t id)
+{
+    struct task child;
+    return id <= pass->newest && task_get(apply, id, &child) && child.order <= pass->index;
+}
+
 void dependants_deferred(struct apply *apply, struct slice rest)
 {
-    uint64_t parent, after, id;
-    struct slice state, value;
-    CHECK(take_u64be(&rest, &parent) && take_bytes(&rest, 1, &state) && take_u64be(&rest, &after));
-    struct key from = edge_key(parent, after + 1);
-    const size_t head = key_numbered(KEY_TASK_AFTER, parent).size;
-    if (!still_so(apply, parent, state.data[0])) return;
-    for (uint32_t looked = 0; queue_next_id(apply, &from, head, &id); looked++) {
+    struct pass pass = parse_pass(rest);
+    struct key from = edge_key(pass.parent, pass.after + 1), key = pass_key(pass.parent);
+    const size_t head = key_numbered(KEY_TASK_AFTER, pass.parent).size;
+    struct slice value;
+    uint64_t id;
+    bool current = still_so(apply, pass.parent, pass.state);
+    if (!current && !pass.index) return;
+    for (uint32_t looked = 0; queue_next_id(apply, &from, head, &id); looked++, apply->steps++) {
         if (looked == thresholds.task_step || (looked && budget_moved_over(apply, MOVED_DEFER))) {
-            want_dependants(apply, parent, state.data[0], id - 1);
+            pass.after = id - 1;
+            if (pass.index)
+                work_resume_for(apply, QUEUE_CODE, pass.queue, pass_tag(apply, &pass));
+            else
+                work_defer(apply, QUEUE_CODE, pass_tag(apply, &pass));
             return;
         }
-        struct key edge = edge_key(parent, id);
+        struct key edge = edge_key(pass.parent, id);
         CHECK(rows_get(apply->rows, key_slice(&edge), &value));
-        if (!value.size) tell_child(apply, parent, state.data[0], id);
+        if (!value.size && (current || was_waiting(apply, &pass, id)))
+            tell_child(apply, pass.parent, pass.state, id);
     }
+    if (pass.state == TASK_DONE) rows_delete(apply->rows, key_slice(&key));
 }
 
 /* --- a child is over --- */
@@ -179,15 +258,16 @@ void parents_let_all_go(struct apply *apply, struct task *task)
     CHECK(let_some_go(apply, task, 0, UINT32_MAX));
 }
 
-static void want_parents(struct apply *apply, uint64_t child, uint64_t from)
+static void want_parents(struct apply *apply, const struct task *child, uint64_t from)
 {
-    work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_PARENTS, numbers(apply, child, from)));
+    work_defer_for(apply, QUEUE_CODE, child->queue,
+                   queue_work_tag(apply, WORK_PARENTS, numbers(apply, child->id, from)));
 }
 
 void parents_let_go(struct apply *apply, struct task *task)
 {
     if (task->parents > thresholds.task_parents || (task->parents && budget_moved_over(apply, MOVED_DEFER)))
-        want_parents(apply, task->id, 0);
+        want_parents(apply, task, 0);
     else if (task->parents)
         CHECK(let_some_go(apply, task, 0, UINT32_MAX));
 }
@@ -199,6 +279,7 @@ void parents_deferred(struct apply *apply, struct slice rest)
     struct task child;
     CHECK(take_u64be(&rest, &id) && take_u64be(&rest, &from));
     if (!task_get(apply, id, &child) || !child.parents) return;
+    apply->steps += child.parents;
     if (!let_some_go(apply, &child, from, thresholds.task_step))
-        want_parents(apply, id, from + thresholds.task_step);
+        want_parents(apply, &child, from + thresholds.task_step);
 }

@@ -10,6 +10,8 @@
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_turns.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
+#include "coord/background/work_turns.h"
 
 enum {
     BYTES_MAX = 8 * 1024 * 1024,
@@ -300,6 +302,11 @@ static void pass(struct queue *queue, const struct look *look, const struct task
     queue->changed |= look->remembers;
 }
 
+static bool awaits_limits(const struct queue *queue, const struct task *task)
+{
+    return queue->row.renews && !queue_limits_cover(queue, task);
+}
+
 /* Replaces the task with that of the group whose turn it is, unless that one cannot be dispatched now. */
 static void give_way_to_group(const struct sharing *sharing, struct offer *offer)
 {
@@ -307,21 +314,28 @@ static void give_way_to_group(const struct sharing *sharing, struct offer *offer
     if (!turns_next(sharing->queue, &offer->task, &next)) return;
     bool suspect = task_is_suspect(sharing->queue, &next);
     if ((suspect && sharing->without_suspects) || next.token == sharing->queue->apply->index) return;
+    if (task_is_overdue(sharing->queue->apply, &next) || awaits_limits(sharing->queue, &next)) return;
     offer->task = next;
     offer->suspect = suspect;
 }
 
 /* The first that may be handed out. A task is handed out once an entry, since that is its token: one that was
- * given back in this very entry is left for *later, and so is what lies behind too many suspects. */
+ * given back in this very entry is left for *later, and so is what lies behind too many suspects. The
+ * timer of an overdue task dispatches again, and so does each step that applies new limits. */
 static bool next_offer(struct sharing *sharing, struct offer *offer, bool *later)
 {
     struct queue *queue = sharing->queue;
     struct look look = begin_look(sharing);
     size_t passed = 0;
+    bool overdue = false;
     for (; passed < thresholds.dispatch_skipped && next_ready(queue, &look, &offer->task); passed++) {
         budget_move(queue->apply, MOVED_INSPECTED);
         offer->suspect = task_is_suspect(queue, &offer->task);
-        if (offer->suspect && sharing->without_suspects) {
+        if (awaits_limits(queue, &offer->task)) break;
+        if (task_is_overdue(queue->apply, &offer->task)) {
+            overdue = look.later = true;
+            if (++queue->apply->queue.overdue_skipped >= thresholds.dispatch_skipped) break;
+        } else if (offer->suspect && sharing->without_suspects) {
             pass(queue, &look, &offer->task);
         } else if (offer->task.token == queue->apply->index) {
             look.later = true;
@@ -330,7 +344,7 @@ static bool next_offer(struct sharing *sharing, struct offer *offer, bool *later
             return true;
         }
     }
-    *later = look.later || (look.remembers && passed == thresholds.dispatch_skipped);
+    *later = !overdue && (look.later || (look.remembers && passed == thresholds.dispatch_skipped));
     return false;
 }
 
@@ -338,7 +352,8 @@ static bool may_hand_out(const struct queue *queue, uint64_t *at_ms)
 {
     const struct queue_config *config = &queue->config;
     *at_ms = 0;
-    if (queue->row.paused || queue->row.renews) return false;
+    if (queue->row.paused || (queue->row.renews && !rule_holds(queue->apply, RULE_DEFERRED_TURNS)))
+        return false;
     if (config->concurrency && queue->row.counts[TASK_CLAIMED] >= config->concurrency) return false;
     return rate_allows(config->rate, config, queue->row.rate_us, queue->apply->time_ms, at_ms);
 }
@@ -498,7 +513,8 @@ void queue_share_later(struct queue *queue, enum share_end end)
         queue_set_timer(queue, WORK_RATE, at_ms);
     if (end == SHARE_LATER && !queue->row.deferred) {
         queue->row.deferred = queue->changed = true;
-        work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_HAND_OUT, queue->name));
+        work_defer_grant(apply, QUEUE_CODE, queue_work_tag(apply, WORK_HAND_OUT, queue->name),
+                         WORK_SHARES_ENTRY);
     }
 }
 

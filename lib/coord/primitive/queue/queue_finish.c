@@ -6,11 +6,16 @@
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_redrive.h"
 #include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused)
 {
     *refused = OUTCOME_TASK_NOT_FOUND;
     if (!task_get(queue->apply, task_id_of(id), task) || !slice_equal(task->queue, queue->name)) return false;
+    if (task_is_overdue(queue->apply, task)) {
+        *refused = OUTCOME_CLAIM_LOST;
+        return false;
+    }
     bool its = task->token == token;
     *refused = its && task->state == TASK_DONE ? OUTCOME_OK : OUTCOME_CLAIM_LOST;
     if (its && task->state == TASK_CLAIMED && !lease_belongs(queue->apply, task->lease)) {
@@ -271,6 +276,26 @@ void task_lose(struct queue *queue, struct task *task, enum attempt_end how)
         go_on_after(queue, task, task_backoff_ms(queue, task));
 }
 
+void task_preview_timeout(struct apply *apply, struct task *task)
+{
+    struct queue queue;
+    queue_load(&queue, apply, task->queue);
+    bool unheard = is_unheard(apply, task);
+    task->attempts -= unheard;
+    task->losses += !unheard;
+    if (task->cancel_ms) {
+        task->state = TASK_CANCELLED;
+    } else if (!unheard && (all_losses_used(&queue, task) || all_attempts_used(&queue, task))) {
+        task->state = TASK_DEAD;
+        task->dead_reason = DEAD_LOSSES;
+    } else {
+        uint64_t delay_ms = unheard ? 0 : task_backoff_ms(&queue, task);
+        task->not_before_ms = task->since_ms + delay_ms;
+        task->by_wall_time = false;
+        task->state = delay_ms ? TASK_SCHEDULED : TASK_READY;
+    }
+}
+
 void task_release(struct queue *queue, struct task *task, uint64_t delay_ms)
 {
     end_attempt(queue, task, ATTEMPT_RELEASED, slice_of(NULL, 0));
@@ -308,7 +333,9 @@ void task_put_back(struct queue *queue, struct task *task)
 enum task_state queue_task_state(struct apply *apply, uint64_t id)
 {
     struct task task;
-    return task_get(apply, id, &task) ? (enum task_state)task.state : (enum task_state)0;
+    if (!task_get(apply, id, &task)) return (enum task_state)0;
+    task_preview(apply, &task);
+    return (enum task_state)task.state;
 }
 
 void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason)
@@ -317,7 +344,8 @@ void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason)
     struct task task;
     if (!task_get(apply, id, &task) || task_is_terminal(task.state)) return;
     queue_load(&queue, apply, task.queue);
-    task_ask_to_cancel(&queue, &task, reason, QUEUE_GRACE_MS);
+    task_end_if_overdue(&queue, &task);
+    if (!task_is_terminal(task.state)) task_ask_to_cancel(&queue, &task, reason, QUEUE_GRACE_MS);
     queue_hand_out(&queue);
     queue_save(&queue);
 }
@@ -356,7 +384,9 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     CHECK(task_get(apply, id, &task) && task.state == TASK_CLAIMED && task.lease == lease);
     queue_load(&queue, apply, task.queue);
     bool on_purpose = reason != END_EXPIRED && rule_holds(apply, RULE_REVOKED_CLAIMS_FREED);
-    if (on_purpose && !is_unheard(apply, &task))
+    if (task_is_overdue(apply, &task))
+        task_end_if_overdue(&queue, &task);
+    else if (on_purpose && !is_unheard(apply, &task))
         task_leave(&queue, &task);
     else
         task_lose(&queue, &task, ATTEMPT_LOST);

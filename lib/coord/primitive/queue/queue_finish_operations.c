@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "coord/legacy/details.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 /* --- what is answered --- */
 
@@ -87,6 +88,7 @@ static void refuse(struct queue *queue, struct slice id, enum outcome outcome, s
     struct task task;
     *refused = (struct claim_refused){.queue = queue->name, .id = id};
     if (task_get(apply, task_id_of(id), &task) && slice_equal(task.queue, queue->name)) {
+        task_preview(apply, &task);
         refused->state = task.state;
         refused->attempt = task.attempts;
         refused->worker = task.worker;
@@ -353,6 +355,7 @@ void queue_cancel(struct apply *apply, const void *arguments)
     const struct cancel_args *args = arguments;
     struct queue queue;
     struct task task;
+    task_catch_up(apply, args->queue, task_id_of(args->id));
     queue_load(&queue, apply, args->queue);
     if (args->token && args->if_unclaimed) {
         apply_invalid(apply, SLICE("token and if_unclaimed cannot be combined; specify only one of them"));

@@ -14,6 +14,8 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/thresholds.h"
+#include "coord/background/work_turns.h"
+#include "coord/background/timer_line.h"
 
 static const struct field lane_fields[] = {
     FIELD(1, UINT, lane, held, "held"),         FIELD(2, UINT, lane, unclaimed, "unclaimed"),
@@ -188,14 +190,16 @@ static void put(struct lane_hand *lane)
     struct key key = lane_key(lane->queue->name, lane->kind, lane->name);
     uint64_t at_ms, charged_ms = (row->rate_us + 999) / 1000;
     if (row->waiting && may_pass(lane, &at_ms)) {
-        if (!row->deferred) work_defer(apply, QUEUE_CODE, lane_what(lane));
+        if (!row->deferred) work_defer_for(apply, QUEUE_CODE, lane->queue->name, lane_what(lane));
         row->deferred = true;
         at_ms = 0;
     } else if (!row->waiting) {
         bool alone = !row->held && !row->deferred && charged_ms > apply->time_ms;
         at_ms = alone ? charged_ms : 0;
     }
-    timer_move(apply, &row->timer_ms, at_ms, QUEUE_CODE, lane_what(lane));
+    if (at_ms != row->timer_ms)
+        timer_line_move(apply, &row->timer_ms, at_ms,
+                        (struct line_timer){lane->queue->name, lane_what(lane), QUEUE_CODE, false});
     if (row->held || row->waiting || row->deferred || row->timer_ms)
         row_put(apply, key_slice(&key), &lane_record, row);
     else
@@ -454,7 +458,9 @@ void lane_work(struct apply *apply, struct slice rest, bool deferred)
         lane.row.deferred = false;
     else
         lane.row.timer_ms = 0;
+    uint64_t waiting = lane.row.waiting;
     advance(&lane);
+    apply->steps += waiting - lane.row.waiting;
     queue_hand_out(&queue);
     queue_save(&queue);
 }

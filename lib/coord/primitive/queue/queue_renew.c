@@ -3,13 +3,14 @@
  * - A limit is lower, so too many unclaimed tasks have a slot.
  * - A failing task at the head of a group may no longer block its group.
  *
- * Each entry processes a slice of the tasks, the claimed ones before the ready ones, and nothing is
- * dispatched until all are done. The tag of the deferred work holds (queue 0), the index of the entry that
+ * Each entry processes a slice of the tasks, the claimed ones before the ready ones, and only tasks that
+ * have been processed are dispatched. The tag of the deferred work holds (queue 0), the index of the entry that
  * began the pass, the current state, and the scan cursor. The work is dropped if a newer pass has begun. */
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 static const enum task_state order[] = {TASK_SCHEDULED, TASK_CLAIMED, TASK_READY, 0};
 
@@ -18,6 +19,42 @@ static enum task_state state_after(enum task_state state)
     size_t i = 0;
     while (order[i] != state) i++;
     return order[i + 1];
+}
+
+static struct key progress_key(const struct queue *queue)
+{
+    struct key key = key_of(KEY_QUEUE_PASS);
+    key_byte(&key, WORK_RENEW);
+    key_bytes(&key, queue->name);
+    return key;
+}
+
+static struct key position_of(const struct task *task)
+{
+    struct key position = {.size = 0};
+    key_number(&position, task->order);
+    key_number(&position, task->id);
+    return position;
+}
+
+/* `last` is NULL if the pass has ended. */
+static void store_progress(struct queue *queue, const struct task *last)
+{
+    struct key key = progress_key(queue);
+    if (last && last->state == TASK_READY && rule_holds(queue->apply, RULE_DEFERRED_TURNS)) {
+        struct key position = position_of(last);
+        rows_put(queue->apply->rows, key_slice(&key), key_slice(&position));
+    } else {
+        rows_delete(queue->apply->rows, key_slice(&key));
+    }
+}
+
+bool queue_limits_cover(const struct queue *queue, const struct task *task)
+{
+    struct key key = progress_key(queue), position = position_of(task);
+    struct slice last;
+    return rows_get(queue->apply->rows, key_slice(&key), &last) &&
+           slice_compare(key_slice(&position), last) <= 0;
 }
 
 static void defer_rest(struct queue *queue, enum task_state state, struct slice cursor)
@@ -41,6 +78,7 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
         while (task_scan_next(&scan, &task)) {
             if (visited++ == thresholds.task_step) {
                 defer_rest(queue, state, before.state == state ? task_cursor(queue->apply, &before) : cursor);
+                store_progress(queue, &before);
                 queue->renewing = false;
                 return;
             }
@@ -50,6 +88,7 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
     }
     queue->renewing = false;
     queue->row.renews = 0;
+    store_progress(queue, NULL);
 }
 
 /* Compares two limits, where 0 means unlimited. */
@@ -79,6 +118,7 @@ void queue_apply_limits_deferred(struct apply *apply, struct slice rest)
     struct slice name = slice_take_until(&rest, 0);
     CHECK(take_u64be(&rest, &since) && take_bytes(&rest, 1, &state));
     queue_load(&queue, apply, name);
+    if (!queue.row.renews) store_progress(&queue, NULL); /* The queue may have been deleted. */
     if (queue.row.renews != since) return;
     renew(&queue, state.data[0], rest);
     queue_hand_out(&queue);

@@ -5,6 +5,7 @@
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/task_usage.h"
 #include "coord/primitive/queue/queue_turns.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 enum { STRICT_BITS = 48, SURPLUS_LOOKS = 2, SHRINKING_LOOKS = 20 };
 
@@ -76,6 +77,9 @@ bool task_key_owner(struct queue *queue, struct slice name, struct task *owner)
 
 bool task_gives_key_up(struct apply *apply, const struct task *owner)
 {
+    struct task shown = *owner;
+    task_preview(apply, &shown);
+    if (task_is_terminal(shown.state) || task_is_doomed(apply, owner)) return true;
     return task_is_stopping(owner) && rule_holds(apply, RULE_CANCELLED_TASKS);
 }
 
@@ -206,6 +210,13 @@ static void settle(struct queue *queue, struct task *task)
         queue_forget_surplus(queue, (enum task_state)task->state, 1);
 }
 
+/* An older task of the group may be due to start. The new task must not take the group's slot before it. */
+static bool follows_due_tasks(struct queue *queue, const struct task *task)
+{
+    return task->group.size && queue->config.group_concurrency && queue->row.counts[TASK_SCHEDULED] &&
+           timer_line_is_behind(queue->apply, queue->name);
+}
+
 void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state)
 {
     task->queue = queue->name;
@@ -215,6 +226,11 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
     task_usage_set_body(queue, task, body);
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
+    if (state == TASK_READY && follows_due_tasks(queue, task)) {
+        task->not_before_ms = queue->apply->time_ms;
+        task->by_wall_time = false;
+        state = TASK_SCHEDULED;
+    }
     arrive(queue, task, state, false);
     settle(queue, task);
 }

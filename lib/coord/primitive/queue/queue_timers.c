@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/queue_redrive.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 /* Between two looks at a task that others still need: longer the longer that goes on. */
 enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
@@ -52,17 +53,22 @@ static uint64_t next_timer_ms(const struct task *task)
     return timer_ms;
 }
 
+static struct line_timer timer_of(struct apply *apply, const struct task *task, enum queue_work work)
+{
+    return (struct line_timer){task->queue, queue_work_tag(apply, work, task_tag(apply, task->id)),
+                               QUEUE_CODE, work == WORK_WALL_TIME};
+}
+
 void task_set_timer(struct queue *queue, struct task *task)
 {
     struct apply *apply = queue->apply;
     bool by_wall_time = task->state == TASK_SCHEDULED && task->by_wall_time;
     uint64_t at_ms = next_timer_ms(task);
     if (at_ms != task->timer_ms)
-        timer_move(apply, &task->timer_ms, at_ms, QUEUE_CODE,
-                   queue_work_tag(apply, WORK_TASK, task_tag(apply, task->id)));
+        timer_line_move(apply, &task->timer_ms, at_ms, timer_of(apply, task, WORK_TASK));
     if (by_wall_time || task->day_timer_ms)
-        timer_move_wall_time(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0, QUEUE_CODE,
-                             queue_work_tag(apply, WORK_WALL_TIME, task_tag(apply, task->id)));
+        timer_line_move(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0,
+                        timer_of(apply, task, WORK_WALL_TIME));
 }
 
 bool task_is_to_come(const struct apply *apply, const struct task *task)
@@ -76,9 +82,70 @@ uint64_t task_shown_start_ms(const struct apply *apply, const struct task *task)
     return task->not_before_ms + (task->by_wall_time ? 0 : wall_time_ahead_ms(apply->rows));
 }
 
-static bool has_come(const struct apply *apply, uint64_t at_ms)
+enum timer_effect { TIMER_KILLS, TIMER_STARTS, TIMER_EXPIRES, TIMER_CANCELS, TIMER_TIMES_OUT };
+
+/* From RULE_DUE_SETTLED on, the earliest end counts, so the effect does not depend on how late the timer runs. */
+static enum timer_effect effect_of(const struct apply *apply, const struct task *task)
 {
-    return at_ms && at_ms <= apply->time_ms;
+    bool earliest = task->state != TASK_SCHEDULED && rule_holds(apply, RULE_DUE_SETTLED);
+    uint64_t time_ms = earliest ? next_timer_ms(task) : apply->time_ms;
+    if (task->deadline_ms && task->deadline_ms <= time_ms) return TIMER_KILLS;
+    if (task->state == TASK_SCHEDULED) return TIMER_STARTS;
+    if (may_expire(task)) return TIMER_EXPIRES;
+    if (task->cancel_ms && task->cancel_ms <= time_ms) return TIMER_CANCELS;
+    CHECK(task->state == TASK_CLAIMED && task->timeout_ms && times_out_ms(task) <= time_ms);
+    return TIMER_TIMES_OUT;
+}
+
+static void take_effect(struct queue *queue, struct task *task)
+{
+    enum timer_effect effect = effect_of(queue->apply, task);
+    if (effect == TIMER_KILLS)
+        task_die(queue, task, DEAD_DEADLINE);
+    else if (effect == TIMER_CANCELS)
+        task_cancel(queue, task, task->cancel_reason);
+    else if (effect == TIMER_TIMES_OUT)
+        task_lose(queue, task, ATTEMPT_TIMEOUT);
+    else
+        task_enter(queue, task, effect == TIMER_STARTS ? TASK_READY : TASK_EXPIRED);
+}
+
+void task_preview(struct apply *apply, struct task *task)
+{
+    while (task_is_overdue(apply, task)) {
+        enum timer_effect effect = effect_of(apply, task);
+        task->since_ms = effect == TIMER_KILLS ? task->deadline_ms : task->timer_ms;
+        if (effect == TIMER_KILLS) {
+            task->state = TASK_DEAD;
+            task->dead_reason = DEAD_DEADLINE;
+        } else if (effect == TIMER_TIMES_OUT) {
+            task_preview_timeout(apply, task);
+        } else {
+            task->state = effect == TIMER_CANCELS ? TASK_CANCELLED : TASK_EXPIRED;
+        }
+        task->lease = 0;
+        task->timer_ms = next_timer_ms(task);
+    }
+}
+
+bool task_end_if_overdue(struct queue *queue, struct task *task)
+{
+    bool ended = false;
+    for (; task_is_overdue(queue->apply, task); ended = true) take_effect(queue, task);
+    return ended;
+}
+
+void task_catch_up(struct apply *apply, struct slice queue_name, uint64_t id)
+{
+    struct queue queue;
+    struct task task;
+    if (!rule_holds(apply, RULE_DUE_SETTLED) || !task_get(apply, id, &task) ||
+        !slice_equal(task.queue, queue_name) || !task_is_overdue(apply, &task))
+        return;
+    queue_load(&queue, apply, queue_name);
+    task_end_if_overdue(&queue, &task);
+    queue_hand_out(&queue);
+    queue_save(&queue);
 }
 
 static void do_task(struct apply *apply, uint64_t at_ms, struct slice rest)
@@ -89,18 +156,7 @@ static void do_task(struct apply *apply, uint64_t at_ms, struct slice rest)
     CHECK(take_u64be(&rest, &id) && task_get(apply, id, &task) && task.timer_ms == at_ms);
     task.timer_ms = 0;
     queue_load(&queue, apply, task.queue);
-    if (has_come(apply, task.deadline_ms))
-        task_die(&queue, &task, DEAD_DEADLINE);
-    else if (task.state == TASK_SCHEDULED)
-        task_enter(&queue, &task, TASK_READY);
-    else if (may_expire(&task))
-        task_enter(&queue, &task, TASK_EXPIRED);
-    else if (has_come(apply, task.cancel_ms))
-        task_cancel(&queue, &task, task.cancel_reason);
-    else {
-        CHECK(task.state == TASK_CLAIMED && has_come(apply, times_out_ms(&task)));
-        task_lose(&queue, &task, ATTEMPT_TIMEOUT);
-    }
+    take_effect(&queue, &task);
     queue_hand_out(&queue);
     queue_save(&queue);
 }

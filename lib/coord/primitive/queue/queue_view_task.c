@@ -9,6 +9,7 @@
 #include "coord/primitive/queue/queue_search.h"
 #include "coord/watch/watch.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/queue_backlog.h"
 
 #include <stdlib.h>
 
@@ -237,6 +238,7 @@ void queue_get_task(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_TASK_NOT_FOUND, NULL, NULL);
         return;
     }
+    task_preview(apply, &view->task);
     add_facts(apply, view);
     add_rest(apply, view);
     bool waits = args->wait_ms && !task_is_terminal(view->task.state);
@@ -375,6 +377,8 @@ static bool add_by_id(struct page *page, struct apply *apply, const struct list_
     if (page->inspected++ && budget_moved_over(apply, MOVED_STOP)) return false;
     *item = (struct task_view){.task = *task};
     item->task.error = task_error(apply, task);
+    task_preview(apply, &item->task);
+    if (args->state && item->task.state != args->state) return true;
     if (!wanted(apply, args, &item->task)) return true;
     if (args->by_error &&
         !error_groups_add(apply, &((struct task_page *)page)->errors, args->page.limit, &item->task))
