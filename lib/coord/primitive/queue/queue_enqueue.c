@@ -1,6 +1,7 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/background/timer_line.h"
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
 #include "coord/level.h"
@@ -458,6 +459,7 @@ void queue_enqueue_one(struct apply *apply, const void *arguments)
         apply_invalid(apply, slice_text(why));
         return;
     }
+    timer_line_catch_up(apply, args->queue, 1);
     queue_load(&queue, apply, args->queue);
     enum outcome outcome = queue_add(&queue, &spec, made, &detail);
     if (!is_made(outcome)) {
@@ -570,6 +572,7 @@ void queue_enqueue_many(struct apply *apply, const void *arguments)
     enum outcome outcome;
     size_t which;
     if (!makes_sense(apply, args)) return;
+    timer_line_catch_up(apply, args->queue, args->tasks.count);
     struct apply before = *apply;
     if (!apply->in_txn) rows_savepoint(apply->rows);
     queue_load(&queue, apply, args->queue);

@@ -6,6 +6,7 @@
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/queue_backlog.h"
 #include "coord/primitive/queue/queue_redrive.h"
 
 enum { BUDGET_COPIES = 10000 }; /* The cost of redriving a dead-letter queue in a transaction. */
@@ -311,6 +312,7 @@ void queue_redrive(struct apply *apply, const void *arguments)
     struct task_scan scan = {0};
     struct redrive redrive = {.queue = &queue, .looked = &scan.looked, .force = args->force};
     struct many_result *result = result_of(apply, args);
+    if (args->id.size) task_catch_up(apply, args->queue, task_id_of(args->id));
     if (!queue_require(&queue, apply, args->queue)) return;
     if (args->id.size && args->which) {
         refuse(apply, OUTCOME_SENSELESS, "id and state cannot be combined; specify only one of them");
