@@ -14,6 +14,7 @@
 #include "coord/issuer/issuer.h"
 #include "coord/object/object.h"
 #include "coord/object/page.h"
+#include "coord/background/due.h"
 
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
 enum { GRACE_DEFAULT_MS = 3600 * 1000 };
@@ -229,6 +230,11 @@ static bool get_token(struct apply *apply, struct slice name, struct token *toke
     return true;
 }
 
+static bool get_live_token(struct apply *apply, struct slice name, struct token *token)
+{
+    return get_token(apply, name, token) && !due_has_passed(apply, token->expires_ms);
+}
+
 static bool may_create(struct apply *apply, const struct token *args)
 {
     struct key key = key_with(KEY_TOKEN, args->name), policy;
@@ -275,10 +281,24 @@ static void answer_with_secret(struct apply *apply, enum outcome outcome, struct
     apply_answer(apply, outcome, &secret_record, created);
 }
 
+static bool revoke(struct apply *apply, struct slice name);
+
+static void revoke_if_expired(struct apply *apply, struct slice name)
+{
+    struct key key = key_with(KEY_TOKEN, name);
+    struct token_row row;
+    if (!rule_holds(apply, RULE_DUE_SETTLED) || !row_get(apply, key_slice(&key), &token_row_record, &row) ||
+        !due_has_passed(apply, row.expires_ms))
+        return;
+    timer_clear(apply, row.expires_ms, AUTH_CODE, name);
+    revoke(apply, name);
+}
+
 static void token_create(struct apply *apply, const void *arguments)
 {
     const struct token *args = arguments;
     uint64_t expires_ms = args->ttl_ms ? apply->time_ms + args->ttl_ms : auth_latest_expiry_ms(apply);
+    revoke_if_expired(apply, args->name);
     if (!may_create(apply, args) || !auth_may_grant_until(apply, expires_ms)) return;
     struct key key = key_with(KEY_TOKEN, args->name), credential = key_with(KEY_CREDENTIAL, args->token);
     const struct identity *creator = access_identity(apply);
@@ -319,7 +339,7 @@ static void token_rotate(struct apply *apply, const void *arguments)
     const struct token *args = arguments;
     struct key key = key_with(KEY_TOKEN, args->name);
     struct token_row row;
-    if (!row_get(apply, key_slice(&key), &token_row_record, &row)) {
+    if (!row_get(apply, key_slice(&key), &token_row_record, &row) || due_has_passed(apply, row.expires_ms)) {
         apply_answer(apply, OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
         return;
     }
@@ -356,7 +376,7 @@ static void token_delete(struct apply *apply, const void *args)
 {
     struct slice name = ((const struct token *)args)->name;
     struct token token;
-    bool exists = get_token(apply, name, &token);
+    bool exists = get_live_token(apply, name, &token);
     if (exists && token.expires_ms) timer_clear(apply, token.expires_ms, AUTH_CODE, name);
     apply_answer(apply, exists && revoke(apply, name) ? OUTCOME_NOTHING : OUTCOME_TOKEN_NOT_FOUND, NULL,
                  NULL);
@@ -370,7 +390,7 @@ static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 static void token_get(struct apply *apply, const void *args)
 {
     struct token *token = arena_alloc(apply->arena, sizeof *token);
-    if (get_token(apply, ((const struct token *)args)->name, token))
+    if (get_live_token(apply, ((const struct token *)args)->name, token))
         apply_answer(apply, OUTCOME_OK, &token_record, token);
     else
         apply_answer(apply, OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
@@ -381,7 +401,8 @@ static void token_list(struct apply *apply, const void *args)
     struct page *page = page_new(apply, args, key_of(KEY_TOKEN), sizeof(struct token));
     struct token *tokens = page->items.items;
     struct slice name;
-    while (page_next(page, &name)) CHECK(get_token(apply, name, &tokens[page->items.count++]));
+    while (page_next(page, &name))
+        if (get_live_token(apply, name, &tokens[page->items.count])) page->items.count++;
     apply_answer(apply, OUTCOME_OK, &tokens_record, page);
 }
 

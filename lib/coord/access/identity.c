@@ -1,8 +1,7 @@
 /* Resolves a caller to its identity and rules (access_identity in access.h).
  *
  * Credentials and policies are cached separately (store/derived.h), because thousands of credentials can share
- * a large policy. The expiry of a JWT depends on the time, so it is checked outside the cache. An access token
- * expires through a timer that deletes its rows.
+ * a large policy. The expiry of a credential depends on the time, so it is checked outside the cache.
  *
  * Replicas have different caches. A cached value therefore includes the bytes that its rows count toward the
  * budget of an entry (budget.h), and every use is charged for them. */
@@ -15,6 +14,7 @@
 #include "coord/issuer/issuer.h"
 #include "coord/store/derived.h"
 #include "coord/wall_time.h"
+#include "coord/background/due.h"
 
 /* --- policies --- */
 
@@ -61,7 +61,8 @@ struct credential {
 /* Its value. The name, the digest and the names of the policies follow, each with its size. */
 struct resolved {
     uint64_t bytes_moved, expires_ms, jwt_expires_ms, created, account, policy_count, unknown;
-    const char *refusal; /* A string literal. */
+    uint64_t grace_ends_ms; /* For the old secret of a rotated token. */
+    const char *refusal;    /* A string literal. */
 };
 
 /* The only policy of such an identity is the one with the same name. */
@@ -72,16 +73,17 @@ static void identify_by_name(struct apply *reading, struct slice name, struct id
     if (rows_has(reading->rows, key_slice(&key))) identity->policies = (struct list){&identity->name, 1};
 }
 
-static bool is_retired(const struct token_row *row, struct slice digest)
+static struct token_secret secret_of(const struct token_row *row, struct slice digest)
 {
     const struct token_secret *secrets = row->secrets.items;
     for (size_t i = 0; i < row->secrets.count; i++)
-        if (slice_equal(secrets[i].digest, digest)) return secrets[i].retired;
-    return false;
+        if (slice_equal(secrets[i].digest, digest)) return secrets[i];
+    return (struct token_secret){.retired = false};
 }
 
 /* Returns false if no token has this secret. */
-static bool identify_token(struct apply *reading, struct slice digest, bool stored, struct identity *identity)
+static bool identify_token(struct apply *reading, struct slice digest, bool stored, struct identity *identity,
+                           uint64_t *grace_ends_ms)
 {
     if (digest.size != ACCESS_DIGEST_SIZE) return false;
     struct key key = key_with(KEY_CREDENTIAL, digest);
@@ -90,7 +92,9 @@ static bool identify_token(struct apply *reading, struct slice digest, bool stor
     if (!rows_get(reading->rows, key_slice(&key), &name)) return false;
     key = key_with(KEY_TOKEN, name);
     CHECK(row_get(reading, key_slice(&key), &token_row_record, &row));
-    identity->unknown = !stored && is_retired(&row, digest);
+    struct token_secret secret = secret_of(&row, digest);
+    identity->unknown = !stored && secret.retired;
+    if (!stored && !secret.retired) *grace_ends_ms = secret.until_ms;
     if (!identity->unknown)
         *identity = (struct identity){.name = name,
                                       .expires_ms = row.expires_ms,
@@ -113,7 +117,8 @@ static struct identity identify_jwt(struct apply *reading, struct slice proof, b
                              .account = jwt.account};
 }
 
-static void pack(const struct identity *identity, uint64_t bytes_moved, struct buffer *value)
+static void pack(const struct identity *identity, uint64_t grace_ends_ms, uint64_t bytes_moved,
+                 struct buffer *value)
 {
     const struct slice *policies = identity->policies.items;
     struct resolved head = {.bytes_moved = bytes_moved,
@@ -123,6 +128,7 @@ static void pack(const struct identity *identity, uint64_t bytes_moved, struct b
                             .account = identity->account,
                             .policy_count = identity->policies.count,
                             .unknown = identity->unknown,
+                            .grace_ends_ms = grace_ends_ms,
                             .refusal = identity->refusal};
     buffer_add(value, &head, sizeof head);
     buffer_add_sized(value, identity->name);
@@ -130,8 +136,7 @@ static void pack(const struct identity *identity, uint64_t bytes_moved, struct b
     for (size_t i = 0; i < head.policy_count; i++) buffer_add_sized(value, policies[i]);
 }
 
-/* Returns the bytes that the credential counts toward the budget. */
-static uint64_t unpack(struct slice value, struct arena *arena, struct identity *identity)
+static struct resolved unpack(struct slice value, struct arena *arena, struct identity *identity)
 {
     struct resolved head;
     memcpy(&head, value.data, sizeof head);
@@ -146,7 +151,7 @@ static uint64_t unpack(struct slice value, struct arena *arena, struct identity 
                                   .refusal = head.refusal};
     CHECK(take_sized(&value, &identity->name) && take_sized(&value, &identity->digest));
     for (size_t i = 0; i < head.policy_count; i++) CHECK(take_sized(&value, &policies[i]));
-    return head.bytes_moved;
+    return head;
 }
 
 /* An invented token has no value, so such tokens cannot displace valid ones from the cache. */
@@ -158,8 +163,9 @@ static void derive_credential(struct rows *rows, struct slice input, struct buff
     struct apply reading = {.rows = rows, .arena = &arena};
     struct identity identity = {.name = SLICE(ACCESS_ANONYMOUS)};
     bool exists = true;
+    uint64_t grace_ends_ms = 0;
     if (credential->kind == CALLER_TOKEN) {
-        exists = identify_token(&reading, key, credential->stored, &identity);
+        exists = identify_token(&reading, key, credential->stored, &identity, &grace_ends_ms);
     } else if (credential->kind == CALLER_JWT) {
         identity = identify_jwt(&reading, key, credential->refreshed);
     } else if (credential->kind == CALLER_CERTIFICATE) {
@@ -169,7 +175,7 @@ static void derive_credential(struct rows *rows, struct slice input, struct buff
     } else if (credential->kind == CALLER_NOBODY) {
         identify_by_name(&reading, identity.name, &identity);
     }
-    if (exists) pack(&identity, reading.bytes_moved, value);
+    if (exists) pack(&identity, grace_ends_ms, reading.bytes_moved, value);
     arena_free(&arena);
 }
 
@@ -189,8 +195,10 @@ static struct slice look_up(struct apply *apply, const struct caller *caller)
 static void identify_client(struct apply *apply, const struct caller *caller, struct identity *identity)
 {
     struct slice value = look_up(apply, caller);
-    *identity = (struct identity){.name = SLICE(ACCESS_ANONYMOUS), .unknown = true};
-    uint64_t bytes_moved = value.size ? unpack(value, apply->arena, identity) : 0;
+    struct resolved head = value.size ? unpack(value, apply->arena, identity) : (struct resolved){0};
+    bool ended = caller->kind == CALLER_TOKEN &&
+                 (due_has_passed(apply, head.expires_ms) || due_has_passed(apply, head.grace_ends_ms));
+    if (!value.size || ended) *identity = (struct identity){.name = SLICE(ACCESS_ANONYMOUS), .unknown = true};
     if (caller->kind == CALLER_TOKEN) identity->refusal = caller->refusal;
     bool expires = caller->kind == CALLER_JWT && identity->name.size && !caller->refreshed;
     if (expires && wall_time_ms(apply) >= identity->jwt_expires_ms) {
@@ -199,7 +207,7 @@ static void identify_client(struct apply *apply, const struct caller *caller, st
         identity->policies = (struct list){0};
         return;
     }
-    budget_move(apply, bytes_moved);
+    budget_move(apply, head.bytes_moved);
     identity->rules = rules_of(apply, identity->policies);
 }
 
