@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "coord/object/blocked_request.h"
+#include "coord/background/due.h"
 
 enum { LISTED_BYTES = 512 * 1024 /* A page ends after the row that exceeds this size. */ };
 
@@ -26,6 +27,26 @@ bool simple_load(struct apply *apply, const struct simple_kind *kind, struct sli
     ((struct simple_object *)object)->name = name;
     if (kind->refresh) kind->refresh(apply, object);
     return exists;
+}
+
+bool simple_load_live(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object)
+{
+    const struct simple_object *header = object;
+    bool exists = simple_load(apply, kind, name, object);
+    if (!due_has_passed(apply, header->expires_ms)) return exists;
+    kind->primitive->timer(apply, header->expires_ms, name);
+    return simple_load(apply, kind, name, object);
+}
+
+bool simple_view(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object)
+{
+    struct simple_object *header = object;
+    if (!simple_load(apply, kind, name, object)) return false;
+    if (kind->preview) kind->preview(apply, object);
+    if (!due_has_passed(apply, header->expires_ms)) return true;
+    set_defaults(kind->record, object);
+    header->name = name;
+    return false;
 }
 
 bool simple_satisfies(struct apply *apply, const struct simple_kind *kind, struct slice name,
@@ -131,7 +152,7 @@ void simple_get(struct apply *apply, const struct simple_kind *kind, const void 
 {
     const struct simple_name_args *args = arguments;
     void *object = arena_alloc(apply->arena, kind->record->size);
-    simple_load(apply, kind, args->name, object);
+    simple_view(apply, kind, args->name, object);
     apply_answer(apply, OUTCOME_OK, kind->record, object);
 }
 
@@ -144,7 +165,8 @@ void simple_list(struct apply *apply, const struct simple_kind *kind, const void
         struct key key = key_with(kind->row, name);
         CHECK(rows_get(apply->rows, key_slice(&key), &row));
         bytes += row.size;
-        simple_load(apply, kind, name, (char *)page->items.items + page->items.count++ * size);
+        if (simple_view(apply, kind, name, (char *)page->items.items + page->items.count * size))
+            page->items.count++;
         if (bytes > LISTED_BYTES) page->limit = page->items.count;
     }
     apply_answer(apply, OUTCOME_OK, kind->list, page);

@@ -33,11 +33,17 @@ struct simple_kind {
     /* Brings the time-dependent fields of an object up to date whenever it is loaded. It may be NULL. */
     void (*refresh)(const struct apply *apply, void *object);
     void (*check)(const void *object); /* Aborts if the object violates an invariant. It may be NULL. */
+    /* For simple_view: changes a copy as its timer will, if that is due. It may be NULL. */
+    void (*preview)(struct apply *apply, void *object);
 };
 
 /* Loads an object. If it does not exist, returns false and initializes it with its name and default
  * values. */
 bool simple_load(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object);
+/* Like simple_load, for a command on an object with a TTL. It first deletes the object if that has expired. */
+bool simple_load_live(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object);
+/* Like simple_load, for a query. It shows the object as it will be after a timer that is due. */
+bool simple_view(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object);
 /* Stores the object with the current log index as its revision, and emits `event` unless it is 0. */
 void simple_save(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
 /* Deletes the object. If it existed, emits `event` with the object's last state. */

@@ -56,7 +56,7 @@ static void add(struct apply *apply, const void *arguments)
 {
     const struct add_args *args = arguments;
     struct counter counter;
-    simple_load(apply, &kind, args->name, &counter);
+    simple_load_live(apply, &kind, args->name, &counter);
     int64_t value = counter.value + args->by; /* The limits of both fields keep this sum from overflowing. */
     if (value < args->min || value > args->max) {
         simple_answer(apply, &kind, OUTCOME_OUT_OF_BOUNDS, &counter);
@@ -85,7 +85,7 @@ static void set(struct apply *apply, const void *arguments)
 {
     const struct set_args *args = arguments;
     struct counter counter;
-    simple_load(apply, &kind, args->name, &counter);
+    simple_load_live(apply, &kind, args->name, &counter);
     simple_set_ttl(apply, &kind, &counter, args->ttl_ms);
     change(apply, &counter, args->value);
 }
@@ -94,7 +94,7 @@ static void delete_counter(struct apply *apply, const void *arguments)
 {
     const struct simple_name_args *args = arguments;
     struct counter counter;
-    simple_load(apply, &kind, args->name, &counter);
+    simple_load_live(apply, &kind, args->name, &counter);
     simple_delete(apply, &kind, &counter, COUNTER_DELETED);
     simple_answer(apply, &kind, OUTCOME_OK, &counter);
 }
@@ -142,14 +142,14 @@ static const struct event_kind events[] = {
 static bool is_at_least(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
-    simple_load(apply, &kind, condition->name, &counter);
+    simple_view(apply, &kind, condition->name, &counter);
     return counter.value >= (int64_t)condition->number;
 }
 
 static bool is_at_most(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
-    simple_load(apply, &kind, condition->name, &counter);
+    simple_view(apply, &kind, condition->name, &counter);
     return counter.value <= (int64_t)condition->number;
 }
 

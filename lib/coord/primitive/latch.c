@@ -55,7 +55,7 @@ static void set(struct apply *apply, const void *arguments)
 {
     const struct count_args *args = arguments;
     struct latch latch;
-    simple_load(apply, &kind, args->name, &latch);
+    simple_load_live(apply, &kind, args->name, &latch);
     simple_set_ttl(apply, &kind, &latch, args->ttl_ms);
     change(apply, &latch, args->count, LATCH_SET);
 }
@@ -64,7 +64,7 @@ static void down(struct apply *apply, const void *arguments)
 {
     const struct count_args *args = arguments;
     struct latch latch;
-    if (!simple_load(apply, &kind, args->name, &latch))
+    if (!simple_load_live(apply, &kind, args->name, &latch))
         apply_answer(apply, OUTCOME_LATCH_NOT_FOUND, NULL, NULL);
     else if (latch.open)
         simple_answer(apply, &kind, OUTCOME_OK, &latch);
@@ -76,7 +76,7 @@ static void delete_latch(struct apply *apply, const void *arguments)
 {
     const struct simple_name_args *args = arguments;
     struct latch latch;
-    simple_load(apply, &kind, args->name, &latch);
+    simple_load_live(apply, &kind, args->name, &latch);
     simple_delete(apply, &kind, &latch, LATCH_DELETED);
     simple_answer(apply, &kind, OUTCOME_OK, &latch);
 }
@@ -135,7 +135,7 @@ static const struct event_kind events[] = {
 static bool is_open(struct apply *apply, const struct condition *condition)
 {
     struct latch latch;
-    simple_load(apply, &kind, condition->name, &latch);
+    simple_view(apply, &kind, condition->name, &latch);
     return latch.open;
 }
 

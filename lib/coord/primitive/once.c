@@ -13,6 +13,7 @@
 #include "coord/object/simple_object.h"
 #include "coord/wall_time.h"
 #include "coord/object/storage_quota.h"
+#include "coord/background/due.h"
 
 enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };
 enum once_event { ONCE_BEGUN = 1, ONCE_COMPLETED, ONCE_FAILED, ONCE_ABANDONED, ONCE_REOPENED };
@@ -81,11 +82,20 @@ static void refresh(const struct apply *apply, void *object)
     once->reopens_ms = reopens_ms > 0 ? (uint64_t)reopens_ms : 1;
 }
 
+static void preview(struct apply *apply, void *object)
+{
+    struct once *once = object;
+    if (!due_has_passed(apply, once->reopens_ms)) return;
+    once->state = ONCE_OPEN;
+    once->reopens_ms = 0;
+}
+
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_BEGIN };
 
 SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
-SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept, .refresh = refresh);
+SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept, .refresh = refresh,
+            .preview = preview);
 static const struct operation operations[6];
 
 /* Sets the timer that reopens finished work, or clears it if the work is open. */
@@ -109,6 +119,13 @@ static void reopen(struct apply *apply, struct once *once)
     once->state = ONCE_OPEN;
     update_timer(apply, once);
     simple_save(apply, &kind, once, ONCE_REOPENED);
+}
+
+/* A request that has waited for a run still learns its result. */
+static void load(struct apply *apply, struct slice name, struct once *once)
+{
+    simple_load(apply, &kind, name, once);
+    if (!apply->blocked_request && due_has_passed(apply, once->reopens_ms)) reopen(apply, once);
 }
 
 /* --- begin --- */
@@ -174,7 +191,7 @@ static void begin(struct apply *apply, const void *arguments)
     }
     if (!object_lease_admits(apply, args.lease, args.ttl_ms)) return;
     if (args.period_ms && !apply->blocked_request) args.arrived_ms = wall_time_ms(apply);
-    simple_load(apply, &kind, args.name, &once);
+    load(apply, args.name, &once);
     /* A job that starts right at the beginning of a period can reach the log before the timer does. */
     if (once.period_timer_ms && args.arrived_ms >= once.period_timer_ms) reopen(apply, &once);
     if (once.state >= ONCE_DONE)
@@ -218,7 +235,7 @@ static void end_work(struct apply *apply, const struct end_args *args, enum once
                      enum once_event event)
 {
     struct once once;
-    simple_load(apply, &kind, args->name, &once);
+    load(apply, args->name, &once);
     bool current = once.token == args->token;
     if (current && !access_is_own(apply, once.by, once.token)) return;
     if (current && (once.state == ONCE_RUNNING || (once.state == ONCE_LOST && state == ONCE_DONE))) {
@@ -272,7 +289,7 @@ static void forget(struct apply *apply, const void *arguments)
 {
     const struct forget_args *args = arguments;
     struct once once;
-    simple_load(apply, &kind, args->name, &once);
+    load(apply, args->name, &once);
     if (args->if_match && args->if_match != once.object.revision) {
         simple_answer(apply, &kind, OUTCOME_PRECONDITION_FAILED, &once);
         return;
@@ -331,7 +348,7 @@ static const struct event_kind events[] = {
 static bool is_done(struct apply *apply, const struct condition *condition)
 {
     struct once once;
-    simple_load(apply, &kind, condition->name, &once);
+    simple_view(apply, &kind, condition->name, &once);
     return once.state == ONCE_DONE;
 }
 

@@ -6,6 +6,7 @@
  * decisions are final. */
 #include "base/check.h"
 #include "coord/object/simple_object.h"
+#include "coord/background/due.h"
 
 enum { COMMIT_CODE = 27, PARTICIPANTS_MAX = 100, TIMEOUT_MAX_MS = 7 * 24 * 3600 * 1000, KEPT_MAX = 10000 };
 enum state { PREPARING = 1, COMMITTED, ABORTED };
@@ -72,16 +73,32 @@ static bool is_idle(const void *object)
     return is_settled(object) && !((const struct commit *)object)->missing.count;
 }
 
-SIMPLE_KEPT(KEY_COMMIT, KEY_COMMIT_KEPT, KEPT_MAX, is_idle);
-SIMPLE_KIND(commit, "/commits/", "commits", commit_record, KEY_COMMIT, .kept = &kept, .check = check_commit);
-
-static void save(struct apply *apply, struct commit *commit, enum event_code event)
+static void list_missing(struct apply *apply, struct commit *commit)
 {
     const struct participant *all = commit->participants.items;
     struct slice *names = arena_alloc(apply->arena, commit->participants.count * sizeof *names);
     commit->missing = (struct list){names, 0};
     for (size_t i = 0; i < commit->participants.count; i++)
         if (is_settled(commit) ? !all[i].done : !all[i].vote) names[commit->missing.count++] = all[i].name;
+}
+
+static void preview(struct apply *apply, void *object)
+{
+    struct commit *commit = object;
+    if (!due_has_passed(apply, commit->until_ms)) return;
+    commit->state = ABORTED;
+    commit->decided_ms = commit->until_ms;
+    commit->until_ms = 0;
+    list_missing(apply, commit);
+}
+
+SIMPLE_KEPT(KEY_COMMIT, KEY_COMMIT_KEPT, KEPT_MAX, is_idle);
+SIMPLE_KIND(commit, "/commits/", "commits", commit_record, KEY_COMMIT, .kept = &kept, .check = check_commit,
+            .preview = preview);
+
+static void save(struct apply *apply, struct commit *commit, enum event_code event)
+{
+    list_missing(apply, commit);
     simple_save(apply, &kind, commit, event);
 }
 
@@ -146,7 +163,7 @@ static void begin(struct apply *apply, const void *arguments)
     const struct begin_args *args = arguments;
     struct commit commit, requested;
     if (!set_participants(apply, args->participants, &requested)) return;
-    if (simple_load(apply, &kind, args->name, &commit)) {
+    if (simple_view(apply, &kind, args->name, &commit)) {
         const struct participant *all = requested.participants.items;
         bool same = requested.participants.count == commit.participants.count;
         for (size_t i = 0; i < requested.participants.count; i++) same &= find(&commit, all[i].name) != NULL;
@@ -264,7 +281,8 @@ static const struct event_kind events[] = {
 
 static bool is_decided(struct apply *apply, const struct condition *condition)
 {
-    return simple_satisfies(apply, &kind, condition->name, is_settled);
+    struct commit commit;
+    return simple_view(apply, &kind, condition->name, &commit) && is_settled(&commit);
 }
 static const struct condition_kind conditions[] = {
     {"commit", "decided", CONDITION_PLAIN, 3, "commit.get", is_decided}, {0}};

@@ -10,6 +10,7 @@
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_broadcast.h"
+#include "coord/background/due.h"
 
 enum {
     TARGETS_MAX = 10000,
@@ -265,6 +266,14 @@ static enum broadcast_state unsatisfied(const struct broadcast *broadcast)
     return broadcast->acked ? BROADCAST_PARTIAL : BROADCAST_EXPIRED;
 }
 
+bool broadcast_preview(struct apply *apply, struct broadcast *broadcast)
+{
+    if (broadcast->state != BROADCAST_OPEN || !due_has_passed(apply, broadcast->ends_ms)) return false;
+    broadcast->state = unsatisfied(broadcast);
+    broadcast->done_ms = broadcast->ends_ms;
+    return true;
+}
+
 static void send(struct group *group, const struct send_args *args)
 {
     struct apply *apply = group->apply;
@@ -390,6 +399,10 @@ static void acknowledge(struct group *group, struct broadcast *broadcast, struct
                         const struct ack_args *args)
 {
     struct key key = ack_key(group->name, args->number, args->member);
+    if (broadcast_preview(group->apply, broadcast)) {
+        timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));
+        end(group, broadcast, unsatisfied(broadcast));
+    }
     if (!ack->at_ms) {
         *ack = (struct broadcast_ack){group->apply->time_ms, args->response};
         row_put(group->apply, key_slice(&key), &ack_record, ack);

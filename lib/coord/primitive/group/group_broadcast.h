@@ -24,6 +24,8 @@ bool broadcast_next(struct group *group, struct key *from, struct broadcast *bro
 /* Iterates over the recipients by ID. `from` starts as broadcast_key(KEY_BROADCAST_ACK, name, number). */
 bool broadcast_next_ack(struct group *group, uint64_t number, struct key *from, struct slice *id,
                         struct broadcast_ack *ack);
+/* Ends a copy of the broadcast as its timer will, if that is due. Returns whether it did. */
+bool broadcast_preview(struct apply *apply, struct broadcast *broadcast);
 bool broadcast_waits_for(struct group *group, uint64_t number, struct slice id);
 /* Advances *number to the first unexpired broadcast, from that number on, that the member has yet to
  * acknowledge. If there is none, returns false and leaves *number after the last broadcast. */

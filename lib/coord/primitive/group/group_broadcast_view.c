@@ -117,12 +117,13 @@ void group_broadcast_get(struct apply *apply, const void *arguments)
     struct group group;
     struct broadcast broadcast;
     if (!group_require(&group, apply, args->group)) return;
-    if (!broadcast_get(&group, args->number, &broadcast))
+    if (!broadcast_get(&group, args->number, &broadcast)) {
         group_refuse(&group, NULL, OUTCOME_BROADCAST_NOT_FOUND, slice_of(NULL, 0));
-    else
-        apply_answer(apply,
-                     args->wait_ms && broadcast.state == BROADCAST_OPEN ? OUTCOME_UNCHANGED : OUTCOME_OK,
-                     &group_broadcast_view_record, broadcast_view(&group, &broadcast, true));
+        return;
+    }
+    broadcast_preview(apply, &broadcast);
+    apply_answer(apply, args->wait_ms && broadcast.state == BROADCAST_OPEN ? OUTCOME_UNCHANGED : OUTCOME_OK,
+                 &group_broadcast_view_record, broadcast_view(&group, &broadcast, true));
 }
 
 void group_broadcast_watch(struct arena *arena, const void *arguments, struct watch_request *request)
@@ -169,9 +170,11 @@ void group_broadcasts(struct apply *apply, const void *arguments)
     struct view *views = arena_alloc(apply->arena, group.row.broadcasts * sizeof *views);
     struct key from = broadcast_key(KEY_BROADCAST, args->group, 0);
     *result = (struct list_result){args->group, {views, 0}, apply->index};
-    while (broadcast_next(&group, &from, &broadcast))
+    while (broadcast_next(&group, &from, &broadcast)) {
+        broadcast_preview(apply, &broadcast);
         if (!args->member.size || broadcast_waits_for(&group, broadcast.number, args->member))
             views[result->broadcasts.count++] = view_of(&group, &broadcast);
+    }
     apply_answer(apply, OUTCOME_OK, &group_broadcasts_record, result);
 }
 

@@ -429,6 +429,10 @@ void lock_acquire(struct apply *apply, const void *arguments)
     }
     if (args->lease) lease_touch(apply, args->lease);
     lock_load(&lock, apply, args->name);
+    if (lock.row.delay && lock_cooldown_catch_up(&lock)) {
+        lock_acquire(apply, arguments);
+        return;
+    }
     if (!lock_mode_agrees(&lock, &request)) return;
     if (args->lease)
         acquire_by_lease(&lock, &request, args);

@@ -6,6 +6,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/offer.h"
+#include "coord/level.h"
 
 struct acquire_args {
     struct lock_attributes attributes;
@@ -340,6 +341,15 @@ static void acquire(struct apply *apply, struct lock_many *many, bool wait, bool
     }
 }
 
+static void end_due_cooldowns(struct apply *apply, struct list names)
+{
+    struct lock lock;
+    for (size_t i = 0; i < names.count && rule_holds(apply, RULE_DUE_SETTLED); i++) {
+        lock_load(&lock, apply, ((const struct slice *)names.items)[i]);
+        lock_cooldown_catch_up(&lock);
+    }
+}
+
 void lock_acquire_many(struct apply *apply, const void *arguments)
 {
     const struct acquire_args *args = arguments;
@@ -348,6 +358,7 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
         apply_invalid(apply, slice_text(why));
         return;
     }
+    end_due_cooldowns(apply, args->names);
     if (args->lease && !object_lease_usable(apply, args->lease)) return;
     struct lock_many many = {.names = args->names, .any = args->any, .request = request_of(apply, args)};
     struct slice guard = object_tag(apply, lock_many_name(&many, 0), LOCK_TAG_PIN, slice_of(NULL, 0));

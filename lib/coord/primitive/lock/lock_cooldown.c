@@ -6,6 +6,7 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
+#include "coord/background/due.h"
 
 static struct slice timer_tag(struct lock *lock)
 {
@@ -31,6 +32,19 @@ void lock_cooldown_cancel(struct lock *lock)
     struct lease_row delay;
     if (lease_get(lock->apply, lock->row.delay, &delay))
         timer_clear(lock->apply, delay.created_ms + delay.ttl_ms, LOCK_CODE, timer_tag(lock));
+}
+
+bool lock_cooldown_catch_up(struct lock *lock)
+{
+    struct apply *apply = lock->apply;
+    struct lease_row delay;
+    if (!lease_get(apply, lock->row.delay, &delay)) return false;
+    uint64_t end_ms = delay.created_ms + delay.ttl_ms;
+    struct key timer = key_tagged(KEY_TIMER, end_ms, LOCK_CODE, timer_tag(lock));
+    /* Any other lock delay has no timer, and ends only with its lease. */
+    if (!due_has_passed(apply, end_ms) || !rows_delete(apply->rows, key_slice(&timer))) return false;
+    lease_end(apply, delay.id, END_EXPIRED);
+    return true;
 }
 
 void lock_cooldown_due(struct apply *apply, struct slice lease_bytes)
