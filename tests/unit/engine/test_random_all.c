@@ -28,6 +28,7 @@ static uint64_t kept_bytes;
 #include "tests/unit/engine/random_guests.h"
 #include "tests/unit/lock/random_locks.h"
 #include "tests/unit/lock/told_text.h"
+#include "tests/support/small_slices.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,9 +71,10 @@ struct world {
     bool lengthy;                      /* names and keys are as long as they may be */
     bool
         tight; /* Most entries begin with their budget of bytes almost spent, so they leave work for later. */
-    uint64_t bytes_moved;  /* With which the current entry begins. */
-    bool waits[INDEX_MAX]; /* by index: not answered yet */
-    bool gone[INDEX_MAX];  /* its client went away */
+    uint64_t bytes_moved;      /* With which the current entry begins. */
+    bool waits[INDEX_MAX];     /* by index: not answered yet */
+    bool continues[INDEX_MAX]; /* deferred work completes it, so it has no row that waits */
+    bool gone[INDEX_MAX];      /* its client went away */
     const struct operation *asked[INDEX_MAX];
 };
 
@@ -289,6 +291,7 @@ static void note_answers(const struct apply *apply)
         if (token) world->tokens[world->token_count < TOKENS ? world->token_count++ : draw(TOKENS)] = token;
     }
     world->waits[world->index] = !own;
+    world->continues[world->index] = apply->unfinished == world->index;
     for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (change->ttl_ms && !draw(2))
             world->leases[world->lease_count < LEASES ? world->lease_count++ : draw(LEASES)] = change->lease;
@@ -306,6 +309,7 @@ static bool has_row(enum key_kind kind, uint64_t index)
 static void look_at_waits(void)
 {
     for (uint64_t index = 1; index <= world->index; index++) {
+        if (world->continues[index]) continue;
         if (has_row(KEY_WAIT, index)) assert_true(world->waits[index] && !world->gone[index]);
         if (has_row(KEY_RETRY_WAIT, index)) assert_true(has_row(KEY_WAIT, index));
         if (world->waits[index] && !world->gone[index]) assert_true(has_row(KEY_WAIT, index));
@@ -562,6 +566,7 @@ static void live(uint64_t seed)
 {
     uint64_t first = seed % 2 ? LEVEL_OLDEST : seed % 4 ? LEVEL_NEWEST - 1 : LEVEL_NEWEST;
     if (entries_file()) first = entries_level();
+    thresholds = seed % 7 < 3 && !entries_file() ? thresholds_drawn(seed) : thresholds_released();
     world = test_calloc(1, sizeof *world);
     world->random = seed * 0x9e3779b97f4a7c15u;
     size_t count = 0;
