@@ -231,6 +231,10 @@ extern const char *const fault_names[FAULT_KINDS];
     X(OFFER_CONFIRMED_ON_REQUEST)                                                                            \
     X(OFFER_TAKEN_LATER)                                                                                     \
     X(NODE_DIED_AFTER_HANDOFF)                                                                               \
+    X(RENEWAL_DELEGATED)                                                                                     \
+    X(RECEIPT_SENT)                                                                                          \
+    X(TTLS_SENT_IN_ADVANCE)                                                                                  \
+    X(FOLLOWER_IDLE)                                                                                         \
     X(HANDED_ON)                                                                                             \
     X(COMMIT_RETRIED)                                                                                        \
     X(COMMIT_SURVIVED_CRASH)                                                                                 \

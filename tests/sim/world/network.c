@@ -219,6 +219,10 @@ static void post(const struct sim_node *from, unsigned to, uint64_t to_id, enum 
     post_once(from, to, to_id, lane, greeting, body);
     uint8_t kind = body.size ? body.data[0] : 0;
     if (kind == WIRE_EXPECT) mark(MARK_STREAM_GAP);
+    if (kind == WIRE_RENEWED) mark(MARK_RENEWAL_DELEGATED);
+    if (kind == WIRE_RECEIPT) mark(MARK_RECEIPT_SENT);
+    if (kind == WIRE_TTLS) mark(MARK_TTLS_SENT_IN_ADVANCE);
+    if (kind == WIRE_IDLE) mark(MARK_FOLLOWER_IDLE);
     if (!chance(world.faults.doubled)) return;
     world.counts[FAULT_DOUBLED]++;
     if (kind == WIRE_PROPOSE) mark(MARK_STREAM_DUPLICATE);
