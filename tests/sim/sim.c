@@ -25,6 +25,7 @@
 #include "base/min_max.h"
 #include "coord/level.h"
 #include "tests/sim/world/short_history.h"
+#include "tests/support/small_slices.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -470,6 +471,7 @@ static void run_script(void)
 static void live(void)
 {
     static const size_t sizes[] = {3, 3, 2, 5, 5, 1, 4, 7};
+    if (world.seed % 11 % 3 == 2) thresholds = thresholds_drawn(world.seed);
     faults_draw();
     world.founders = sizes[draw(8)];
     world.node_count = world.founders + (world.faults.changes && world.founders < 7);

@@ -98,6 +98,8 @@ enum fault_kind {
 };
 extern const char *const fault_names[FAULT_KINDS];
 
+#define SIM_EPOCH_MS UINT64_C(1700000000000) /* The true wall-clock time at which a run begins. */
+
 /* --- marks: situations that a campaign must have seen --- */
 
 #define MARKS(X)                                                                                             \
@@ -163,6 +165,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(TASK_TIMED_OUT)                                                                                        \
     X(TASK_DEAD)                                                                                             \
     X(TASK_EXPIRED)                                                                                          \
+    X(TIMER_BACKLOG)                                                                                         \
     X(TASK_UNBLOCKED)                                                                                        \
     X(TASK_DEDUPLICATED)                                                                                     \
     X(TASK_GROUP_ORDERED)                                                                                    \

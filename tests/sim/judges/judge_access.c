@@ -68,12 +68,12 @@ static void follow_operator(const struct apply *apply, const struct operation_it
         model.may_lock = slice_is(first_rule_path(item), CALLERS_LOCK);
 }
 
-/* A grace period ends in the entry that runs its timer. */
+/* Below level 8, a grace period ends in the entry that runs its timer. */
 static bool has_ended(const struct apply *apply, const struct secret *secret)
 {
     return !secret || secret->revoked ||
            (secret->until_ms && secret->until_ms <= apply->time_ms &&
-            coord_timer_ms(apply->rows) > secret->until_ms);
+            (apply->level >= 8 || coord_timer_ms(apply->rows) > secret->until_ms));
 }
 
 /* `answer` is NULL if the request waits. */

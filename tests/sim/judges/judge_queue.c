@@ -98,7 +98,8 @@ static void judge_end_of_claim(const struct apply *apply, const struct operation
 static void judge_claim_lost(const struct apply *apply, const struct model_task *task, uint64_t token)
 {
     mark(MARK_TASK_CLAIM_LOST_TOLD);
-    if (task && task->state == TASK_CLAIMED && task->token == token && task->changed_index < apply->index)
+    if (task && task->state == TASK_CLAIMED && task->token == token && task->changed_index < apply->index &&
+        !model_is_overdue(apply, task))
         sim_fail("task %llu is claimed with token %llu, but its claim is called lost", (number)task->id,
                  (number)token);
 }
@@ -333,6 +334,11 @@ static bool lease_ended(const struct apply *apply, uint64_t lease)
     return false;
 }
 
+static bool meets_deadlines(const struct apply *apply, const struct command *command)
+{
+    return command->operation == operation_timer || rule_holds(apply, RULE_DUE_SETTLED);
+}
+
 static bool time_has_come(const struct apply *apply, const struct model_task *task)
 {
     if (task->timeout_ms && apply->time_ms >= task->left_claimed_ms + task->timeout_ms) {
@@ -368,7 +374,7 @@ static bool is_taken_back(const struct apply *apply, const struct command *comma
     const struct wait_cancel_args *cancel = command->args;
     bool left = command->operation == operation_wait_cancel && cancel->reason == END_CLIENT_GONE &&
                 cancel->index == task->left_offered;
-    bool late = command->operation == operation_timer && time_has_come(apply, task);
+    bool late = meets_deadlines(apply, command) && time_has_come(apply, task);
     if (!task->left_offered || !(left || late || apply->lease_changes.first)) return false;
     model_not_claimed(task);
     return true;
@@ -411,13 +417,14 @@ static void judge_ended_claim(const struct apply *apply, const struct command *c
         model_not_claimed(task);
         return;
     }
+    if (rule_holds(apply, RULE_DUE_SETTLED) && time_has_come(apply, task)) return;
     if (lease_ended(apply, task->left_lease) || ending_leases_include(task->left_lease)) {
         bool on_purpose = !entry_is_expiry(command);
         task->releases += on_purpose;
         if (!on_purpose) judge_lost(apply, task);
         return;
     }
-    if (command->operation == operation_timer && time_has_come(apply, task)) return;
+    if (meets_deadlines(apply, command) && time_has_come(apply, task)) return;
     if (command->operation == operation_timer && task->left_state == TASK_CANCELLED)
         return; /* a schedule's */
     sim_fail("the claim of task %llu is over at entry %llu (%s) for no reason", (number)task->id,
@@ -462,6 +469,8 @@ static void look_again(const struct apply *apply, const struct command *command)
 void judge_queue_entry(struct apply *apply, const struct command *command)
 {
     if (!proved_from && rule_holds(apply, RULE_LOSSES_PROVED)) proved_from = apply->index;
+    if (command->operation == operation_timer && coord_timer_ms(apply->rows) <= apply->time_ms)
+        mark(MARK_TIMER_BACKLOG);
     bool any = false;
     for (const struct event *event = apply->events.first; event; event = event->link.next)
         if (event->primitive == &queue_primitive) {

@@ -4,6 +4,7 @@
  * grant: ledger.c.) */
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/judges/model.h"
+#include "coord/level.h"
 
 #include <stdio.h>
 
@@ -22,6 +23,8 @@ static bool is_deleted(struct model *model, const struct event *event, uint64_t 
     bool deleted = expired || strcmp(event->kind->name, "deleted") == 0;
     if (expired && (!model->until_ms || time_ms < model->until_ms))
         sim_fail("%s expires at %llu instead of %llu", model->path, (number)time_ms, (number)model->until_ms);
+    if (!expired && model->until_ms && time_ms >= model->until_ms && level_of(judge_rows()) >= 8)
+        sim_fail("%s is changed after it has expired", model->path);
     model->until_ms = deleted ? 0 : told(event, "expires");
     return deleted;
 }

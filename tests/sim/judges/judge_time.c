@@ -5,6 +5,8 @@
 
 #include "coord/wall_time.h"
 
+#include <stdlib.h>
+
 enum { LEAP_MS = 60000 /* clocks that drift, and entries that come late, make less */ };
 
 static struct {
@@ -13,9 +15,23 @@ static struct {
 } seen[NODES_MAX + 1];
 static struct map terms; /* those whose leader kept the time before */
 
+/* While all wall clocks are right, a leader's entry time is the true time, whatever outages came before. */
+static void judge_true_time(const struct sim_node *sim)
+{
+    enum { ERROR_MAX_MS = 1000, DRIFT_DIVISOR = 100 };
+    const struct entry_time *time = &sim->node->time.entries;
+    if (!sim->node->leader.term || !time->paced_at_ms || world.faults.wall_jumps || world.faults.wild_clocks)
+        return;
+    uint64_t entry_ms = time->paced_ms + node_clock_ms(sim) - time->paced_at_ms;
+    long long error_ms = (long long)(entry_ms - SIM_EPOCH_MS - sim_local_ms(sim));
+    if ((uint64_t)llabs(error_ms) > ERROR_MAX_MS + world.now_ms / DRIFT_DIVISOR)
+        sim_fail("the entry time of %s differs from the true time by %lld ms", sim->name, error_ms);
+}
+
 void judge_time_turn(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
+    judge_true_time(sim);
     if (seen[sim->number].process != node) {
         seen[sim->number].process = node;
         seen[sim->number].keeps_time = false;

@@ -350,7 +350,7 @@ static void judge_needs(const struct model_task *task)
 
 static void redriven(struct model_task *task)
 {
-    task->claims = task->releases = 0;
+    task->claims = task->releases = task->deadline_ms = task->expires_ms = 0;
 }
 
 static bool forces_one_task(const struct command *command)
@@ -369,6 +369,32 @@ static bool may_have_another_time(const struct command *command, const struct mo
     const char *name = model_operation(command)->name;
     return strncmp(name, "queue.enqueue", 13) == 0 || strcmp(name, "txn") == 0 ||
            (strcmp(name, "queue.redrive") == 0 && (task->token || forces_one_task(command)));
+}
+
+bool model_is_overdue(const struct apply *apply, const struct model_task *task)
+{
+    const uint64_t ends_ms[] = {task->deadline_ms,
+                                task->state == TASK_READY && !task->token ? task->expires_ms : 0,
+                                claimed(task) && task->timeout_ms ? task->claimed_ms + task->timeout_ms : 0,
+                                claimed(task) ? task->cancel_ms : 0};
+    for (size_t i = 0; i < sizeof ends_ms / sizeof *ends_ms; i++)
+        if (ends_ms[i] && ends_ms[i] <= apply->time_ms) return apply->level >= 8;
+    return false;
+}
+
+/* These hold however far the timers and the deferred work are behind. */
+static void judge_backlog(const struct apply *apply, struct model_task *task, uint64_t state)
+{
+    if ((state == TASK_CLAIMED || state == TASK_DONE) && model_is_overdue(apply, task))
+        sim_fail("task %llu is %s after its time", (number)task->id, task_state_choices[state - 1]);
+    if (task->doomed && !task_has_failed(state))
+        sim_fail("task %llu survives the failure of its parent", (number)task->id);
+    task->doomed = false;
+    if (!task_has_failed(state) || apply->level < 8) return;
+
+    for (struct model_task *child = newest; child != task; child = child->next)
+        for (size_t i = 0; child->state == TASK_BLOCKED && i < child->after_count; i++)
+            child->doomed |= child->after[i] == task->id && child->on_dep_fail == DEP_FAIL_CANCEL;
 }
 
 static void judge_change(const struct apply *apply, const struct command *command, struct model_task *task,
@@ -479,6 +505,7 @@ void model_event(const struct apply *apply, const struct command *command, const
     if (!task) task = make(apply, id, queue);
     if (state == TASK_CANCELLED && !task->asked_index) judge_cancelled(apply, event, task);
     task->worker = worker_in(event);
+    judge_backlog(apply, task, state);
     judge_change(apply, command, task, state);
     if (claimed(task)) {
         task->left_index = apply->index;

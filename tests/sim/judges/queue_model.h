@@ -28,8 +28,9 @@ struct model_task {
     char group[MODEL_NAME], key[MODEL_NAME];
     uint64_t state, changed_index, changed_ms; /* state 0: forgotten */
     uint64_t last_state;                       /* before it was forgotten */
-    bool was_over;                             /* once */
-    bool replaced;                             /* its limits may have been lowered behind its attempts */
+    bool doomed;   /* A parent failed while it was blocked, which must cancel it. */
+    bool was_over; /* once */
+    bool replaced; /* its limits may have been lowered behind its attempts */
     uint64_t made_index;
     bool scheduled;                  /* a schedule made it */
     uint64_t left_index, left_lease; /* its last claim was over then; on what it hung */
@@ -61,6 +62,8 @@ struct model_task *model_all(void);
 struct model_queue *model_queue(const char *name);
 struct model_queue *model_queues(void);
 bool model_live(const struct model_task *task);
+/* Whether the task or its claim has ended by the time of this entry, whether or not an event has reported it. */
+bool model_is_overdue(const struct apply *apply, const struct model_task *task);
 /* A change that was told: judged by what the task was. */
 void model_event(const struct apply *apply, const struct command *command, const struct event *event);
 void model_look(struct model_task *task);        /* its times, as shown */

@@ -33,7 +33,7 @@ uint64_t boottime_ms(void)
 
 uint64_t wallclock_ms(void)
 {
-    return 1700000000000 + sim_current->wall_ms + sim_local_ms(sim_current);
+    return SIM_EPOCH_MS + sim_current->wall_ms + sim_local_ms(sim_current);
 }
 
 uint64_t readclock_ms(void)
