@@ -207,8 +207,7 @@ enum {
     X(TIMER_TURNS, 8, "objects with due timers take turns")                                                  \
     X(DEFERRED_TURNS, 8, "deferred work takes turns, grants go first, and an entry runs many pieces")        \
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
-    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
-    X(MEMBER_CHANGES_REPORTED, 8, "every change that discovery shows emits an event")
+    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
 
 enum rule {
 #define X(name, since, about) RULE_##name,
