@@ -3,6 +3,7 @@
 import contextlib
 import importlib
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -128,12 +129,40 @@ def test_calls_keep_their_deadlines_during_an_outage(site):
     result, failed = site.send("echo", 1), kombu.exceptions.OperationalError
     site.node.kill9()
     assert duration(failed, lambda: site.send("echo", 1, retry=False, timeout=0.2)) < 2
-    assert 2.9 < duration(failed, lambda: site.send("echo", 1)) < 10
-    assert duration(failed, lambda: site.send("echo", 1)) < 2.9
+    with site.app.connection(transport_options={"socket_timeout": 0.5, "max_retries": 0}) as connection:
+        assert duration(failed, lambda: site.send("echo", 1, connection=connection)) < 10
     assert duration(errors.TimeoutError, lambda: result.get(0.2)) < 2
     assert duration((coordd.Unavailable, coordd.Unknown), lambda: result.state) < 5
     site.node.start()
     assert site.send("echo", 1).state == "PENDING" and queue(site)["length"] == 2
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize("in_task, settings, options, limit", [
+    (False, {}, {"retry": False}, 2), (True, {}, {"retry": False}, 2), (False, {"task_publish_retry": False}, {}, 2),
+    (True, {}, {"retry_policy": {"max_retries": 0}}, 2), (False, {"task_publish_retry_policy": {"max_retries": 1}}, {}, 10),
+    (False, {}, {"timeout": 0.2, "queue": "undeclared", "retry": False}, 2)])
+def test_the_first_call_of_an_outage_follows_its_retry_settings(site, monkeypatch, in_task, settings, options, limit):
+    site.app.conf.update(settings)
+    site.send("echo", 1)
+    monkeypatch.setattr("coordd.celery._deadlines.in_task", lambda: in_task)
+    site.node.kill9()
+    with ThreadPoolExecutor() as threads:
+        call = threads.submit(site.send, "echo", 1, **options)
+        finished = wait([call], limit).done
+        site.node.start()
+    assert finished and isinstance(call.exception(), kombu.exceptions.OperationalError)
+
+
+@pytest.mark.timing
+def test_the_defaults_outlast_a_slow_election(site):
+    result = site.send("echo", 1)
+    with site.app.connection() as connection, connection.SimpleQueue("celery") as simple, ThreadPoolExecutor() as threads:
+        site.node.kill9()
+        calls = [threads.submit(site.send, "echo", 2), threads.submit(simple.put, 3), threads.submit(lambda: result.state)]
+        wait(calls, 12)  # This is the length of the outage.
+        site.node.start()
+        assert [call.exception() for call in calls] == [None] * 3 and queue(site)["length"] == 3
 
 
 @pytest.mark.timing

@@ -8,6 +8,7 @@ from celery.app.backends import BACKEND_ALIASES
 from celery.signals import worker_init, worker_ready, worker_shutdown
 from kombu.transport import TRANSPORT_ALIASES
 
+from . import _sending
 from ._cluster import SCHEMES
 from ._main_loop import MainLoop
 
@@ -32,6 +33,7 @@ def _on_worker_shutdown(**_: object) -> None:
 
 TRANSPORT_ALIASES.update(dict.fromkeys(SCHEMES, "coordd.celery._broker:Transport"))
 BACKEND_ALIASES.update(dict.fromkeys(SCHEMES, "coordd.celery._backend:Backend"))
+_sending.install()
 worker_init.connect(_on_worker_init)
 worker_ready.connect(_on_worker_ready)
 worker_shutdown.connect(_on_worker_shutdown)

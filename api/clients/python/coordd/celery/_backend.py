@@ -22,7 +22,7 @@ import coordd
 from . import _large as large
 from ._chords import Chord
 from ._cluster import DURATION_MAX, connect
-from ._deadlines import in_task, within
+from ._deadlines import FAILOVER, in_task, within
 from ._main_loop import MainLoop
 from ._options import backend_times
 
@@ -120,7 +120,8 @@ class Backend(KeyValueStoreBackend):
             large.discard_result(client, entry.value)
 
     def get(self, key: str | bytes) -> bytes | None:
-        entry = self._read(self._key(key))
+        with within(FAILOVER if MainLoop.of_this_thread() else None, retries_only=True):
+            entry = self._read(self._key(key))
         return entry.value if entry else None
 
     def mget(self, keys: Iterable[str | bytes]) -> list[bytes | None]:

@@ -14,7 +14,7 @@ from coordd.types import QueuePurgeArgs
 
 from . import _attachments as attachments
 from ._cluster import DEFAULT_PORT, Cluster, connect
-from ._deadlines import in_task, within
+from ._deadlines import has_deadline, within
 from ._deliveries import Deliveries, Delivery, Disconnected
 from ._exchanges import Exchange, Subscription
 from ._inbox import Inbox
@@ -211,7 +211,7 @@ class Transport(virtual.Transport):
         return connect(urls, settings.transport_options or {}, self.options.timeout, ssl=settings.ssl)
 
     def establish_connection(self) -> Self:
-        with within(None if in_task() else self.options.connect_timeout):
+        with within(None if has_deadline() else self.options.connect_timeout):
             self.cluster.call("kv.list", {"prefix": self.cluster.key("bindings", ""), "limit": 1})
         self.inbox, self.temporary, self.subscriptions = Inbox(), set(), {}
         return super().establish_connection()

@@ -8,6 +8,7 @@ import coordd
 from .._grants import Tenure
 from .._time import Duration, now
 from ._cluster import Cluster
+from ._deadlines import FAILOVER, within
 
 
 class Fetcher:
@@ -45,6 +46,7 @@ class Fetcher:
             self._cluster._call(operation, {"queue": task.queue, "id": task.id, "token": task.token, **arguments})
 
     def close(self) -> None:
-        for task in list(self._tasks):
-            with suppress(coordd.Error):  # The claim then expires.
-                self.fail(task, coordd.Release())
+        with within(FAILOVER):
+            for task in list(self._tasks):
+                with suppress(coordd.Error):  # The claim then expires.
+                    self.fail(task, coordd.Release())

@@ -36,6 +36,11 @@ class MainLoop:
         return loop if loop and loop._process == os.getpid() else None
 
     @classmethod
+    def of_this_thread(cls) -> "MainLoop | None":
+        loop = cls.current()
+        return loop if loop and loop._thread == threading.get_ident() and not in_task() else None
+
+    @classmethod
     def start(cls, consumer: "Consumer") -> None:
         cls._started = cls(consumer)
 
@@ -62,8 +67,7 @@ class MainLoop:
     @classmethod
     def store(cls, outcome: Callable[[], object]) -> None:
         """Calls `outcome`. The main loop waits for it only briefly, and it then finishes in the background."""
-        loop = cls.current()
-        if not loop or loop._thread != threading.get_ident() or in_task():
+        if not (loop := cls.of_this_thread()):
             outcome()
             return
         pause = 0 if loop._outcomes.weight else PAUSE

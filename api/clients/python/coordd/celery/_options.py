@@ -10,7 +10,7 @@ from celery.exceptions import ImproperlyConfigured
 from ._deadlines import ONE_ROUND, WHOLE_OUTAGE
 
 DEFAULT_TTL = 60
-BROKER_TIMEOUT, BACKEND_TIMEOUT = 4.0, 10.0
+DEFAULT_TIMEOUT = 30.0
 AGING_PRIORITY_MAX = 15  # Up to this number, an old backlog overtakes urgent tasks.
 PRIORITY_MAX = 255 - AGING_PRIORITY_MAX
 ORDERS = ("round_robin", "priority", "sorted")
@@ -55,10 +55,9 @@ class BrokerOptions:
         _warn_about_others("broker_transport_options", options, BROKER_OPTIONS)
         ttl = options.get("ttl", DEFAULT_TTL)
         self.ttl = _seconds(options, "ttl") if isinstance(ttl, str) else ttl
-        self.timeout = _seconds(options, "socket_timeout") or float(connection_timeout or BROKER_TIMEOUT)
-        self.connect_timeout = _seconds(options, "socket_connect_timeout")
-        if connection_timeout and float(connection_timeout) < self.timeout:
-            self.connect_timeout = self.connect_timeout or float(connection_timeout)
+        self.timeout = _seconds(options, "socket_timeout") or DEFAULT_TIMEOUT
+        self.connect_timeout = _seconds(options, "socket_connect_timeout") or min(
+            float(connection_timeout or self.timeout), _seconds(options, "socket_timeout") or WHOLE_OUTAGE)
         self.order: str = options.get("queue_order_strategy") or ORDERS[0]
         if self.order not in ORDERS:
             _warn_once("broker_transport_options", f"queue_order_strategy={self.order!r}")
@@ -99,7 +98,7 @@ def backend_times(settings: Mapping[str, Any]) -> tuple[float, float]:
         timeout = timeout or _seconds(settings, "redis_socket_timeout")
     if policy := options.get("retry_policy"):
         ceiling = _policy_duration(policy)
-        return timeout or max(ceiling, BACKEND_TIMEOUT), ceiling
-    timeout = timeout or BACKEND_TIMEOUT
+        return timeout or max(ceiling, DEFAULT_TIMEOUT), ceiling
+    timeout = timeout or DEFAULT_TIMEOUT
     counts_retries = settings["result_backend_always_retry"] and settings["result_backend_max_retries"] != float("inf")
     return timeout, timeout if counts_retries else WHOLE_OUTAGE
