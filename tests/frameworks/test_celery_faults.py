@@ -84,15 +84,22 @@ def test_a_prefetched_task_does_not_start_after_its_claim_alone_was_lost(site, n
     assert site.runs() == [("running", "w"), ("prefetched", "w")]
 
 
-def test_a_task_whose_workers_keep_dying_fails_with_its_chain(site, node):
+def test_a_task_whose_workers_keep_dying_fails_with_its_chain_unless_it_died_before_the_upgrade(site, node):
+    def dead_chain(count):
+        result = (site.task("echo", 1) | site.task("echo"))()
+        task, = node.request("POST", "/v1/queues/celery.celery/claim?ttl=2s")[2]["tasks"]
+        node.request("POST", f"/v1/queues/celery.celery/tasks/{task['id']}/extend?token={task['token']}")
+        until(lambda: queue(node)["dead"] == count, "the task is dead", pause_s=0.1)
+        return result
+
     node.request("PUT", "/v1/queues/celery.celery", {"max_attempts": 1})
-    last = (site.task("echo", 1) | site.task("echo"))()
-    task, = node.request("POST", "/v1/queues/celery.celery/claim?ttl=2s")[2]["tasks"]
-    node.request("POST", f"/v1/queues/celery.celery/tasks/{task['id']}/extend?token={task['token']}")
-    until(lambda: queue(node)["dead"], "the task is dead", pause_s=0.1)
+    old = dead_chain(1)
+    site.worker("first", "-P", "solo", "--without-mingle", "-Q", "other")
+    site.send("echo", 1, queue="other").get(WAIT)
+    last = dead_chain(2)
     site.worker("w", "-P", "solo", "--without-mingle")
     until(lambda: last.parent.state == last.state == "FAILURE", "both tasks have failed", pause_s=0.1)
-    assert "WorkerLostError" in repr(last.result)
+    assert "WorkerLostError" in repr(last.result) and old.parent.state == old.state == "PENDING"
 
 
 @pytest.mark.parametrize("others", [0, 300])

@@ -4,7 +4,9 @@ import json
 import logging
 import os
 import threading
+import time
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
@@ -23,13 +25,24 @@ def _time_of(task: Json) -> float:
     return datetime.fromisoformat(task["since"]).timestamp()
 
 
+def _first_start(cluster: Cluster, started: float) -> float:
+    """Returns when the workers of this namespace began to report deaths.
+
+    Operators have dealt with earlier dead tasks, or can still redrive them, so their error callbacks must not run now."""
+    key = cluster.key("upkeep", "since")
+    if entry := cluster.get(key):
+        return float(entry.text)
+    cluster.put(key, str(started))
+    return started
+
+
 class Deaths:
     """The dead tasks of one queue. A key has the time of the last reported death, and the IDs that were reported for it."""
 
-    def __init__(self, cluster: Cluster, queue: str) -> None:
+    def __init__(self, cluster: Cluster, queue: str, since: float) -> None:
         self._cluster, self._queue = cluster, queue
         self._position, self._lock = cluster.key("deaths", queue), cluster.key("upkeep", "deaths", queue)
-        self._time = 0.0
+        self._time = since
         self._ids: list[str] = []
 
     def _unreported(self) -> list[Json]:
@@ -62,13 +75,18 @@ class Deaths:
 
 def run(cluster: Cluster, queues: Callable[[], Collection[str]], on_death: Callable[[Json], object] | None, interval: float,
         stop: threading.Event) -> None:
+    started, since = time.time(), None
+    if on_death:  # A poison task may kill this worker before the first interval ends.
+        with suppress(coordd.Error):
+            since = _first_start(cluster, started)
     while not stop.wait(interval):
         try:
             attachments.collect(cluster, interval)
             if on_death and (names := queues()):
+                since = since or _first_start(cluster, started)
                 for queue in cluster.pages("queue.list", "queues", prefix=os.path.commonprefix(list(names))):
                     if queue["dead"] and queue["queue"] in names:
-                        Deaths(cluster, queue["queue"]).report(on_death)
+                        Deaths(cluster, queue["queue"], since).report(on_death)
         except (coordd.Unavailable, coordd.Unknown):
             pass  # The consumer logs the outage.
         except Exception:
