@@ -4,6 +4,7 @@ import contextlib
 import importlib
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
+from types import SimpleNamespace
 
 import pytest
 
@@ -103,6 +104,24 @@ def test_the_parts_of_a_message_last_as_long_as_its_task(site, monkeypatch):
     monkeypatch.setattr(attachments, "WHOLE_OUTAGE", 0)
     attachments.collect(cluster)
     assert len(keys()) == 3 and site.app.control.purge() == 1 and not keys()
+
+
+def test_many_revocations_do_not_cost_a_round_trip_for_each_task(site, monkeypatch):
+    def slow_link(request):
+        until(lambda: requests or deliveries._loading.weight >= len(ids), "all tasks have arrived")
+        requests.append(request)
+        return run(request)
+
+    ids, requests, received, revoked = [site.send("echo", 1).id for _ in range(40)], [], [], []
+    site.app.control.revoke([*map(str, range(200)), *ids[::7]])
+    with (site.app.connection() as connection,
+          kombu.Consumer(connection, [kombu.Queue("celery")], on_message=received.append, prefetch_count=len(ids))):
+        deliveries, run = connection.default_channel.deliveries, connection.transport.cluster._run
+        deliveries.worker = SimpleNamespace(cancels_tasks=False, on_revoked=revoked.append, on_death=None)
+        monkeypatch.setattr(connection.transport.cluster, "_run", slow_link)
+        while len(received) < len(ids):
+            connection.drain_events(timeout=WAIT)
+    assert [each.headers["id"] for each in received] == ids and revoked == ids[::7] and len(requests) < 10
 
 
 def test_a_retry_after_a_lost_response_creates_no_second_task(site, monkeypatch):

@@ -19,7 +19,7 @@ from ._cluster import Cluster
 from ._fetcher import Fetcher
 from ._inbox import Inbox
 from ._options import DEFAULT_TTL, BrokerOptions
-from ._revocations import Revocations
+from ._revocations import BATCH, Revocations
 
 Json = dict[str, Any]
 UNLIMITED_PREFETCH = 1000
@@ -60,6 +60,7 @@ class Deliveries:
         self.unacknowledged: dict[str, Delivery] = {}
         self._queues: list[str] = []
         self._prefetch = 0
+        self._unloaded: deque[Delivery] = deque()
         self._arrived: deque[Delivery] = deque()
         self._consumer: coordd.Consumer | None = None
         self._fetcher, self._revocations = Fetcher(cluster, options.ttl), Revocations(cluster)
@@ -104,21 +105,37 @@ class Deliveries:
                 if not self.worker or self._is_not_revoked(delivery.fields):
                     self._post(delivery)
                     return
-        self._loading.add(lambda: None if self._closed.is_set() else self._post(self._load(delivery)))
+        self._unloaded.append(delivery)
+        self._loading.add(self._load_next)
+
+    def _load_next(self) -> None:
+        """A round trip for each task would limit the rate of a worker, however many tasks it prefetches."""
+        batch = [self._unloaded.popleft() for _ in range(min(len(self._unloaded), BATCH))]
+        if not self._closed.is_set():
+            for delivery in self._load(batch):
+                self._post(delivery)
 
     def _is_not_revoked(self, fields: Json) -> bool:
         """The copy that replaces a revoked task has an ETA, and can arrive before the command."""
         return not fields["headers"].get("eta") and self._revocations.exclude(messages.celery_id(fields) or "")
 
-    def _load(self, delivery: Delivery) -> Delivery:
-        task = delivery.task
+    def _load(self, batch: list[Delivery]) -> list[Delivery]:
+        doubtful: dict[Delivery, str] = {}
+        for each in batch:
+            try:
+                each.fields = fields = messages.decode(self._cluster, each.task.payload, each.tag, each.task.attempt > 1)
+                if self.worker and (celery_id := messages.celery_id(fields)) and not self._is_not_revoked(fields):
+                    doubtful[each] = celery_id
+            except (*messages.MALFORMED, coordd.Error) as error:
+                each.error = error
         try:
-            delivery.fields = fields = messages.decode(self._cluster, task.payload, delivery.tag, task.attempt > 1)
-            if self.worker and (celery_id := messages.celery_id(fields)) and not self._is_not_revoked(fields):
-                delivery.revoked = self._revocations.cover(celery_id, task)
+            if tasks := [(celery_id, each.task) for each, celery_id in doubtful.items()]:
+                for each, revoked in zip(doubtful, self._revocations.cover(tasks)):
+                    each.revoked = revoked
         except (*messages.MALFORMED, coordd.Error) as error:
-            delivery.error = error
-        return delivery
+            for each in doubtful:
+                each.error = error
+        return batch
 
     def _post(self, delivery: Delivery) -> None:
         self._arrived.append(delivery)
@@ -143,7 +160,7 @@ class Deliveries:
                 self._arrived.remove(delivery)
                 return delivery
         task = self._fetcher.claim(queue)
-        return self._load(Delivery(task, {}, fetched=True)) if task else None
+        return self._load([Delivery(task, {}, fetched=True)])[0] if task else None
 
     def _holder(self, delivery: Delivery) -> coordd.Consumer | Fetcher:
         return self._consumer if self._consumer and not delivery.fetched else self._fetcher

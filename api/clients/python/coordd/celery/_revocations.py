@@ -22,6 +22,7 @@ RETENTION = 30 * 86400
 LATER_MESSAGES = 3 * 3600  # As in Celery, a revocation also covers the messages with its ID that are sent in this time.
 DISTANT = 60  # A task with a longer delay is worth a second write, which lets a revocation find it.
 BATCH, CACHED_KEYS, CACHE_AGE, NAME_MAX = 250, 100, 1.0, 200
+SINGLE_READS = 3  # More keys are read in a transaction, which takes one round trip but is written to the log.
 
 
 def _key(cluster: Cluster, kind: str, celery_id: str) -> str:
@@ -85,11 +86,18 @@ class Revocations:
         keys, fresh = self._keys, time.monotonic() < self._read_at + CACHE_AGE
         return fresh and keys is not None and _key(self._cluster, "revoked", celery_id) not in keys
 
-    def cover(self, celery_id: str, task: coordd.Task) -> bool:
+    def _values(self, keys: list[str]) -> list[str | None]:
+        if len(keys) <= SINGLE_READS:
+            return [entry.text if entry else None for entry in map(self._cluster.get, keys)]
+        return [each["result"].get("value") for each in self._cluster.apply([{"op": "kv.get", "key": key} for key in keys])]
+
+    def cover(self, tasks: Sequence[tuple[str, coordd.Task]]) -> list[bool]:
+        """Returns whether each task is revoked, given its Celery ID. It takes up to BATCH tasks."""
         cluster = self._cluster
         if (now := time.monotonic()) >= self._read_at + CACHE_AGE:
             page = cluster.call("kv.list", {"prefix": cluster.key("revoked", ""), "keys_only": True, "limit": CACHED_KEYS})
             self._keys = {str(each["key"]) for each in page["keys"]} if page and not page["more"] else None
             self._read_at = now
-        entry = cluster.get(_key(cluster, "revoked", celery_id))
-        return bool(entry and datetime.fromisoformat(task.data["enqueued_at"]).timestamp() < float(entry.text) + LATER_MESSAGES)
+        values = self._values([_key(cluster, "revoked", celery_id) for celery_id, _ in tasks])
+        return [bool(value and datetime.fromisoformat(task.data["enqueued_at"]).timestamp() < float(value) + LATER_MESSAGES)
+                for value, (_, task) in zip(values, tasks)]
