@@ -224,6 +224,28 @@ def test_it_changes_its_feed_with_the_version_of_the_cluster(node, tmp_path):
         assert relay.matching("/watch")
 
 
+def test_it_uses_the_watch_if_only_the_stream_is_unavailable(node, tmp_path):
+    join(node, "a", "10.0.0.1")
+    with Relay(node.port, lambda request: response(503, "", headers="") if "/discover" in request.target else PASS) as relay:
+        with Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
+            dns.expect("web.group", ["10.0.0.1"])
+
+
+def test_it_discards_the_members_of_a_replaced_cluster(node, tmp_path):
+    (tmp_path / "new").mkdir()
+    with Node(tmp_path / "new") as new, Relay(node.port) as relay, Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
+        revision = join(node, "old", "10.0.0.1")
+        dns.expect("web.group", ["10.0.0.1"])
+        relay.rule = lambda _: response(503, "no_leader", True)
+        relay.port = new.port
+        relay.disconnect()
+        while join(new, "new", "10.0.0.2") < revision + 20:
+            pass
+        until(lambda: any(each.target.endswith("since=0") for each in relay.matching("/discover")[1:]), "it requests a new list")
+        relay.rule = lambda _: PASS
+        dns.expect("web.group", ["10.0.0.2"])
+
+
 def test_invalid_options(client, dns):
     for option in "--listen=7453", "--listen=127.0.0.1:99999", f"--listen=127.0.0.1:{dns.port}", "--domain=", "--domain=a..b":
         code, _, said = ended(client("dns", option))

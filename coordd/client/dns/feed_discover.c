@@ -179,6 +179,22 @@ static bool handle_event(void *context, json_t *event)
     return true;
 }
 
+static bool can_list_groups(struct dns_feed *feed)
+{
+    json_t *versions = dns_feed_versions(feed);
+    bool listed = versions;
+    json_decref(versions);
+    return listed;
+}
+
+static bool is_rejected(const struct copy *copy, const struct response *response)
+{
+    if (strcmp(response_string(response, "code"), "min_revision_ahead") == 0) return false;
+    return copy->rejected || response->misdirected || response_may_lack_parameter(response) ||
+           (response->status / 100 == 4 && response->status != 429);
+}
+
+/* Also returns if two streams in a row fail to start although the cluster responds after each of them. */
 void dns_feed_discover(struct dns_feed *feed, struct client *watcher, json_t *published)
 {
     struct copy copy = {.feed = feed,
@@ -188,18 +204,17 @@ void dns_feed_discover(struct dns_feed *feed, struct client *watcher, json_t *pu
                         .changed = json_object()};
     struct response response = {0};
     client_set_poll_hook(watcher, NULL, poll_hook, &copy);
-    for (;;) {
+    for (unsigned failures = 0;;) {
         char target[64];
         snprintf(target, sizeof target, "/v1/discover?since=%llu", (unsigned long long)copy.revision);
         struct request request = {.target = target, .until_ms = boot_ms() + CONNECT_MS};
         events_read(watcher, &request, handle_event, &copy, &response);
         if (copy.complete) publish(&copy);
+        if (is_rejected(&copy, &response)) break;
+        failures = !copy.started && can_list_groups(feed) ? failures + 1 : 0;
+        if (failures == 2) break;
+        if (!copy.started) copy.revision = 0; /* The cluster may have been replaced. */
         copy.started = copy.complete = false;
-        if (copy.revision && strcmp(response_string(&response, "code"), "min_revision_ahead") == 0)
-            copy.revision = 0; /* The cluster may have been replaced. */
-        else if (copy.rejected || response.misdirected || response_may_lack_parameter(&response) ||
-                 (response.status / 100 == 4 && response.status != 429))
-            break;
         dns_feed_back_off(feed, &response);
     }
     client_set_poll_hook(watcher, NULL, NULL, NULL);
