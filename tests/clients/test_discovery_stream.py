@@ -7,7 +7,8 @@ import pytest
 
 from tests.clients.driver import eventually
 from tests.clients.members import join, lists, member
-from tests.clients.relay import PASS, response
+from tests.clients.relay import PASS, WITHHOLD, response
+from tests.support.node import until
 
 
 def values(found: Any, field: str) -> list[Any]:
@@ -53,6 +54,33 @@ def test_lists_are_polled_without_the_stream(everyone: Any, headers: str) -> Non
         join(t, "b")
         lists(found, "a", "b")
         assert len(relay.matching("/discover")) == 1, t.name
+
+
+def test_lists_are_read_while_the_stream_is_late(everyone: Any) -> None:
+    def behind_a_buffering_proxy(t: Any) -> None:
+        relays = [t.relay(lambda request: WITHHOLD if "/discover" in request.target else PASS) for _ in range(5)]
+        found = t.client([each.url for each in relays]).hold("discover", group=t.name)
+        join(t, "a")
+        lists(found, "a")
+        assert not relays[-1].matching("/discover"), t.name
+
+    def beside_short_lived_lists(t: Any) -> None:
+        def is_updated() -> bool:
+            client.hold("discover", group="other").finish().result()
+            return values(found, "id") == ["a", "b"]
+
+        relay = t.relay(lambda request: WITHHOLD if "/discover" in request.target else PASS)
+        client = t.client([relay.url])
+        join(t, "a")
+        found = client.hold("discover", group=t.name, skip_load=True)
+        join(t, "b")
+        until(is_updated, f"{t.name} has the new member", pause_s=0.5)
+        t.api("DELETE", "groups/{}/members/b?force=true")
+        relay.rule = lambda _: PASS
+        client.hold("discover", group="other")
+        lists(found, "a")
+
+    everyone(behind_a_buffering_proxy, beside_short_lived_lists)
 
 
 @pytest.mark.campaign

@@ -6,7 +6,6 @@ import (
 	"math/rand"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +20,9 @@ const (
 	discoveryPause          = 20 * time.Millisecond // A burst of changes causes few reads.
 	discoveryPausePerMember = time.Millisecond
 	discoveryPollPeriod     = 5 * time.Minute // How long a list is polled after no node has provided the stream.
+
+	discoveryLate = 2500 * time.Millisecond // A list is read while a new stream takes longer than this.
+	checksPerLoad = 10                      // Of this many checks for a late stream, one reads the load.
 )
 
 // DiscoverOptions select the members that have this tag and version.
@@ -58,8 +60,7 @@ type Discovery struct {
 	client    *Client
 	selection selection
 	skipLoad  bool
-	updating  sync.Mutex
-	snapshot  atomic.Pointer[memberList]
+	snapshot  atomic.Pointer[memberList] // During a subscription, its writers hold the stream's mutex.
 	stop      func()
 }
 
@@ -136,19 +137,21 @@ func (d *Discovery) follow(ctx context.Context) {
 func (d *Discovery) followStream(ctx context.Context) bool {
 	ctx, release := context.WithCancel(ctx)
 	defer release()
-	unsubscribe := d.client.discovery.subscribe(d, release)
-	for !d.skipLoad && sleep(ctx, between(discoveryWait*5/6, discoveryWait)) {
-		if reported, err := d.read(ctx, 0); err == nil {
-			d.applyLoad(reported)
+	stream, interval := &d.client.discovery, between(discoveryLate, discoveryWait/checksPerLoad)
+	subscribed := stream.subscribe(d, release)
+	for check := 1; sleep(ctx, interval); check++ {
+		began := now()
+		if !stream.hasWaitedSince(subscribed, began-discoveryLate) && (d.skipLoad || check%checksPerLoad != 0) {
+			continue
+		}
+		if found, err := d.read(ctx, 0); err == nil {
+			stream.applyRead(subscribed, found, began)
 		}
 	}
-	<-ctx.Done()
-	return unsubscribe()
+	return stream.unsubscribe(subscribed)
 }
 
 func (d *Discovery) apply(events []memberEvent, revision int64) {
-	d.updating.Lock()
-	defer d.updating.Unlock()
 	last := d.snapshot.Load()
 	next := &memberList{last.members, revision}
 	if len(events) > 0 {
@@ -171,8 +174,6 @@ func (d *Discovery) apply(events []memberEvent, revision int64) {
 }
 
 func (d *Discovery) applyLoad(reported *memberList) {
-	d.updating.Lock()
-	defer d.updating.Unlock()
 	last := d.snapshot.Load()
 	next := &memberList{revision: last.revision}
 	for _, member := range last.members {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"coordd/api"
 )
@@ -33,6 +34,8 @@ type subscription struct {
 	list    *Discovery
 	served  bool // A stream has updated the list.
 	release context.CancelFunc
+	// When it began to wait for the first bookmark of a new stream, or never.
+	waitingSince time.Duration
 }
 
 // A discoveryStream updates all lists of a client over one connection.
@@ -43,20 +46,39 @@ type discoveryStream struct {
 }
 
 // subscribe updates the list until unsubscribe is called. It calls release when no node provides the stream.
-func (s *discoveryStream) subscribe(list *Discovery, release context.CancelFunc) (unsubscribe func() (served bool)) {
+func (s *discoveryStream) subscribe(list *Discovery, release context.CancelFunc) *subscription {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	added := &subscription{list: list, release: release}
+	added := &subscription{list: list, release: release, waitingSince: never}
 	s.subscriptions = append(s.subscriptions, added)
 	s.restartLocked(list.client)
-	return func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if at := slices.Index(s.subscriptions, added); at >= 0 {
-			s.subscriptions = slices.Delete(s.subscriptions, at, at+1)
-			s.restartLocked(list.client)
-		}
-		return added.served
+	return added
+}
+
+func (s *discoveryStream) unsubscribe(removed *subscription) (served bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if at := slices.Index(s.subscriptions, removed); at >= 0 {
+		s.subscriptions = slices.Delete(s.subscriptions, at, at+1)
+		s.restartLocked(removed.list.client)
+	}
+	return removed.served
+}
+
+func (s *discoveryStream) hasWaitedSince(of *subscription, since time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return of.waitingSince <= since
+}
+
+// applyRead takes only the load if the stream may have delivered newer members than the read, which began at that time.
+func (s *discoveryStream) applyRead(to *subscription, found *memberList, began time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to.waitingSince < began {
+		to.list.snapshot.Store(found)
+	} else {
+		to.list.applyLoad(found)
 	}
 }
 
@@ -66,6 +88,9 @@ func (s *discoveryStream) restartLocked(c *Client) {
 	}
 	if len(s.subscriptions) == 0 {
 		return
+	}
+	for _, each := range s.subscriptions {
+		each.waitingSince = min(each.waitingSince, now())
 	}
 	ctx, stop := context.WithCancel(c.open)
 	s.stop = stop
@@ -138,7 +163,7 @@ func (s *discoveryStream) read(ctx context.Context, lines *bufio.Reader) (served
 		s.unlessStopped(ctx, func() {
 			for _, each := range s.subscriptions {
 				each.list.apply(events[each.list.selection], event.Revision)
-				each.served = true
+				each.served, each.waitingSince = true, never
 			}
 		})
 		clear(events)

@@ -26,6 +26,8 @@ POLL_WAIT = 30  # A change of the group's settings does not end a long poll, so 
 RETRY_PAUSE = 1.0  # This also applies while the group does not exist.
 PAUSE, PAUSE_PER_MEMBER = 0.02, 0.001  # A burst of changes causes few reads.
 POLL_PERIOD = 300  # How long a list is polled after no node has provided the stream.
+LATE = 2.5  # A list is read while a new stream takes longer than this.
+CHECKS_PER_LOAD = 10  # Of this many checks for a late stream, one reads the load.
 LOAD_FIELDS = "load", "inflight", "capacity", "metrics", "as_of", "expires_in_ms", "calls"  # Only the Raft leader knows these.
 
 
@@ -112,20 +114,29 @@ class Discovery:
 
     async def _follow_stream(self, engine: Engine) -> bool:
         subscription = Subscription(selection_of(self._query), self._snapshot.revision or 0, self._apply)
-        loads = None if self._skip_load else asyncio.create_task(self._follow_load(engine))
+        reads = asyncio.create_task(self._supplement(engine, subscription))
         try:
             return await engine.discovery.serve(subscription)
         finally:
-            if loads and not engine.loop.is_closed():
-                loads.cancel()
+            if not engine.loop.is_closed():
+                reads.cancel()
 
-    async def _follow_load(self, engine: Engine) -> None:
-        while True:
-            await asyncio.sleep(random.SystemRandom().uniform(POLL_WAIT * 5 / 6, POLL_WAIT))
+    async def _supplement(self, engine: Engine, subscription: Subscription) -> None:
+        """Reads what the stream does not provide: the load, and the members while the stream is late."""
+        interval = random.SystemRandom().uniform(LATE, POLL_WAIT / CHECKS_PER_LOAD)
+        for check in itertools.count(1):
+            await asyncio.sleep(interval)
+            since = subscription.waiting_since
+            late = since is not None and now() - since >= LATE
+            if not late and (self._skip_load or check % CHECKS_PER_LOAD):
+                continue
             with suppress(Exception):
-                reported = {each["id"]: each for each in (await engine.streams.run(read(engine.nodes, self._query))).members}
-                last = self._snapshot
-                self._snapshot = Snapshot([_with_load(each, reported) for each in last.members], last.revision)
+                found = await engine.streams.run(read(engine.nodes, self._query))
+                if late and subscription.waiting_since == since:
+                    self._snapshot = found
+                else:
+                    last, reported = self._snapshot, {each["id"]: each for each in found.members}
+                    self._snapshot = Snapshot([_with_load(each, reported) for each in last.members], last.revision)
 
     def _apply(self, events: list[Json], revision: int) -> None:
         last = {each["id"]: each for each in self._snapshot.members}

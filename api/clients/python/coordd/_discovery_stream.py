@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from ._retry import Nodes, Setback
 from ._signals import suppress
 from ._streams import Streams
+from ._time import now
 from ._wire import Json, Request
 from .errors import Unavailable
 
@@ -27,6 +28,7 @@ class Subscription:
     revision: int
     apply: Callable[[list[Json], int], None]
     served: bool = False
+    waiting_since: float | None = None  # When it began to wait for the first bookmark of a new stream.
     released: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -53,7 +55,7 @@ class MemberReader:
             for each in self._subscriptions:
                 if each.selection in self._events:
                     each.apply(self._events[each.selection], event["revision"])
-                each.revision, each.served = event["revision"], True
+                each.revision, each.served, each.waiting_since = event["revision"], True, None
             self._events.clear()
             self._failures = 0
         elif event.get("data"):
@@ -89,6 +91,8 @@ class DiscoveryStream:
         if self._task:
             self._task.cancel()
         self._subscriptions = subscriptions
+        for each in subscriptions:
+            each.waiting_since = each.waiting_since or now()
         self._task = asyncio.create_task(self._follow(subscriptions)) if subscriptions else None
 
     async def _follow(self, subscriptions: list[Subscription]) -> None:

@@ -2,7 +2,7 @@
 
 import type { DiscoverOptions, Discovery } from "./api.js";
 import { messageOf } from "./config.js";
-import { DiscoveryStream, type MemberEvent, type Selection } from "./discovery_stream.js";
+import { DiscoveryStream, Subscription, type MemberEvent, type Selection } from "./discovery_stream.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { Request, type Fields } from "./request.js";
@@ -16,6 +16,8 @@ const RETRY_PAUSE = 1000; // This also applies while the group does not exist.
 const PAUSE = 20; // A burst of changes causes few reads.
 const PAUSE_PER_MEMBER = 1;
 const POLL_PERIOD = 300_000; // How long a list is polled after no node has provided the stream.
+const LATE = 2500; // A list is read while a new stream takes longer than this.
+const CHECKS_PER_LOAD = 10; // Of this many checks for a late stream, one reads the load.
 
 type Snapshot = Pick<GroupMembers, "members" | "revision">;
 
@@ -108,18 +110,25 @@ class WatchedGroup implements Discovery {
 
   #followStream(skipLoad: boolean): Promise<boolean> {
     const ended = new AbortController();
-    if (!skipLoad) void this.#followLoad(ended.signal);
+    const subscription = new Subscription(this.#query, this.#snapshot.revision, (events) => this.#apply(events));
+    void this.#supplement(subscription, skipLoad, ended.signal);
     return DiscoveryStream.of(this.#keeper.nodes)
-      .serve(this.#query, this.#snapshot.revision, (events) => this.#apply(events), this.#closed.signal)
+      .serve(subscription, this.#closed.signal)
       .finally(() => ended.abort());
   }
 
-  async #followLoad(ended: AbortSignal): Promise<void> {
-    for (;;) {
-      await sleep(POLL_WAIT * (1 - Math.random() / 6), ended);
+  /** Reads what the stream does not provide: the load, and the members while the stream is late. */
+  async #supplement(subscription: Subscription, skipLoad: boolean, ended: AbortSignal): Promise<void> {
+    const interval = LATE + Math.random() * (POLL_WAIT / CHECKS_PER_LOAD - LATE);
+    for (let check = 1; ; check++) {
+      await sleep(interval, ended);
       if (ended.aborted) return;
-      const reported = await this.#read(0).catch(() => undefined);
-      if (reported) this.#snapshot.members = this.members.map((member) => withLoad(member, reported.members));
+      const began = now();
+      if (subscription.waitingSince > began - LATE && (skipLoad || check % CHECKS_PER_LOAD)) continue;
+      const found = await this.#read(0).catch(() => undefined);
+      if (!found || ended.aborted) continue;
+      if (subscription.waitingSince < began) this.#snapshot = found;
+      else this.#snapshot.members = this.members.map((member) => withLoad(member, found.members));
     }
   }
 

@@ -21,12 +21,20 @@ export interface MemberEvent {
   data?: Selection & { id: string; member: GroupMember };
 }
 
-interface Subscription {
-  selection: string;
-  revision: number;
-  served: boolean;
-  apply(events: MemberEvent[]): void;
-  release(): void;
+export class Subscription {
+  readonly selection: string;
+  served = false;
+  /** When it began to wait for the first bookmark of a new stream. */
+  waitingSince = Infinity;
+  release = () => {};
+
+  constructor(
+    selection: Selection,
+    public revision: number,
+    readonly apply: (events: MemberEvent[]) => void,
+  ) {
+    this.selection = textOf(selection);
+  }
 }
 
 function textOf({ group, tag, version }: Selection): string {
@@ -55,6 +63,7 @@ class MemberReader implements Reader<MemberEvent> {
         if (events) each.apply(events);
         each.revision = event.revision;
         each.served = this.served = true;
+        each.waitingSince = Infinity;
       }
       this.#events.clear();
     } else if (event.data) {
@@ -81,8 +90,7 @@ export class DiscoveryStream {
   }
 
   /** Updates a list until the signal is aborted or no node provides the stream. Returns whether any node did. */
-  async serve(selection: Selection, revision: number, apply: Subscription["apply"], signal: AbortSignal): Promise<boolean> {
-    const subscription = { selection: textOf(selection), revision, served: false, apply, release: () => {} };
+  async serve(subscription: Subscription, signal: AbortSignal): Promise<boolean> {
     const released = new Promise<void>((resolve) => (subscription.release = resolve));
     this.#subscriptions.add(subscription);
     void this.#restart();
@@ -94,6 +102,7 @@ export class DiscoveryStream {
   async #restart(): Promise<void> {
     this.#replaced.abort();
     if (!this.#subscriptions.size) return;
+    for (const each of this.#subscriptions) each.waitingSince = Math.min(each.waitingSince, now());
     const { signal } = (this.#replaced = new AbortController());
     await this.#follow(signal).catch(() => {}); // Each list then reads its group, and reports the error if that fails too.
     if (signal.aborted) return;

@@ -25,6 +25,10 @@ public final class Discovery implements AutoCloseable {
     private static final long PAUSE_PER_MEMBER = Clock.MILLISECOND;
     /** How long a list is polled after no node has provided the stream. */
     private static final long POLL_PERIOD = 300 * Clock.SECOND;
+    /** A list is read while a new stream takes longer than this. */
+    private static final long LATE = 2500 * Clock.MILLISECOND;
+    /** Of this many checks for a late stream, one reads the load. */
+    private static final int CHECKS_PER_LOAD = 10;
 
     private final Transport transport;
     private final String group;
@@ -120,18 +124,22 @@ public final class Discovery implements AutoCloseable {
                 Json.of(selection.arguments()), snapshot.revision, events -> update(last -> MemberLists.apply(last, events)));
         Signal ended = Signal.childOf(stop, subscription.released);
         transport.discovery.add(subscription);
-        while (ended.sleep(selection.skipsLoad ? Clock.NEVER : Clock.between(POLL_WAIT.toNanos() * 5 / 6, POLL_WAIT.toNanos()))) {
-            List<Api.GroupMember> reported = readLoad(ended);
-            update(last -> last.stream().map(each -> MemberLists.withLoad(each, reported)).toList());
+        long interval = Clock.between(LATE, POLL_WAIT.toNanos() / CHECKS_PER_LOAD);
+        for (long check = 1; ended.sleep(interval); check++) {
+            long began = Clock.now();
+            if (subscription.waitingSince <= began - LATE || (!selection.skipsLoad && check % CHECKS_PER_LOAD == 0)) {
+                tryRead(ended).ifPresent(found -> update(last -> subscription.waitingSince < began ? found
+                        : last.stream().map(each -> MemberLists.withLoad(each, found)).toList()));
+            }
         }
         return transport.discovery.remove(subscription);
     }
 
-    private List<Api.GroupMember> readLoad(Signal stop) {
+    private Optional<List<Api.GroupMember>> tryRead(Signal stop) {
         try {
-            return read(stop, 0).members;
+            return Optional.of(read(stop, 0).members);
         } catch (RuntimeException e) {
-            return List.of();
+            return Optional.empty();
         }
     }
 

@@ -20,6 +20,8 @@ final class DiscoveryStream {
     static final class Subscription {
         /** It fires when no node provides the stream. */
         final Signal released = new Signal();
+        /** When it began to wait for the first bookmark of a new stream. */
+        volatile long waitingSince = Long.MAX_VALUE;
         private final String selection;
         private final Consumer<List<Json>> apply;
         private long revision;
@@ -59,6 +61,7 @@ final class DiscoveryStream {
 
     private void restart() {
         replaced.fire();
+        subscriptions.forEach(each -> each.waitingSince = Math.min(each.waitingSince, Clock.now()));
         if (!subscriptions.isEmpty() && !transport.jobs.closed.fired()) {
             replaced = Signal.childOf(transport.jobs.closed);
             transport.threads.execute(new Reader(replaced));
@@ -77,6 +80,7 @@ final class DiscoveryStream {
             return;
         }
         for (Subscription each : subscriptions) {
+            each.waitingSince = Long.MAX_VALUE; // From here on, no earlier read replaces the members.
             if (events.containsKey(each.selection)) {
                 each.apply.accept(events.get(each.selection));
             }
