@@ -1,5 +1,6 @@
 // links: api lib support
 /* Purges, redrives and deletions in small slices, alone and while other clients change the queue. */
+#include "coord/budget.h"
 #include "coord/thresholds.h"
 #include "tests/unit/queue/queue_world.h"
 
@@ -211,6 +212,19 @@ static void a_purge_counts_each_task_once(void **state)
     assert_int_equal(pages.kept, 2);
 }
 
+static void a_purge_of_dependents_counts_toward_a_transaction(void **state)
+{
+    enum { PURGES = BUDGET_ROWS / BUDGET_PAGE + 1 };
+    struct coord_world *world = *state;
+    struct buffer parts = {0};
+    enqueue_alike(world, 1, "");
+    enqueue_alike(world, PURGES, "'after':['1']");
+    for (int i = 0; i < PURGES; i++) buffer_printf(&parts, ",{'op':'queue.purge','queue':'q','limit':1}");
+    enum outcome outcome = DO("txn", "{'then':[%.*s]}", (int)parts.size - 1, parts.data + 1);
+    buffer_free(&parts);
+    assert_int_equal(outcome, OUTCOME_BUDGET_EXCEEDED);
+}
+
 static void a_cursor_survives_an_upgrade(void **state)
 {
     struct coord_world *world = *state;
@@ -353,6 +367,7 @@ int main(void)
         TEST(a_purge_follows_its_tasks_and_spares_the_others),
         TEST(a_purge_of_dead_tasks_spares_later_deaths),
         TEST(a_purge_counts_each_task_once),
+        TEST(a_purge_of_dependents_counts_toward_a_transaction),
         TEST(a_cursor_survives_an_upgrade),
         TEST(invalid_cursors_are_rejected),
         TEST(a_deletion_ends_whatever_clients_do),

@@ -3,8 +3,6 @@
 #include "coord/budget.h"
 #include "coord/thresholds.h"
 
-enum { BUDGET_PARENT = 4 /* The cost of releasing one parent in a transaction. */ };
-
 /* --- cursors: the numbers of a position, separated by dots --- */
 
 enum { CURSOR_NUMBERS = sizeof(struct bulk_position) / sizeof(uint64_t), CURSOR_DIGITS = 19 };
@@ -146,7 +144,7 @@ bool bulk_remove(struct bulk_walk *walk, struct queue *queue, struct task *task,
     /* A dead task that stays must leave its parents to its deferred work, because it can be redriven. */
     if (task->state == TASK_DEAD && (task->dependants || task->letter_due)) return false;
     walk->looked += task->parents;
-    budget_spend(walk->apply, BUDGET_PARENT * task->parents);
+    budget_move(walk->apply, MOVED_INSPECTED * task->parents);
     if (task->parents) parents_let_all_go(walk->apply, task);
     if (!task_is_terminal(task->state)) cancel_without_eviction(queue, task, reason);
     if (task_is_needed(task)) return false;
