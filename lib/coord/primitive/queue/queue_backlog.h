@@ -24,6 +24,12 @@ bool task_end_if_overdue(struct queue *queue, struct task *task);
 /* The same for a task that need not exist. No queue may be loaded. */
 void task_catch_up(struct apply *apply, struct slice queue_name, uint64_t id);
 
+/* --- queue_state.c --- */
+
+/* Returns the state for a task that may start now. If an older task of its group may be due to start, that is
+ * TASK_SCHEDULED, and the task's start is set so that it follows the due timers. */
+enum task_state task_start_in_order(struct queue *queue, struct task *task);
+
 /* --- queue_finish.c --- */
 
 /* The part of task_preview for a claim that has timed out. */

@@ -160,7 +160,8 @@ static void fulfil(struct queue *queue, struct task *child, const struct key *ed
     if (--child->needs)
         task_store(queue, child);
     else
-        task_enter(queue, child, task_is_to_come(apply, child) ? TASK_SCHEDULED : TASK_READY);
+        task_enter(queue, child,
+                   task_is_to_come(apply, child) ? TASK_SCHEDULED : task_start_in_order(queue, child));
 }
 
 static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)

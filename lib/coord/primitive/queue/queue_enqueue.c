@@ -1,10 +1,10 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/background/timer_line.h"
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/queue_backlog.h"
 #include "coord/primitive/queue/queue_error.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/task_usage.h"
@@ -150,12 +150,26 @@ static void replace_place(struct queue *queue, const struct task_spec *spec, str
     store_replaced(queue, task);
 }
 
+/* Starts a scheduled task. One that was already due keeps its position among the due timers. */
+static void start_replaced(struct queue *queue, struct task *task, const struct task *before)
+{
+    if (task_start_in_order(queue, task) == TASK_READY) {
+        task_enter(queue, task, TASK_READY);
+        return;
+    }
+    if (!task_is_to_come(queue->apply, before)) {
+        task->not_before_ms = before->not_before_ms;
+        task->by_wall_time = before->by_wall_time;
+    }
+    store_replaced(queue, task);
+}
+
 /* It keeps its id, what it needs and, among those of its priority, its place. One that was tried keeps its
  * time. */
 static void replace(struct queue *queue, const struct task_spec *spec, struct task *task)
 {
     struct apply *apply = queue->apply;
-    uint64_t priority = task->priority;
+    const struct task before = *task;
     struct task_body body;
     task_body_peek(apply, task, &body);
     budget_move(apply, task_body_size(&body));
@@ -170,9 +184,9 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
         task->expires_ms = task->ttl_ms ? apply->time_ms + task->ttl_ms : 0;
     replace_start(queue, spec, task);
     if (task->state == TASK_SCHEDULED && !task_is_to_come(apply, task))
-        task_enter(queue, task, TASK_READY);
+        start_replaced(queue, task, &before);
     else if (task->state == TASK_READY && rule_holds(apply, RULE_REPLACED_TASKS))
-        replace_place(queue, spec, task, priority);
+        replace_place(queue, spec, task, before.priority);
     else
         store_replaced(queue, task);
 }

@@ -210,11 +210,14 @@ static void settle(struct queue *queue, struct task *task)
         queue_forget_surplus(queue, (enum task_state)task->state, 1);
 }
 
-/* An older task of the group may be due to start. The new task must not take the group's slot before it. */
-static bool follows_due_tasks(struct queue *queue, const struct task *task)
+enum task_state task_start_in_order(struct queue *queue, struct task *task)
 {
-    return task->group.size && queue->config.group_concurrency && queue->row.counts[TASK_SCHEDULED] &&
-           timer_line_is_behind(queue->apply, queue->name);
+    if (!task->group.size || !queue->config.group_concurrency || !queue->row.counts[TASK_SCHEDULED] ||
+        !timer_line_is_behind(queue->apply, queue->name))
+        return TASK_READY;
+    task->not_before_ms = queue->apply->time_ms;
+    task->by_wall_time = false;
+    return TASK_SCHEDULED;
 }
 
 void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state)
@@ -226,11 +229,7 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
     task_usage_set_body(queue, task, body);
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
-    if (state == TASK_READY && follows_due_tasks(queue, task)) {
-        task->not_before_ms = queue->apply->time_ms;
-        task->by_wall_time = false;
-        state = TASK_SCHEDULED;
-    }
+    if (state == TASK_READY) state = task_start_in_order(queue, task);
     arrive(queue, task, state, false);
     settle(queue, task);
 }

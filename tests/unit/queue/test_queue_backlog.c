@@ -1,0 +1,66 @@
+// links: api lib support
+/* Requests that meet a queue whose background work is behind. The thresholds are the released ones. */
+#include "tests/unit/queue/queue_world.h"
+
+enum { BACKLOG = 300 };
+
+/* The next task has the ID BACKLOG + 1. */
+static void fall_behind(struct coord_world *world)
+{
+    enqueue_alike(world, BACKLOG, "'delay':1000");
+    world->time_ms += 1000;
+}
+
+static void assert_group_order(struct coord_world *world, uint64_t first, uint64_t second)
+{
+    settle(world);
+    assert_state(world, second, TASK_READY);
+    assert_true(task_of(world, first).holds_group && !task_of(world, second).holds_group);
+}
+
+static void a_replaced_task_keeps_its_place_in_the_group(void **state)
+{
+    struct coord_world *world = *state;
+    fall_behind(world);
+    DO("queue.enqueue", "{'queue':'q','group':'g','key':'a'}");
+    DO("queue.enqueue", "{'queue':'q','group':'g','key':'b'}");
+    world->time_ms++;
+    DO("queue.enqueue", "{'queue':'q','key':'b','duplicate':'replace','not_before':1000000000000}");
+    world->time_ms++;
+    DO("queue.enqueue", "{'queue':'q','key':'a','duplicate':'replace'}");
+    assert_group_order(world, BACKLOG + 1, BACKLOG + 2);
+}
+
+static void a_task_whose_delay_is_removed_follows_its_group(void **state)
+{
+    struct coord_world *world = *state;
+    fall_behind(world);
+    DO("queue.enqueue", "{'queue':'q','group':'g'}");
+    DO("queue.enqueue", "{'queue':'q','group':'g','key':'b','delay':'1h'}");
+    DO("queue.enqueue", "{'queue':'q','key':'b','duplicate':'replace','not_before':1000000000000}");
+    assert_group_order(world, BACKLOG + 1, BACKLOG + 2);
+}
+
+static void an_unblocked_task_follows_its_group(void **state)
+{
+    struct coord_world *world = *state;
+    fall_behind(world);
+    DO("queue.enqueue", "{'queue':'parents'}");
+    DO("queue.enqueue", "{'queue':'q','group':'g'}");
+    DO("queue.enqueue", "{'queue':'q','group':'g','after':['%d'],'on_dep_fail':'run'}", BACKLOG + 1);
+    DO("queue.cancel", "{'queue':'parents','id':'%d'}", BACKLOG + 1);
+    DO("pulse", "{}");
+    assert_group_order(world, BACKLOG + 2, BACKLOG + 3);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_replaced_task_keeps_its_place_in_the_group),
+        TEST(a_task_whose_delay_is_removed_follows_its_group),
+        TEST(an_unblocked_task_follows_its_group),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
