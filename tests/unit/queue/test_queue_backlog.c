@@ -53,6 +53,22 @@ static void an_unblocked_task_follows_its_group(void **state)
     assert_group_order(world, BACKLOG + 2, BACKLOG + 3);
 }
 
+static void a_new_dependent_does_not_wait_for_other_groups(void **state)
+{
+    struct coord_world *world = *state;
+    DO("queue.enqueue", "{'queue':'q'}");
+    DO("queue.enqueue", "{'queue':'q','group':'other','after':['1']}");
+    DO("queue.enqueue", "{'queue':'other','group':'g','after':['1']}");
+    int token = (int)claim(world);
+    assert_int_equal(DO("txn",
+                        "{'then':[{'op':'queue.complete','queue':'q','id':'1','token':%d},"
+                        "{'op':'queue.enqueue','queue':'q','group':'g','after':['1']},"
+                        "{'op':'queue.enqueue','queue':'q','group':'g'}]}",
+                        token),
+                     OUTCOME_OK);
+    assert_group_order(world, 4, 5);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)
 
 int main(void)
@@ -61,6 +77,7 @@ int main(void)
         TEST(a_replaced_task_keeps_its_place_in_the_group),
         TEST(a_task_whose_delay_is_removed_follows_its_group),
         TEST(an_unblocked_task_follows_its_group),
+        TEST(a_new_dependent_does_not_wait_for_other_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,11 +38,28 @@ static struct key pass_key(uint64_t parent)
 
 /* --- a task gets parents --- */
 
-/* A new task must not overtake older dependents in its group, so it waits for the pass that visits them. */
-static bool follows_older_dependants(struct apply *apply, const struct task *child, uint64_t parent)
+/* Returns whether a blocked dependent of the parent is in the child's group. It assumes so if there are many. */
+static bool may_block_group(struct apply *apply, const struct task *parent, const struct task *child)
 {
-    struct key key = pass_key(parent);
-    return !child->state && child->group.size && rows_has(apply->rows, key_slice(&key));
+    enum { INSPECTED_MAX = 64 };
+    struct key from = key_numbered(KEY_TASK_AFTER, parent->id);
+    const size_t head = from.size;
+    bool found = parent->dependants > INSPECTED_MAX || budget_moved_over(apply, MOVED_DEFER);
+    for (uint64_t id; !found && queue_next_id(apply, &from, head, &id);) {
+        struct task other;
+        budget_move(apply, MOVED_INSPECTED);
+        found = task_get(apply, id, &other) && other.state == TASK_BLOCKED &&
+                slice_equal(other.group, child->group) && slice_equal(other.queue, child->queue);
+    }
+    return found;
+}
+
+/* A new task must not overtake older dependents in its group, so it waits for the pass that visits them. */
+static bool follows_older_dependants(struct apply *apply, const struct task *child, const struct task *parent)
+{
+    struct key key = pass_key(parent->id);
+    return !child->state && child->group.size && rows_has(apply->rows, key_slice(&key)) &&
+           may_block_group(apply, parent, child);
 }
 
 void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_t *state)
@@ -50,7 +67,7 @@ void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_
     struct key key = edge_key(parent, child->id);
     struct task task;
     CHECK(task_get(apply, parent, &task));
-    bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, parent);
+    bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, &task);
     if (task_has_failed(task.state)) fulfilled = child->on_dep_fail == DEP_FAIL_RUN;
     rows_put(apply->rows, key_slice(&key), fulfilled ? SLICE("+") : slice_of(NULL, 0));
     task.dependants++;

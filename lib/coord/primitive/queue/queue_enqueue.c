@@ -295,6 +295,7 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
     struct apply *apply = queue->apply;
     uint64_t dedup = dedup_of(queue, spec);
     struct task task = {.id = spec->id ? spec->id : task_new_id(apply),
+                        .queue = queue->name,
                         .key = spec->key,
                         .group = spec->group,
                         .owns_key = dedup != DEDUP_OFF,
