@@ -165,10 +165,17 @@ bool timer_line_is_behind(struct apply *apply, struct slice object)
     return due_clock(apply, alarms_of(apply->rows, line_of(object)));
 }
 
+/* The events of timers count toward a transaction's budget, so all its operations share one turn. */
+static uint64_t catch_up_steps(const struct apply *apply, uint64_t extra)
+{
+    if (apply->in_txn) return apply->steps < thresholds.turn_steps ? thresholds.turn_steps - apply->steps : 0;
+    return extra + (apply->steps < thresholds.timers ? thresholds.turn_steps : 0);
+}
+
 void timer_line_catch_up(struct apply *apply, struct slice object, uint64_t extra)
 {
     if (!timer_line_is_behind(apply, object) || budget_moved_over(apply, MOVED_DEFER)) return;
-    run(apply, line_of(object), extra + (apply->steps < thresholds.timers ? thresholds.turn_steps : 0));
+    run(apply, line_of(object), catch_up_steps(apply, extra));
     update_alarms(apply, line_of(object));
 }
 

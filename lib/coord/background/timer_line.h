@@ -26,7 +26,7 @@ void timer_line_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, str
 /* Whether the object has a timer that is due. */
 bool timer_line_is_behind(struct apply *apply, struct slice object);
 /* Lets a command run one turn of the object's due timers, before it loads any object. A command that may add
- * due timers passes their number as `extra`, so that such commands cannot prolong a backlog. */
+ * due timers passes their number as `extra`, so that it does not prolong a backlog. A transaction ignores that. */
 void timer_line_catch_up(struct apply *apply, struct slice object, uint64_t extra);
 /* Handles an alarm. */
 void timer_line_alarm(struct apply *apply, struct slice tag);

@@ -69,6 +69,25 @@ static void a_new_dependent_does_not_wait_for_other_groups(void **state)
     assert_group_order(world, 4, 5);
 }
 
+static void a_backlog_does_not_use_up_the_budget_of_a_transaction(void **state)
+{
+    enum { BATCHES = 3 };
+    struct coord_world *world = *state;
+    struct buffer json = {0};
+    world->is_large = true;
+    for (int i = 0; i < BATCHES; i++) {
+        enqueue_alike(world, QUEUE_MANY_MAX, "'ttl':1000");
+        buffer_printf(&json, "%s{\"op\":\"queue.enqueue_many\",\"queue\":\"q\",\"tasks\":[{}",
+                      i ? "]}," : "{\"then\":[");
+        for (int task = 1; task < QUEUE_MANY_MAX; task++) buffer_printf(&json, ",{}");
+    }
+    buffer_add(&json, "]}]}", sizeof "]}]}");
+    world->time_ms += 1000;
+    enum outcome outcome = coord_world_do(world, "txn", (const char *)json.data);
+    buffer_free(&json);
+    assert_int_equal(outcome, OUTCOME_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)
 
 int main(void)
@@ -78,6 +97,7 @@ int main(void)
         TEST(a_task_whose_delay_is_removed_follows_its_group),
         TEST(an_unblocked_task_follows_its_group),
         TEST(a_new_dependent_does_not_wait_for_other_groups),
+        TEST(a_backlog_does_not_use_up_the_budget_of_a_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
