@@ -88,6 +88,29 @@ static void a_backlog_does_not_use_up_the_budget_of_a_transaction(void **state)
     assert_int_equal(outcome, OUTCOME_OK);
 }
 
+/* The eviction repeats until the cancelled task has released its parents, which takes four steps. */
+static void an_eviction_does_not_multiply_deferred_work(void **state)
+{
+    enum { PARENTS = 1000 };
+    struct coord_world *world = *state;
+    struct buffer after = {0};
+    world->is_large = true;
+    enqueue_alike(world, PARENTS, "'ttl':1000");
+    buffer_printf(&after, "'on_dep_fail':'run','after':['1'");
+    for (int id = 2; id <= PARENTS; id++) buffer_printf(&after, ",'%d'", id);
+    buffer_add(&after, "]", sizeof "]");
+    enqueue_alike(world, 2, (const char *)after.data);
+    buffer_free(&after);
+    pass(world, 1000);
+    DO("quota.put", "{'name':'all','paths':['/queues/*'],'max_bytes':100000}");
+    DO("queue.cancel", "{'queue':'q','id':'%d'}", PARENTS + 1);
+    assert_int_equal(DO("queue.enqueue", "{'queue':'q'}"), OUTCOME_CREATED);
+    uint64_t before = world->index;
+    settle(world);
+    assert_state(world, PARENTS + 1, 0);
+    assert_in_range(world->index - before, 1, 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)
 
 int main(void)
@@ -98,6 +121,7 @@ int main(void)
         TEST(an_unblocked_task_follows_its_group),
         TEST(a_new_dependent_does_not_wait_for_other_groups),
         TEST(a_backlog_does_not_use_up_the_budget_of_a_transaction),
+        TEST(an_eviction_does_not_multiply_deferred_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -274,6 +274,16 @@ void task_forget(struct queue *queue, struct task *task)
     task_emit(queue, task, QUEUE_TASK_FORGOTTEN);
 }
 
+/* Level 1 held dependents for tasks that cannot be redriven, so a pass looks for them again. One pass in each
+ * retention period is enough. An eviction would otherwise add passes faster than the queue's turns run them. */
+static bool revisits_dependants(const struct queue *queue, const struct task *task)
+{
+    const struct apply *apply = queue->apply;
+    if (task->state != TASK_CANCELLED && task->state != TASK_EXPIRED) return false;
+    if (!rule_holds(apply, RULE_DEFERRED_TURNS)) return rule_holds(apply, RULE_NEEDED_AGAIN);
+    return task->since_ms + queue->config.retain_cancelled_ms <= apply->time_ms;
+}
+
 void task_forget_or_keep(struct queue *queue, uint64_t id)
 {
     struct task task;
@@ -284,11 +294,10 @@ void task_forget_or_keep(struct queue *queue, uint64_t id)
     }
     struct key key;
     CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, &task)));
+    bool revisits = revisits_dependants(queue, &task);
     task.order = queue->apply->index;
     task.since_ms = queue->apply->time_ms;
     task_index_add(queue->apply, task_state_key(&key, &task));
     task_put(queue->apply, &task);
-    /* Level 1 held some behind tasks that cannot be redriven. */
-    bool in_vain = task.state == TASK_CANCELLED || task.state == TASK_EXPIRED;
-    if (in_vain && rule_holds(queue->apply, RULE_NEEDED_AGAIN)) dependants_emit(queue, &task);
+    if (revisits) dependants_emit(queue, &task);
 }
