@@ -12,8 +12,8 @@ static void a_heartbeat_says_how_it_stands(void **state)
     snprintf(expected, sizeof expected,
              "{\"group\":\"web\",\"id\":\"a\",\"token\":%llu,\"state\":\"alive\",\"expires_in_ms\":6000,"
              "\"heartbeat_in_ms\":2000,\"version\":%llu,\"draining\":false,\"leads\":false,\"broadcasts\":0,"
-             "\"leader_token\":null,\"cluster_level\":7}",
-             (unsigned long long)token, (unsigned long long)leader->index);
+             "\"leader_token\":null,\"cluster_level\":%d}",
+             (unsigned long long)token, (unsigned long long)leader->index, LEVEL_NEWEST);
     assert_string_equal((const char *)leader->answer.data, expected);
 }
 
