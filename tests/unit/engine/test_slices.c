@@ -269,6 +269,14 @@ static void cooldowns(void)
         both("lock.release", "{'name':'n%u','token':%llu,'cooldown':%u}", i, (ull)pair.index, 999 + draw(3));
     }
     elapse(1000);
+    for (unsigned i = 0; i < OBJECTS; i++) {
+        for (int side = 0; side < 2; side++) {
+            struct coord_world *world = enter(side);
+            SEND(NULL, i % 2 ? "lock.get" : "lock.list", "{'%s':'n%u'}", i % 2 ? "name" : "prefix", i);
+            buffer_add_byte(&pair.seen[side], coord_world_says(world, "\"delayed_ms\":null") ? 'y' : 'n');
+        }
+        compare("the cooldown in a read", "");
+    }
     for (unsigned i = 0; i < OBJECTS; i += 2) {
         both("lock.acquire", "{'name':'n%u'}", i);
         both("lock.acquire_many", "{'names':['n%u']}", i + 1);

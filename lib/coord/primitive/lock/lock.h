@@ -338,6 +338,7 @@ bool lock_cooldown_allowed(struct lock *lock, const struct holder_row *holder);
 void lock_cooldown_start(struct lock *lock, uint64_t cooldown_ms);
 /* Clears the timer of the current lock delay, if it has one. */
 void lock_cooldown_cancel(struct lock *lock);
+bool lock_cooldown_has_passed(struct lock *lock); /* Its timer is due, but has not run. */
 /* Ends the cooldown if its time has passed, and then returns true. The caller must load the lock again. */
 bool lock_cooldown_catch_up(struct lock *lock);
 void lock_cooldown_due(struct apply *apply, struct slice lease_bytes);

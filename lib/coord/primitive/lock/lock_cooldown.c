@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "coord/background/due.h"
+#include "coord/level.h"
 
 static struct slice timer_tag(struct lock *lock)
 {
@@ -34,16 +35,24 @@ void lock_cooldown_cancel(struct lock *lock)
         timer_clear(lock->apply, delay.created_ms + delay.ttl_ms, LOCK_CODE, timer_tag(lock));
 }
 
-bool lock_cooldown_catch_up(struct lock *lock)
+bool lock_cooldown_has_passed(struct lock *lock)
 {
     struct apply *apply = lock->apply;
     struct lease_row delay;
-    if (!lease_get(apply, lock->row.delay, &delay)) return false;
+    if (!lock->row.delay || !rule_holds(apply, RULE_DUE_SETTLED) ||
+        !lease_get(apply, lock->row.delay, &delay))
+        return false;
     uint64_t end_ms = delay.created_ms + delay.ttl_ms;
     struct key timer = key_tagged(KEY_TIMER, end_ms, LOCK_CODE, timer_tag(lock));
     /* Any other lock delay has no timer, and ends only with its lease. */
-    if (!due_has_passed(apply, end_ms) || !rows_delete(apply->rows, key_slice(&timer))) return false;
-    lease_end(apply, delay.id, END_EXPIRED);
+    return due_has_passed(apply, end_ms) && rows_has(apply->rows, key_slice(&timer));
+}
+
+bool lock_cooldown_catch_up(struct lock *lock)
+{
+    if (!lock_cooldown_has_passed(lock)) return false;
+    lock_cooldown_cancel(lock);
+    lease_end(lock->apply, lock->row.delay, END_EXPIRED);
     return true;
 }
 

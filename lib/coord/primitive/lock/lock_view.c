@@ -327,6 +327,7 @@ void lock_get(struct apply *apply, const void *arguments)
     struct lock lock;
     lock_load(&lock, apply, args->name);
     struct view *view = new_view(&lock);
+    if (lock_cooldown_has_passed(&lock)) view->row.delay = 0;
     view->holders = view_holders(&lock, SHOWN_MAX);
     view->waiters = view_waiters(&lock, SHOWN_MAX);
     view->history = lock_history(&lock);
@@ -449,6 +450,7 @@ void lock_list(struct apply *apply, const void *arguments)
         if ((held && !holder) || (args->waiting && !lock.row.waiters)) continue;
         struct view *view = &views[page->items.count++];
         *view = (struct view){.name = name, .row = lock.row, .holder = holder};
+        if (lock_cooldown_has_passed(&lock)) view->row.delay = 0;
         if (args->waiting) bytes += add_contenders(&lock, view);
         if (bytes >= PAGE_BYTES) page->limit = page->items.count;
     }
