@@ -17,23 +17,31 @@ from tests.support.node import TOP
 
 BLOCK = re.compile(r"^(> .*)\n((?:[^>#\n].*\n)*)", re.M)
 ABSENT = re.compile(r'"(\w+)":"<absent>"')
-DECODER = json.JSONDecoder(object_hook=lambda fields: {name: value for name, value in fields.items() if value != "<absent>"})
+OPAQUE = "revision", "cursor"  # Only their presence is promised.
+DECODER = json.JSONDecoder(object_hook=lambda fields: {name: bool(value) if name in OPAQUE else value
+                                                       for name, value in fields.items() if value != "<absent>"})
 
 
 def promised_part(line: str) -> Any:
-    """Omits the explanation of an error, and the number of records in which the state is stored."""
+    """Omits the log index, the explanation of an error, and the number of records in which the state is stored."""
     if line.startswith("refused: "):
         return "refused"
     if re.fullmatch(r"\d+ rows", line):
         return "rows"
-    head, opening, rest = re.fullmatch(r"(.*?)(?: ([{(])(.*))?", line).groups()
+    head, opening, rest = re.fullmatch(r"(?:\d+ )?(.*?)(?: ([{(])(.*))?", line).groups()
     return head, DECODER.raw_decode(opening + rest)[0] if opening == "{" else {}
+
+
+def promised_output(command: str, output: str) -> list[Any]:
+    """Background work may take any number of entries."""
+    lines = [promised_part(line) for line in output.split("\n")]
+    return [line for line in lines if line != ("ok", {})] if command in ("> pulse", "> due") else lines
 
 
 def differences(expected_script: str, actual_script: str) -> list[str]:
     found = []
     for (command, expected), (_, actual) in zip(BLOCK.findall(expected_script), BLOCK.findall(actual_script), strict=True):
-        results = ([promised_part(line) for line in output.split("\n")] for output in (actual, expected))
+        results = (promised_output(command, output) for output in (actual, expected))
         if actual != expected and not matches(*results, ABSENT.findall(expected)):
             found.append(f"{command}\nexpected:\n{expected}actual:\n{actual}")
     return found
