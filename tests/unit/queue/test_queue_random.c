@@ -28,7 +28,7 @@ static struct {
     struct known tasks[TASKS_MAX];
     uint64_t random, highest, leases[LEASES], sessions[NODES];
     bool waits[INDEX_MAX];
-    bool continues[INDEX_MAX]; /* The request is a deletion in steps, which cannot be cancelled. */
+    bool continues[INDEX_MAX];   /* The request is a deletion in steps, which cannot be cancelled. */
     uint64_t offered;            /* the last to whom something was */
     uint64_t claims, lost, over; /* of all lives: that the test does something */
 } life;
