@@ -58,6 +58,8 @@ def test_each_guarantee_names_checks_that_exist():
         for command in block[1].splitlines():
             if test := re.fullmatch(r"check ([\w./]+\.py)::(\w+)", command):
                 assert f"\ndef {test[2]}(" in (TOP / "tests" / "cluster" / test[1]).read_text(), command
+            elif unit := re.fullmatch(r"build/tests/(test_\w+)", command):
+                assert list(TOP.glob(f"tests/unit/*/{unit[1]}.c")), command
             else:
                 folder, program = re.fullmatch(r"build/(tests/\w+)/(\w+)[ \d]*", command).groups()
                 assert re.search(rf"add_executable\({program}\s", (TOP / folder / "CMakeLists.txt").read_text()), command
