@@ -86,7 +86,7 @@ use_oldest_toolchains() {
 # idle FUNCTION only gets processor time that other work leaves unused, so a compiler never delays a node.
 idle() (
     chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
-    time_limit=$((2 * time_limit)) "$1"
+    time_limit=$((3 * time_limit)) "$1"
 )
 
 # together FOREGROUND BACKGROUND runs two functions, the second at idle priority.
