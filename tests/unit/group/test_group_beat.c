@@ -1,5 +1,6 @@
 // links: api lib support
 /* Heartbeats and reports as operations: what they answer, alone and in batches. */
+#include "coord/level.h"
 #include "tests/unit/group/heartbeats_test.h"
 
 static void a_heartbeat_says_how_it_stands(void **state)
