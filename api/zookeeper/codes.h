@@ -1,0 +1,64 @@
+/* The numbers of ZooKeeper's client protocol. */
+#ifndef COORDD_API_ZOOKEEPER_CODES_H
+#define COORDD_API_ZOOKEEPER_CODES_H
+
+enum zk_opcode {
+    ZK_CLOSE = -11,
+    ZK_ERROR_RESULT = -1, /* a failed part of a multi */
+    ZK_CREATE = 1,
+    ZK_DELETE = 2,
+    ZK_EXISTS = 3,
+    ZK_GET_DATA = 4,
+    ZK_SET_DATA = 5,
+    ZK_GET_ACL = 6,
+    ZK_SET_ACL = 7,
+    ZK_GET_CHILDREN = 8,
+    ZK_SYNC = 9,
+    ZK_PING = 11,
+    ZK_GET_CHILDREN2 = 12,
+    ZK_CHECK = 13,
+    ZK_MULTI = 14,
+    ZK_CREATE2 = 15,
+    ZK_RECONFIG = 16,
+    ZK_CHECK_WATCHES = 17,
+    ZK_REMOVE_WATCHES = 18,
+    ZK_CREATE_CONTAINER = 19,
+    ZK_CREATE_TTL = 21,
+    ZK_MULTI_READ = 22,
+    ZK_AUTH = 100,
+    ZK_SET_WATCHES = 101,
+    ZK_SASL = 102,
+    ZK_GET_EPHEMERALS = 103,
+    ZK_COUNT_DESCENDANTS = 104,
+    ZK_SET_WATCHES2 = 105,
+    ZK_ADD_WATCH = 106,
+    ZK_WHO_AM_I = 107,
+};
+
+enum zk_error {
+    ZK_OK = 0,
+    ZK_SYSTEM_ERROR = -1,
+    ZK_ROLLED_BACK = -2,
+    ZK_MARSHALLING_ERROR = -5,
+    ZK_UNIMPLEMENTED = -6,
+    ZK_BAD_ARGUMENTS = -8,
+    ZK_NO_NODE = -101,
+    ZK_NO_AUTH = -102,
+    ZK_BAD_VERSION = -103,
+    ZK_NO_CHILDREN_FOR_EPHEMERALS = -108,
+    ZK_NODE_EXISTS = -110,
+    ZK_NOT_EMPTY = -111,
+    ZK_SESSION_EXPIRED = -112,
+    ZK_INVALID_ACL = -114,
+    ZK_AUTH_FAILED = -115,
+    ZK_NO_WATCHER = -121,
+    ZK_AUTH_REQUIRED = -124,
+    ZK_QUOTA_EXCEEDED = -125,
+};
+
+enum zk_event_type { ZK_NO_EVENT, ZK_CREATED, ZK_DELETED, ZK_DATA_CHANGED, ZK_CHILDREN_CHANGED };
+
+enum { ZK_EVENT_XID = -1, ZK_PING_XID = -2, ZK_AUTH_XID = -4 };
+enum { ZK_PASSWORD_SIZE = 16 };
+
+#endif
