@@ -29,6 +29,7 @@ struct watch_request {
     struct list types;      /* struct slice: the names of the wanted event types; empty selects all */
     bool initial;           /* Streams only: start with a "present" event for each existing object. */
     bool keys;              /* Streams only: it follows the rules of watch.keys (watch_keys.h). */
+    bool feed;              /* Streams only: an API thread's own stream (coordd/watch/README.md). */
     uint64_t revision;      /* Queries only: run again when this revision is applied, unless it is 0. */
     struct slice refusal;   /* If set, the request fails with OUTCOME_SENSELESS and this message. */
     struct list reads;      /* struct slice: paths that the caller must be able to read, besides the scopes */
