@@ -14,6 +14,13 @@
 
 enum { CALL_TIMEOUT_MS = 5 * 1000 }; /* the node's time for a response, in addition to the requested wait */
 
+/* How long a stream stays on a node that has no leader (coordd/node/outage.h). */
+enum patience {
+    PATIENCE_NONE,
+    PATIENCE_OUTAGE, /* It stays while the node knows that no other node can serve it. */
+    PATIENCE_DOUBT,  /* It also stays while the node cannot tell, because its client would not resume. */
+};
+
 /* What the client requested. It is constant after submission, and so is everything that it points to, so
  * both threads may read it. COMMAND, QUERY and STREAM mark the fields for only one kind of operation. */
 struct call_request {
@@ -46,6 +53,7 @@ struct call_request {
     uint64_t since;
     uint64_t since_time_ms; /* Unless it is 0, the node derives `since` from this wall-clock time. */
     uint64_t member_id; /* If it is not 0, a change of the cluster applies only to the member with this ID. */
+    enum patience patience;
     enum stream_form form;
     bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
     struct slice address; /* The client's address for the audit log; empty if access control is off. */

@@ -52,6 +52,8 @@ struct apply {
     uint64_t lease_count;             /* The number of leases that this entry created. */
     uint64_t budget_spent;            /* The work that transactions have done in this entry (budget.h). */
     uint64_t bytes_moved;             /* The bytes that this entry has read and written (budget.h). */
+    uint64_t allowance;               /* The limit that the running transaction carries, or 0 (budget.h). */
+    uint64_t bytes_returned;          /* The size of that transaction's results so far. */
     uint64_t continues_at; /* The revision at which the client may read the rest of a query, or 0. */
     uint64_t unfinished;   /* The request that this entry worked on and a later one completes, or 0. */
     uint64_t steps;        /* The background work that this entry has done (background/README.md). */
@@ -62,6 +64,7 @@ struct apply {
     /* The pending actions of leases that expired in this entry. */
     CHAIN(on_expire_chain, on_expire) on_expire;
     bool is_entry;      /* This is a log entry, not a read. */
+    bool unawaited;     /* This node has no client for the entry. It must not affect the rows. */
     bool moves_horizon; /* Internal: the entry has acted on a deadline (background/due.h). */
     bool storage_full;  /* The leader's disk is full, so schedules must not pile up tasks. */
     bool node_stops;    /* This entry cancels a wait because the client's node is stopping. */

@@ -13,6 +13,10 @@
  * - the payloads and results of tasks that it inspects or deletes.
  * Reads and writes of small rows are not counted, so they can be optimized without a new level.
  *
+ * Allowance (TXN_ALLOWANCE_LEVEL). A program written for etcd cannot adapt its transactions, so their entries carry a
+ * size that the operator chose. It bounds the results, raises both limits above, and replaces all limits on the
+ * number of keys and operations.
+ *
  * A loop whose steps can be large checks the count before each step but the first, and leaves the rest to
  * deferred work, a timer or the client's next page. An entry thus exceeds a threshold by at most one step. */
 #ifndef COORDD_COORD_BUDGET_H
@@ -69,10 +73,30 @@ static inline bool budget_moved_over(const struct apply *apply, uint64_t thresho
     return apply->bytes_moved > threshold && rule_holds(apply, RULE_ENTRY_BYTES);
 }
 
+static inline uint64_t budget_rows_max(uint64_t allowance)
+{
+    enum { BYTES_PER_ROW = 256 };
+    return BUDGET_ROWS + allowance / BYTES_PER_ROW;
+}
+
+/* Call this before the result is built, so that one that is too large takes no memory. */
+static inline void budget_return(struct apply *apply, uint64_t bytes)
+{
+    if (apply->allowance) apply->bytes_returned += bytes;
+}
+
+/* The results of a transaction with an allowance are never stored, so only the client's node needs them. */
+static inline bool budget_omits_results(const struct apply *apply)
+{
+    return apply->allowance && apply->unawaited;
+}
+
 static inline bool budget_is_exceeded(const struct apply *apply)
 {
     return apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET) &&
-           (budget_spent(apply) > BUDGET_ROWS || budget_moved_over(apply, MOVED_REJECT));
+           (budget_spent(apply) > budget_rows_max(apply->allowance) ||
+            budget_moved_over(apply, MOVED_REJECT + apply->allowance) ||
+            apply->bytes_returned > apply->allowance);
 }
 
 #endif

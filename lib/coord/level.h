@@ -57,6 +57,7 @@ enum {
     HISTORY_OPS_LEVEL = 6,        /* Nodes can trim, limit and pin the event history. */
     KEY_CLAIMS_LEVEL = 6,         /* A delete can skip a key that a client-side mutex uses. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
+    TXN_ALLOWANCE_LEVEL = 8,      /* A transaction can carry its own limit (budget.h). */
 };
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */
@@ -204,6 +205,7 @@ enum {
     X(GROUP_ORDER_KEPT, 8, "a queue that comes directly from level 6 or lower keeps its order")              \
     X(DUE_SETTLED, 8, "an operation respects the deadlines of its object before their timers run")           \
     X(DEPENDENTS_SETTLED, 8, "a task's outcome holds for its dependents before they are all visited")        \
+    X(LAST_CHANGE_KEPT, 8, "the key revision can be watched after it has left the history")                  \
     X(TIMER_TURNS, 8, "objects with due timers take turns")                                                  \
     X(DEFERRED_TURNS, 8, "deferred work takes turns, grants go first, and an entry runs many pieces")        \
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \

@@ -272,6 +272,8 @@ struct primitive {
     void (*event_read)(struct rows *rows, struct arena *arena, struct event *event);
     /* Called when an event is trimmed, to delete rows that were kept only for that event. May be NULL. */
     void (*event_gone)(struct apply *apply, const struct event *event);
+    /* Called before the history is trimmed by the entries from `first` to `last`. */
+    void (*before_trim)(struct apply *apply, uint64_t first, uint64_t last);
     /* Does the work that work_defer postponed. */
     void (*deferred)(struct apply *apply, struct slice tag);
     /* Called when a timer is due (timer_set). */

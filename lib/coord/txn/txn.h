@@ -12,6 +12,7 @@ enum {
     TXN_TOTAL_MAX = 3072,     /* conditions and operations, including nested ones */
     TXN_TOTAL_LEVEL_5_MAX = 384,
     TXN_DEPTH_MAX = 4,
+    TXN_ALLOWANCE_DEPTH_MAX = 129,      /* with an allowance; the most that etcd accepts by default */
     TXN_ANSWER_MAX = 4 * 1024 * 1024,   /* the total size of all results, in bytes */
     TXN_ANSWER_FIRST_MAX = 1536 * 1024, /* the same below level 5 */
     FENCE_MAX = 264,                    /* the size of "election/" and a name, in bytes */
@@ -26,6 +27,7 @@ enum {
 
 struct txn_args {
     struct list conditions, then, otherwise; /* struct operation_item */
+    uint64_t allowance;                      /* See budget.h. Only the outermost transaction has one. */
 };
 struct txn_result {
     bool succeeded;

@@ -78,6 +78,7 @@ struct kv_space {
     uint64_t space_revision, revision; /* the dense revision and index of the last entry that changed a key */
     uint64_t keys;                     /* the number of keys that currently exist */
     uint64_t base;                     /* the lower bound of the key revision; 0 below level 6 */
+    uint64_t kept, skipped_to;         /* See kv_last_change.h. */
 };
 extern const struct record kv_space_record;
 
