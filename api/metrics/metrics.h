@@ -10,7 +10,7 @@
 
 #include <stdatomic.h>
 
-enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2, METRICS_METHODS = 40 };
+enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2, METRICS_METHODS = 52 };
 
 /* The limit that a connection or request ran into. */
 enum metrics_refusal {

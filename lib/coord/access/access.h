@@ -45,6 +45,7 @@ struct caller {
     struct slice address;
     struct slice request; /* A request ID, which may also appear in the logs of other systems. */
     struct slice reason;
+    bool via_etcd; /* The request came through the etcd API. */
     /* This caller was authenticated earlier and stored. It stands for the identity, so it outlives the
      * rotation of an access token, but not the replacement of an admin token. The flag is never encoded. */
     bool stored;
@@ -81,9 +82,20 @@ struct identity {
     /* Identities that one client can multiply share an account in the audit trail. A JWT has the account of
      * its issuer. A token or an issuer has the account of its creator, unless that was the admin. */
     uint64_t account;
+    /* An etcd user has its rights on keys as ranges, which paths cannot express (etcd_rights.h). */
+    bool is_etcd_user;
+    struct slice key_ranges;
 };
 
 bool access_is_on(struct rows *rows);
+/* Whether the caller's requests are checked. etcd's AuthEnable turns that on for the etcd API alone. */
+bool access_applies(struct rows *rows, const struct caller *caller);
+bool access_is_on_for_etcd(struct rows *rows);
+void access_set_enabled_for_etcd(struct apply *apply, bool on);
+/* Whether commands must carry their callers. That begins with the first etcd user, which precedes AuthEnable, so
+ * that AuthEnable rejects no native request that is in flight. */
+bool access_needs_callers(struct rows *rows);
+void access_require_callers(struct apply *apply);
 /* Returns the index of the last entry that changed any rights, or 0. */
 uint64_t access_revision(struct rows *rows);
 void access_set_enabled(struct apply *apply, bool on);
@@ -145,6 +157,8 @@ struct slice access_rule_error(struct apply *apply, const struct access_rule *ru
 struct policy_row {
     struct list rules; /* struct access_rule */
     uint64_t revision;
+    bool is_etcd_role;       /* It then has no rules (etcd_users.h). */
+    struct list permissions; /* struct key_permission */
 };
 struct token_secret {
     struct slice digest;
@@ -163,6 +177,8 @@ struct token_row {
     uint64_t account;                /* The account that it inherited from its creator, or 0. */
     uint64_t
         ttl_ms; /* Its configured lifetime, which the first rotation stores; 0 before that or if unlimited. */
+    uint64_t password_revision; /* The entry that set an etcd user's password; 0 for any other token. */
+    struct slice password_hash; /* Empty for a user that has only a certificate. */
 };
 extern const struct record policy_row_record, token_row_record;
 

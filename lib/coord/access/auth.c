@@ -116,7 +116,7 @@ static void policy_put(struct apply *apply, const void *arguments)
     const struct policy *args = arguments;
     const struct access_rule *rules = args->rules.items;
     struct key key = key_with(KEY_POLICY, args->name);
-    struct policy_row row = {args->rules, apply->index};
+    struct policy_row row = {.rules = args->rules, .revision = apply->index};
     for (size_t i = 0, bytes = 0; i < args->rules.count; i++) {
         struct slice error = access_rule_error(apply, &rules[i]);
         bytes += rules[i].path.size;
