@@ -48,7 +48,8 @@ static bool streams(const struct operation *operation)
 
 const struct error_group error_groups[] = {
     {"request", "The request is invalid, or it needs a higher cluster feature level.",
-     "bad_request bad_json bad_field bad_path bad_host cross_site not_acceptable body_too_large "
+     "bad_request bad_json bad_field bad_path bad_host cross_site other_cluster not_acceptable "
+     "body_too_large "
      "headers_too_large senseless cluster_level",
      always},
     {"availability", "The node or the cluster cannot process the request now.",

@@ -239,6 +239,10 @@ ADVICE(HEADERS_TOO_LARGE, "The URL and the headers together exceed the size limi
        "Move long parameters from the query string to the body.")
 ADVICE(NOT_ACCEPTABLE, "The operation cannot respond in any format that the `Accept` header lists.",
        "Remove the header, or request a format that `detail` names.")
+ADVICE(OTHER_CLUSTER,
+       "The `Coord-Cluster` header names a different cluster. This cluster was created again without its "
+       "data, or the address now leads to an unrelated cluster. Nothing was changed.",
+       "Treat all grants, leases and revisions from the previous cluster as lost, and read the state again.")
 ADVICE(NO_LEADER,
        "The node knows no Raft leader, because an election is in progress or it cannot reach a majority. "
        "Nothing was changed.",
