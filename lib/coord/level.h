@@ -203,6 +203,7 @@ enum {
     X(RETAINED_TASKS_KEPT, 8, "a quota does not delete tasks whose retention was set explicitly")            \
     X(COORDINATION_SPARED, 8, "keys and tasks that fill a quota on /* do not stop other objects")            \
     X(GROUP_ORDER_KEPT, 8, "a queue that comes directly from level 6 or lower keeps its order")              \
+    X(ZNODE_PATHS, 8, "policies, quotas and usage accept paths of znodes")                                   \
     X(DUE_SETTLED, 8, "an operation respects the deadlines of its object before their timers run")           \
     X(DEPENDENTS_SETTLED, 8, "a task's outcome holds for its dependents before they are all visited")        \
     X(LAST_CHANGE_KEPT, 8, "the key revision can be watched after it has left the history")                  \

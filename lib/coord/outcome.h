@@ -84,6 +84,8 @@
     X(TOKEN_EXISTS, 71, 409, "token_exists", false, "access token already exists")                           \
     X(ACCESS_BEGINS, 72, 503, "access_begins", true, "access control was just turned on")                    \
     X(LEADER_NOT_FOUND, 73, 404, "leader_not_found", false, "leader not found")                              \
+    X(ZNODE_NOT_FOUND, 87, 404, "znode_not_found", false, "znode not found")                                 \
+    X(ZNODE_CONFLICT, 88, 409, "znode_conflict", false, "state of the znodes does not allow this operation") \
     X(ISSUER_NOT_FOUND, 78, 404, "issuer_not_found", false, "issuer not found")                              \
     X(ISSUER_CONFLICT, 79, 409, "issuer_conflict", false, "issuer conflicts with another issuer or a token") \
     X(ALREADY_DONE, 82, 409, "already_done", false, "work has already finished")                             \

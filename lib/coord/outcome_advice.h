@@ -77,6 +77,10 @@ ADVICE(TOO_MANY_KEYS, "The request matches more keys than one request may proces
 ADVICE(STORAGE_QUOTA, "The write would exceed the storage quota that `detail` names. Nothing was changed.",
        "Delete data in its paths, such as keys and dead tasks, or raise the quota's `max_bytes`.")
 ADVICE(QUOTA_NOT_FOUND, "No storage quota has this name.", "Check the name, or create the quota.")
+ADVICE(ZNODE_NOT_FOUND, "No znode has this path.", "Check the path by listing the children of its parent.")
+ADVICE(ZNODE_CONFLICT,
+       "The znode has children, an import is unfinished, or the target of an import is already in use.",
+       "Resolve the cause that `detail` names, and repeat the request.")
 ADVICE(DELETE_INCOMPLETE,
        "The deletion of a large range stopped at a guard, or lost its fence or its permission. The deletion "
        "of a queue stops if another queue starts to depend on one of its tasks. The keys or tasks that it "

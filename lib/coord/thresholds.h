@@ -28,6 +28,7 @@ enum { DISPATCH_CLAIMS_MAX = 64, LANE_TASKS_MAX = 64 };
     X(page_keys, 20000, "rows that one page of keys inspects")                                               \
     X(counted_keys, 50000, "rows that one request for a count of keys inspects")                             \
     X(deleted_keys, 1000, "rows that one step of a range deletion inspects")                                 \
+    X(deleted_znodes, 5000, "znodes that one step of a recursive deletion deletes")                          \
     X(dispatch_claims, DISPATCH_CLAIMS_MAX, "waiting claims among which one round divides tasks")            \
     X(dispatch_leavers, 256, "ended claims that one dispatch removes")                                       \
     X(dispatch_tasks, 1000, "tasks that one entry dispatches to waiting claims")                             \

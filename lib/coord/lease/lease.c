@@ -22,7 +22,7 @@ static const struct field row_fields[] = {
     FIELD(1, LEASE, lease_row, id, "lease"),
     FIELD(2, UINT, lease_row, ttl_ms, "ttl_ms"),
     FIELD(3, UINT, lease_row, generation, "generation"),
-    FIELD(4, CHOICE, lease_row, kind, "kind", .choices = lease_kind_choices),
+    FIELD(4, UINT, lease_row, kind, "kind"),
     FIELD(5, TIME, lease_row, created_ms, "created"),
     FIELD(6, TEXT, lease_row, owner, "owner"),
     FIELD(7, JSON, lease_row, meta, "meta"),
@@ -351,7 +351,7 @@ void lease_check(struct rows *rows, struct arena *arena)
     struct slice key;
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {
         CHECK(row.ttl_ms > 0 && row.left_ms <= row.ttl_ms && row.kind >= LEASE_NAMED &&
-              row.kind <= LEASE_MEMBER);
+              row.kind <= LEASE_ZNODES);
         if (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) CHECK(first_attachment(&apply, row.id, &key));
     }
     check_attachments(&apply);

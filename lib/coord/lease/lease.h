@@ -26,6 +26,7 @@ enum lease_kind {
     LEASE_DELAY,     /* A timer that is never renewed, for a lock delay or for max_hold. */
     LEASE_SESSION,   /* Represents a node process. The waits of the node's clients are attached to it. */
     LEASE_MEMBER,    /* Represents a group member, whose heartbeats renew it. */
+    LEASE_ZNODES,    /* Represents a ZooKeeper session. The operations on leases do not show it. */
 };
 
 struct lease_row {

@@ -16,6 +16,7 @@ struct storage_space {
     uint8_t parts[SPACE_PARTS_MAX];   /* the rows whose key begins with the name and a zero byte */
     bool counts_itself; /* Its primitive calls storage_quota_count. Level 6 has only these spaces. */
     bool uses_reserve;  /* Running programs depend on these objects (storage_quota.h). */
+    bool is_data;       /* Like keys and tasks, it has no allowance in a quota on all paths. */
     bool numbered;      /* All keys are numbers, so a path can select only the whole space. */
 };
 /* In path order, and terminated by one without a parent. */

@@ -117,6 +117,13 @@ enum key_kind {
     KEY_TIMER_LINE = 0x82,     /* the timers of objects that have many (background/timer_line.h) */
     KEY_WORK_TURN = 0x83,      /* (none) -> the deferred work that is next (background/work_turns.h) */
     KEY_QUEUE_PASS = 0x84,     /* the progress of passes over tasks (queue_backlog.h) */
+    KEY_ZNODE = 0x85,          /* path without its first slash -> znode (znode/znode_tree.h) */
+    KEY_ZNODE_DATA = 0x86,     /* the same -> its data, unless that is empty */
+    KEY_ZNODE_TREE = 0x87,     /* (none) -> the zxid and the totals */
+    KEY_ZNODE_SESSION = 0x88,  /* lease -> znode_session */
+    KEY_ZNODE_OWNED = 0x89,    /* lease, path -> empty: an ephemeral znode */
+    KEY_ZNODE_TIMER = 0x8a,    /* tag of a timer -> the path of a container or TTL znode */
+    KEY_ZNODE_AT_RISK = 0x8b,  /* like KEY_ZNODE -> empty: the diagnosis warns about it */
 };
 
 enum {

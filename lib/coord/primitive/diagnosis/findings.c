@@ -102,6 +102,17 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_GROUP_UNAVAILABLE] =
         {"group_unavailable", "warning",
          "Check the instances and their health checks. If the service is retired, delete the group."},
+    /* The list of a znode's children has reached 768 KiB. By default, ZooKeeper's Java client disconnects when
+     * a reply exceeds 1 MiB. */
+    [FINDING_ZNODE_CHILDREN_MANY] =
+        {"znode_children_many", "warning",
+         "Delete children that are no longer needed, or raise jute.maxbuffer in the "
+         "clients. GET /v1/znodes lists children in pages."},
+    /* A znode with sequential children has used three quarters of its sequence numbers. After 2,147,483,647 they
+     * become negative, which breaks locks and queues. */
+    [FINDING_ZNODE_SEQUENCE_ENDING] =
+        {"znode_sequence_ending", "warning",
+         "Stop the programs that use this znode, delete it, and create it again."},
     /* If one member failed, the others could not take all connections, waiting requests or streams. */
     [FINDING_CAPACITY_LOW] = {"capacity_low", "warning",
                               "Give the nodes more memory, or add an observer. Also check their open file "
