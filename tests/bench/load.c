@@ -7,6 +7,7 @@
  *   leased     the same, with one lease for each client (etcd and ZooKeeper always work that way)
  *   puts       writes BYTES (100) to one of KEYS keys at random, or to a key of its own
  *   gets       reads them
+ *   unsynced   the same, without a sync before each read from ZooKeeper
  * and of coordd alone
  *   renew      acquire once, then renew
  *   count      adds to a counter of its own for each client
@@ -43,6 +44,7 @@ static const struct workload {
     {"hello", HELLO, HELLO, false, false},    {"refused", REFUSED, REFUSED, false, false},
     {"fill", FILL, FILL, false, false},       {"hold", HOLD, HOLD, false, false},
     {"txns", TXN, TXN, false, false},         {"batches", BATCH, BATCH, false, false},
+    {"unsynced", PUT, GET, false, false},
 };
 
 static const struct workload *workload;
@@ -216,6 +218,7 @@ int main(int argc, char **argv)
         all[i].lock = workload->contended ? 0 : i;
         all[i].waits = workload->contended;
         all[i].has_lease = strcmp(workload->name, "leased") == 0;
+        all[i].skips_sync = strcmp(workload->name, "unsynced") == 0;
         peer->open(&all[i], (int)strtol(port, NULL, 10), epoll);
         port = strchr(port, ',') ? strchr(port, ',') + 1 : argv[1];
     }

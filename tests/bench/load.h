@@ -10,11 +10,12 @@ enum act { ACQUIRE, RELEASE, PUT, GET, RENEW, COUNT, LIMIT, HELLO, REFUSED, TXN,
 
 struct client {
     struct connection connection;
-    enum act act;   /* under way */
-    int lock;       /* the number of its lock */
-    bool waits;     /* for a lock that others have */
-    bool has_lease; /* Its locks use one lease, even if the system could create one for each. */
-    bool failed;    /* the act */
+    enum act act;    /* under way */
+    int lock;        /* the number of its lock */
+    bool waits;      /* for a lock that others have */
+    bool has_lease;  /* Its locks use one lease, even if the system could create one for each. */
+    bool skips_sync; /* Its reads from ZooKeeper may be stale. */
+    bool failed;     /* the act */
     char lease[32], key[256];
     unsigned long long token;
     double due_us; /* At a fixed rate: when the act should have begun, or 0 if the client is idle. */

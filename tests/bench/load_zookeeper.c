@@ -123,7 +123,7 @@ static void ask(struct client *client)
     } else if (client->act == PUT) {
         result = zoo_aset(handle, session->lock, value, (int)value_size, -1, on_set, session);
     } else {
-        result = zoo_async(handle, session->lock, on_sync, session);
+        if (!client->skips_sync) result = zoo_async(handle, session->lock, on_sync, session);
         if (!result) result = zoo_aget(handle, session->lock, 0, on_get, session);
     }
     if (result) fprintf(stderr, "ZooKeeper: %s\n", zerror(result)), exit(1);

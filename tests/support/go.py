@@ -15,11 +15,12 @@ from tests.support.toolchains import directory_of
 
 OLDEST = (1, 21)
 DIRECTORY = CACHE / "go"
-ETCD_MODULE = Path(__file__).resolve().parents[1] / "etcd" / "programs"  # It has the libraries of etcd and of coordd.
+ETCD_MODULE = Path(__file__).resolve().parents[1] / "etcd" / "programs"  # It has the libraries of etcd.
 # Compiling the standard library dominates the cost. All commands use the same flags, so they share that work.
 VARIABLES = {"GOTOOLCHAIN": "local", "GOWORK": "off", "GOENV": "off", "CGO_ENABLED": "0", "GOGC": "400",
              "GOCACHE": str(DIRECTORY / "cache"), "GOPATH": str(DIRECTORY / "path"),
              "GOFLAGS": "'-gcflags=all=-N -l -dwarf=false' '-ldflags=-s -w' -buildvcs=false -trimpath -modcacherw"}
+OPTIMIZED = {"GOFLAGS": "-buildvcs=false -modcacherw -gcflags=all=-dwarf=false"}  # The overrides for benchmarks.
 
 
 def installed():

@@ -18,7 +18,8 @@ from tests.support.npm import npm_install
 # typescript-eslint parses with the JavaScript API of TypeScript 5. The library's own compiler is newer and lacks that API.
 ESLINT = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
 # go vet must compile etcd's library for these programs, so only the campaign checks them.
-ETCD_PROGRAMS = "tests/etcd/programs/recipes.go", "tests/etcd/programs/holder.go", "tests/bench/secured/rates.go"
+ETCD_PROGRAMS = "tests/etcd/programs/recipes.go", "tests/etcd/programs/holder.go"
+RIVALS = "tests/bench/rivals"
 
 
 def gofmt(top, _):
@@ -27,9 +28,9 @@ def gofmt(top, _):
     return [f"{name}: run gofmt -w" for name in done.stdout.splitlines()] + done.stderr.splitlines()
 
 
-def vet(directory, target):
+def vet(directory, target, program=None):
     try:
-        go("vet", target, cwd=directory)
+        go("vet", target, cwd=directory, program=program)
     except AssertionError as failure:
         return [str(failure)]
     return []
@@ -41,7 +42,7 @@ def go_vet(top, _):
     for name in set(sources(top, "go")) - set(ETCD_PROGRAMS):
         module = next((top / parent for parent in Path(name).parents if (top / parent / "go.mod").is_file()), None)
         targets.add((module, "./...") if module else (DRIVER, str(top / name)))
-    return [line for target in sorted(targets) for line in vet(*target)]
+    return [line for target in sorted(targets - {(top / RIVALS, "./...")}) for line in vet(*target)]
 
 
 def eslint(top, _):

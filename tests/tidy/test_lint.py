@@ -8,6 +8,7 @@ import pytest
 import lint
 import lint_toolchains as toolchains
 from tests.support.go import ETCD_MODULE
+from tests.support.toolchains import directory_of
 
 TOP = Path(__file__).resolve().parents[2]
 BUILD = os.environ.get("TEST_BUILD", str(TOP / "build"))
@@ -57,6 +58,7 @@ def test_new_files_pass(linter):
 def test_the_program_for_the_library_of_etcd_passes():
     for name in toolchains.ETCD_PROGRAMS:
         assert not toolchains.vet(ETCD_MODULE, TOP / name)
+    assert not toolchains.vet(TOP / toolchains.RIVALS, "./...", directory_of("go", "newest") / "go")
 
 
 @pytest.mark.parametrize("linter, name, text", BROKEN, ids=[f"{linter.__name__}-{name}" for linter, name, _ in BROKEN])

@@ -1,4 +1,4 @@
-"""Compares coordd with etcd, ZooKeeper, beanstalkd, Redis, and the floor that bench_floor measures.
+"""Compares coordd with etcd, ZooKeeper, NATS, beanstalkd, Redis, and the floor that bench_floor measures.
 
     /usr/bin/python3 tests/bench/compare/compare.py [--build DIRECTORY] [--rounds N] [--seconds S]
         [--parts rates,failover,keys] [--no-build]
@@ -22,6 +22,7 @@ TOP = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(TOP))
 
 from tests.bench.compare import failover, figures, servers, steady  # noqa: E402
+from tests.bench.rivals import programs  # noqa: E402
 
 # column -> (its class, its name in bench_load, its name in bench_queue)
 SYSTEMS = {
@@ -32,14 +33,15 @@ SYSTEMS = {
     "etcd, gRPC": (servers.Etcd, "grpc", None),
     "etcd, JSON": ("etcd, gRPC", "etcd", None),
     "ZooKeeper": (servers.ZooKeeper, "zookeeper", None),
+    "NATS": (servers.Nats, None, "nats"),
     "beanstalkd": (servers.Beanstalkd, None, "beanstalkd"),
     "Redis": (servers.Redis, None, "redis"),
 }
 NATIVE = ("coordd", "coordd, 1 node")
 REPLICATED = ("coordd", "etcd, gRPC", "ZooKeeper")
-QUEUES = ("coordd", "coordd, 1 node", "beanstalkd", "Redis")
+QUEUES = ("coordd", "NATS", "coordd, 1 node", "beanstalkd", "Redis")
 COORDINATION = [system for system, (_, load, _) in SYSTEMS.items() if load]
-WARM_S = 6
+READS, UNSYNCED = "Read a key, 64 clients", "Read a key without `sync`, 64 clients"
 WRITES, BATCHES = "Write a key, 64 clients", "Write a key in batches of 100, 16 clients"
 ONE_LOCK, LOCKS = "Acquire and release a lock, 1 client", "Acquire and release a lock, 64 clients"
 TASK_BATCHES = "Process a task in batches of 100, 16 clients"
@@ -48,7 +50,8 @@ WORK = {
     WRITES: ("puts", 64, 1),
     "Write a key through a follower, 64 clients": ("puts", 64, 1),
     BATCHES: ("batches", 16, 0.01),
-    "Read a key, 64 clients": ("gets", 64, 1),
+    READS: ("gets", 64, 1),
+    UNSYNCED: ("unsynced", 64, 1),
     ONE_LOCK: ("pairs", 1, 2),
     LOCKS: ("pairs", 64, 2),
     "Hand off one contended lock, 64 clients": ("contended", 64, 2),
@@ -62,7 +65,8 @@ AT_FOLLOWER = "Write a key through a follower, 64 clients"
 ONLY = {
     "Hand off one contended lock with existing leases, 64 clients": ("coordd", "Floor", "coordd, 1 node"),
     AT_FOLLOWER: ("coordd", "coordd, gRPC", "etcd, gRPC", "ZooKeeper"),
-    "Read a key, 64 clients": [system for system in SYSTEMS if system != "Floor"],
+    UNSYNCED: ("ZooKeeper",),
+    READS: [system for system in SYSTEMS if system != "Floor"],
     BATCHES: NATIVE,
 }
 # row -> field of /proc/PID/status
@@ -92,7 +96,6 @@ def measure(build, server, system, work, seconds):
     port = str((server.etcd_ports if system == "coordd, gRPC" else server.ports)[node])
     command = ["bench_load", port, f"{load}:{kind}"] if isinstance(kind, str) else ["bench_queue", port, queue, str(kind)]
     settles = system == "coordd" and work in (WRITES, BATCHES, LOCKS)
-    seconds *= 2 if settles else 1
     before = servers.cpu_s(server.pids)
     output = steady.run(build, *command, clients, seconds)
     if settles:
@@ -117,11 +120,11 @@ def rates(build, rounds, seconds, directory):
                 continue
             (directory / kind.__name__).mkdir()
             started[system] = kind(directory / kind.__name__)
-        for work in (WRITES, LOCKS):  # This warms up the JVM.
-            measure(build, started["ZooKeeper"], "ZooKeeper", work, WARM_S * seconds)
+        for work in WRITES, READS, LOCKS:
+            measure(build, started["ZooKeeper"], "ZooKeeper", work, servers.ZOOKEEPER_WARM_UP_S / 3)
         for system in NATIVE:
             steady.fill_with_writes(build, started[system])
-        latencies = {system: steady.fixed_rate(build, started[system], SYSTEMS[system][1], 5 * seconds)
+        latencies = {system: steady.fixed_rate(build, started[system], SYSTEMS[system][1], 5)
                      for system in REPLICATED}
         for work in WORK:
             for system in NATIVE if work == TASK_BATCHES else ():
@@ -176,7 +179,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--build", default=str(TOP / "build"))
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=1)
+    parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--parts", default="rates,failover,keys")
     parser.add_argument("--no-build", action="store_true", help="install and build nothing")
     options = parser.parse_args()
@@ -186,7 +189,8 @@ def main():
                     ["ninja", "-C", build, "coordd", "bench_load", "bench_queue", "bench_floor"]):
         if not options.no_build:
             subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.DEVNULL)
-    found = {"where": figures.where(figures.commit(), *servers.versions("etcd", "ZooKeeper", "beanstalkd", "Redis"))}
+    programs.put_on_path()
+    found = {"where": figures.where(figures.commit(), *servers.versions("etcd", "ZooKeeper", "NATS", "beanstalkd", "Redis"))}
     with tempfile.TemporaryDirectory(dir=build) as directory:
         if "rates" in options.parts:
             found |= rates(build, options.rounds, options.seconds, Path(directory))

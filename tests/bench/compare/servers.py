@@ -4,6 +4,7 @@ Each has `pids`, `ports` (name -> port that clients use), `leader()` (a name), `
 needs. All are set so that an answer comes after an fsync (of a quorum, where there are three), else they are as they come.
 """
 
+import contextlib
 import http.client
 import json
 import os
@@ -13,11 +14,16 @@ import subprocess
 import time
 from pathlib import Path
 
+from tests.bench.rivals import programs
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
+from tests.zookeeper import jars
 
-ZOOKEEPER = ["java", "-cp", "/etc/zookeeper/conf_example:/usr/share/java/zookeeper.jar",
-             "org.apache.zookeeper.server.quorum.QuorumPeerMain"]
+ZOOKEEPER_WARM_UP_S = 70  # The JVMs need this much load to compile their code.
+
+
+def zookeeper_jars():
+    return jars.class_path("newest-zookeeper")
 
 
 def ask(port, method, path, body, timeout_s):
@@ -162,7 +168,7 @@ class ZooKeeper(Processes):
             f"tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={own}\n"
             f"clientPort={self.ports[name]}\nclientPortAddress=127.0.0.1\n"
             f"maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=srvr\n{servers}")
-        return [*ZOOKEEPER, str(self.directory / f"{name}.cfg")]
+        return ["java", "-cp", zookeeper_jars(), "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(self.directory / f"{name}.cfg")]
 
     def mode(self, name):
         try:
@@ -210,12 +216,46 @@ class Redis(Processes):
                 "--appendonly", "yes", "--appendfsync", "always", "--save", ""]
 
 
+class Nats(Processes):
+    """JetStream with one replicated work queue, which flushes every write."""
+
+    def __init__(self, directory):
+        super().__init__(directory, ["s1", "s2", "s3"])
+
+    def command(self, name):
+        settings = {"server_name": name, "listen": f"127.0.0.1:{self.ports[name]}",
+                    "jetstream": {"store_dir": name, "sync_interval": "always"},
+                    "cluster": {"name": "bench", "listen": f"127.0.0.1:{self.peers[name]}",
+                                "routes": [f"nats://127.0.0.1:{port}" for port in self.peers.values()]}}
+        (self.directory / f"{name}.conf").write_text(json.dumps(settings, indent=1))
+        return ["nats", f"{name}.conf"]
+
+    def ask(self, subject, **body):
+        """Returns the response of JetStream's API, or {} after an error."""
+        text = json.dumps(body)
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.ports["s1"]), 3) as connection:
+            connection.sendall(f"CONNECT {{}}\r\nSUB reply 1\r\nPUB $JS.API.{subject} reply {len(text)}\r\n{text}\r\n".encode())
+            response = next((json.loads(line) for line in connection.makefile("rb") if line.startswith(b"{")), {})
+            return {} if "error" in response else response
+        return {}
+
+    def ready(self):
+        consumer = {"durable_name": "bench", "ack_policy": "explicit", "max_ack_pending": -1}
+        return (self.ask("STREAM.CREATE.bench", name="bench", retention="workqueue", storage="file", num_replicas=3)
+                and self.ask("CONSUMER.CREATE.bench.bench", stream_name="bench", config=consumer))
+
+    def leader(self):
+        return until(lambda: self.ask("STREAM.INFO.bench").get("cluster", {}).get("leader"), "the stream has a leader")
+
+
 def versions(*systems):
-    package = ["dpkg-query", "-W", "-f", "${Version}"]
-    commands = {"etcd": ["etcd", "--version"], "beanstalkd": ["beanstalkd", "-v"], "Redis": ["redis-server", "-v"],
-                "ZooKeeper": [*package, "zookeeper"], "Curator": [*package, "libcurator-recipes-java"]}
-    return [system + " " + re.search(r"\d+\.\d+(\.\d+)?", subprocess.check_output(commands[system], text=True))[0]
-            for system in systems]
+    commands = {"etcd": ["etcd", "--version"], "beanstalkd": ["beanstalkd", "-v"], "Redis": ["redis-server", "-v"]}
+    pinned = {"ZooKeeper": "zookeeper:zookeeper:", "Curator": "curator-recipes:", "NATS": "nats-server/v2 "}
+    pins = " ".join(jars.ARTIFACTS["newest-zookeeper"]) + (programs.MODULE / "go.mod").read_text()
+
+    def text(system):
+        return pins.partition(pinned[system])[2] if system in pinned else subprocess.check_output(commands[system], text=True)
+    return [system + " " + re.search(r"\d+\.\d+(\.\d+)?", text(system))[0] for system in systems]
 
 
 def cpu_s(pids):

@@ -2,11 +2,12 @@
  * turn; all take from one queue. One thread, epoll, one request under way on each connection. No client finds
  * the queue empty, because each puts in what it is going to take out.
  *
- * bench_queue PORT[,PORT]... coordd|coordd-next|beanstalkd|redis BATCH CLIENTS SECONDS [QUEUE [FILL]]
+ * bench_queue PORT[,PORT]... coordd|coordd-next|beanstalkd|redis|nats BATCH CLIENTS SECONDS [QUEUE [FILL]]
  *   coordd        POST tasks, claim, complete
  *   coordd-next   POST tasks (an array), next: finishes the batch before and claims another
  *   beanstalkd    put, reserve, delete
  *   redis         LPUSH, LMOVE to a list of the client's own, LREM
+ *   nats          publish, pull, acknowledge
  * FILL: only enqueues, so many tasks. Prints finished tasks/s and percentiles of each request in
  * microseconds. Clients are dealt out to the ports in turn. At the end each client completes what it has. */
 #include "talk.h"
@@ -87,7 +88,8 @@ static void readable(void *which)
 
 static const struct talk *talk_of(const char *name)
 {
-    static const struct talk *const all[] = {&talk_coordd, &talk_coordd_next, &talk_beanstalkd, &talk_redis};
+    static const struct talk *const all[] = {&talk_coordd, &talk_coordd_next, &talk_beanstalkd, &talk_redis,
+                                             &talk_nats};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (strcmp(all[i]->name, name) == 0) return all[i];
     return NULL;

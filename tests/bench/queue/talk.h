@@ -34,7 +34,7 @@ struct talk {
     /* False: an error. CLAIM: fills `tasks` and `claimed`. */
     bool (*take)(struct client *client);
 };
-extern const struct talk talk_coordd, talk_coordd_next, talk_beanstalkd, talk_redis;
+extern const struct talk talk_coordd, talk_coordd_next, talk_beanstalkd, talk_redis, talk_nats;
 
 /* The next payload, PAYLOAD bytes and a zero: unlike all others, of every client and every run. */
 void payload_next(struct client *client, char *text);

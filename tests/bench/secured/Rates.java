@@ -91,7 +91,7 @@ final class Rates {
             client.sync().forPath("/" + name); // This does not block, but the server handles the read after it.
             client.getData().forPath("/" + name);
         };
-        return Map.of("lock", lock, "write", write, "read", read);
+        return Map.of("lock", lock, "write", write, "read", read, "unsynced", name -> client.getData().forPath("/" + name));
     }
 
     private static double rate(List<Work> clients, int callers, double seconds) throws Exception {

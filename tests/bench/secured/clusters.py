@@ -7,15 +7,12 @@ import json
 
 from tests.bench.compare import servers
 from tests.bench.compare.history import b64
-from tests.support import java
 from tests.support.access import ADMIN, bearer
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import binary
 
 PASSWORD = "the-password-of-the-benchmark"
-# ZooKeeper needs these for TLS, but the manifest of its jar omits them.
-NETTY = java.jars("netty-codec netty-resolver netty-transport-native-unix-common")
 
 
 class Secured:
@@ -90,7 +87,6 @@ class ZooKeeper(Secured, servers.ZooKeeper):
 
     def command(self, name):
         command = super().command(name)
-        command[1:3] = java.class_path(command[2], *NETTY)
         store = self.directory / f"{name}.pem"
         store.write_text("".join(file.read_text() for file in self.certificate(f"z{name}")))
         with open(command[-1], "a", encoding="utf-8") as settings:

@@ -15,34 +15,40 @@ TOP = HERE.parents[2]
 sys.path.insert(0, str(TOP))
 
 from tests.bench.compare import figures, servers  # noqa: E402
-from tests.bench.secured.clusters import NETTY, Coordd, Etcd, ZooKeeper  # noqa: E402
+from tests.bench.rivals.programs import put_on_path  # noqa: E402
+from tests.bench.secured.clusters import Coordd, Etcd, ZooKeeper  # noqa: E402
 from tests.clients.driver import environment  # noqa: E402
 from tests.support import java  # noqa: E402
-from tests.support.go import ETCD_MODULE, go  # noqa: E402
 
-# column -> (cluster, language, rounds of warm-up). With ZooKeeper, four JVMs have to compile their code.
-COLUMNS = {"coordd, Go": (Coordd, "go", 1), "coordd, Java": (Coordd, "java", 2), "etcd, Go": (Etcd, "go", 1),
-           "ZooKeeper, Java": (ZooKeeper, "java", 5)}
+# column -> (cluster, language, seconds of warm-up)
+COLUMNS = {"coordd, Go": (Coordd, "go", 14), "coordd, Java": (Coordd, "java", 28), "etcd, Go": (Etcd, "go", 14),
+           "ZooKeeper, Java": (ZooKeeper, "java", servers.ZOOKEEPER_WARM_UP_S)}
 # row -> (work, callers, clients). The writes create the keys for the reads.
 ROWS = {
     "Lock and release, 64 callers of one client": ("lock", 64, 1),
     "Write a key, 64 callers of one client": ("write", 64, 1),
     "Read a key, 64 callers of one client": ("read", 64, 1),
+    "Read a key without `sync`, 64 callers of one client": ("unsynced", 64, 1),
     "Lock and release, 64 clients": ("lock", 64, 64),
     "Write a key, 64 clients": ("write", 64, 64),
     "Read a key, 64 clients": ("read", 64, 64),
+    "Read a key without `sync`, 64 clients": ("unsynced", 64, 64),
     "Lock and release, one caller": ("lock", 1, 1),
 }
-HEADLINE_ROWS = [row for row, (work, callers, _) in ROWS.items() if work != "read" and callers > 1]
+HEADLINE_ROWS = [row for row, (work, callers, _) in ROWS.items() if work in ("lock", "write") and callers > 1]
 HEADLINE_COLUMNS = {"coordd": "coordd, Go", "etcd": "etcd, Go", "ZooKeeper": "ZooKeeper, Java"}
 ROUNDS = 3
 
 
-def programs(build):
-    go("build", "-o", build / "bench_rates", HERE / "rates.go", cwd=ETCD_MODULE, GOFLAGS="-buildvcs=false -modcacherw")
+def columns_of(row):
+    return [column for column, (kind, *_) in COLUMNS.items() if kind is ZooKeeper or ROWS[row][0] != "unsynced"]
+
+
+def programs():
     classes = java.cached("bench", [HERE / "Rates.java"], java.library(), *java.CURATOR)
-    return {"go": [build / "bench_rates"],
-            "java": ["java", *java.class_path(classes, java.library(), *java.jars("slf4j-nop"), *java.CURATOR, *NETTY), "Rates"]}
+    return {"go": [put_on_path() / "rates"],
+            "java": ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+                     *java.class_path(classes, java.library(), servers.zookeeper_jars()), "Rates"]}
 
 
 @contextlib.contextmanager
@@ -64,23 +70,26 @@ def started(kind, program, build):
 
 def measure(build, seconds):
     """Returns {row: {column: median rate}}."""
-    commands, rates, results = programs(build), {}, {}
+    commands, rates, results = programs(), {}, {}
     order = random.Random(1)  # Background work of one cluster slows down the next, so the order varies.
     with contextlib.ExitStack() as stack:
         for column, (kind, language, warm_up) in COLUMNS.items():
             rates[column] = stack.enter_context(started(kind, commands[language], build))
-            for row in list(ROWS) * warm_up:
-                rates[column](row, seconds)
+            rows = [row for row in ROWS if column in columns_of(row)]
+            for row in rows * 2:
+                rates[column](row, warm_up / len(rows) / 2)
         for row in ROWS:
-            rounds = [{column: rates[column](row, seconds) for column in order.sample(list(rates), len(rates))}
+            columns = columns_of(row)
+            rounds = [{column: rates[column](row, seconds) for column in order.sample(columns, len(columns))}
                       for _ in range(ROUNDS)]
-            results[row] = {column: statistics.median(each[column] for each in rounds) for column in COLUMNS}
+            results[row] = {column: statistics.median(each[column] for each in rounds) for column in columns}
     return results
 
 
 def table(results, rows, columns):
     return figures.table(["Operations per second", *columns],
-                         [[row, *(figures.number(results[row][column]) for column in columns.values())] for row in rows])
+                         [[row, *(figures.number(results[row][column]) if column in results[row] else "" for column in columns.values())]
+                          for row in rows])
 
 
 def publish(text, results):
@@ -94,7 +103,7 @@ def publish(text, results):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=Path, default=TOP / "build")
-    parser.add_argument("--seconds", type=float, default=2, help="the duration of a round")
+    parser.add_argument("--seconds", type=float, default=3, help="the duration of a round")
     parser.add_argument("--print-only", action="store_true", help="leave the pages unchanged")
     options = parser.parse_args()
     os.environ["TEST_COORDD"] = str(options.build.resolve() / "coordd")

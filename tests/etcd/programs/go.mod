@@ -2,12 +2,7 @@ module recipes
 
 go 1.21
 
-require (
-	coordd v0.0.0
-	go.etcd.io/etcd/client/v3 v3.5.15
-)
-
-replace coordd => ../../../api/clients/go
+require go.etcd.io/etcd/client/v3 v3.5.15
 
 require (
 	github.com/coreos/go-semver v0.3.0 // indirect

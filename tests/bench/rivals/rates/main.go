@@ -1,6 +1,4 @@
-//go:build ignore
-
-// Rates drives coordd or etcd with its Go library. README.md describes the arguments and the input.
+// Rates drives coordd or etcd with its Go library. ../../secured/README.md describes the arguments and the input.
 package main
 
 import (

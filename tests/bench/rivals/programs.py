@@ -1,0 +1,22 @@
+"""Builds the Go programs of this folder. As a script, it prints their directory."""
+
+import os
+from pathlib import Path
+
+from tests.support.cache import CACHE
+from tests.support.go import OPTIMIZED, go
+from tests.support.toolchains import directory_of
+
+MODULE = Path(__file__).resolve().parent
+
+
+def put_on_path():
+    """Makes `etcd`, `nats` and `rates` the first programs of those names, and returns their directory."""
+    directory = CACHE / "rivals"
+    go("build", "-o", f"{directory}/", "./...", cwd=MODULE, program=directory_of("go", "newest") / "go", **OPTIMIZED)
+    os.environ["PATH"] = f"{directory}{os.pathsep}{os.environ['PATH']}"
+    return directory
+
+
+if __name__ == "__main__":
+    print(put_on_path())
