@@ -5,7 +5,7 @@
 
 /* /metrics lists the primitives in this order. */
 static const struct figures_kind *const kinds[] = {
-    &lock_figures, &queue_figures, &group_figures, &schedule_figures, &breaker_figures,
+    &lock_figures, &queue_figures, &group_figures, &schedule_figures, &breaker_figures, &znode_figures,
 };
 enum { KINDS = sizeof kinds / sizeof kinds[0], REFRESH_MS = 1000 };
 

@@ -28,11 +28,13 @@ bool space_is_needed(const struct operation *operation, const void *args)
     return has_flag(operation, args, OPERATION_GROWS);
 }
 
-/* A request with an idempotency key or a fence is wrapped in an internal command. */
+/* A request with an idempotency key or a fence is wrapped in an internal command. The commands of ZooKeeper
+ * sessions have no HTTP route, and need no permission. */
 static bool is_client_request(const struct operation *operation, const void *args)
 {
     const struct operation_item *first = operation_part(operation, args, 0);
-    return operation->method || (first && is_client_request(first->operation, first->args));
+    return operation->method || operation->may == MAY_ANYBODY ||
+           (first && is_client_request(first->operation, first->args));
 }
 
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node

@@ -171,7 +171,8 @@ void storage_quota_count_row(struct apply *apply, struct slice key, const struct
     if (!change) return;
     struct storage_quota quota = storage_quota_of(apply, space->parent, storage_row_name(space, key));
     if (!quota.use.level_6)
-        storage_quota_count(apply, &quota, (struct storage_change){.bytes = change, .objects = change});
+        storage_quota_count(apply, &quota,
+                            (struct storage_change){.bytes = change, .objects = space->is_data ? 0 : change});
 }
 
 /* --- admission --- */
@@ -220,7 +221,7 @@ static uint64_t growth_of(struct apply *apply, const struct storage_space *space
 static bool fits_allowance(const struct storage_quota_use *use, const struct storage_space *space,
                            uint64_t growth)
 {
-    if (!use->on_root || space->counts_itself) return false;
+    if (!use->on_root || space->counts_itself || space->is_data) return false;
     bool vital = space->uses_reserve || space->kind == KEY_COUNTER;
     return use->objects + growth <= use->max_bytes + (vital ? QUOTA_VITAL_BYTES : QUOTA_OTHER_BYTES);
 }

@@ -104,6 +104,7 @@ const struct storage_space storage_spaces[] = {
     {"/once/", once_has_begun, .kind = KEY_ONCE},
     {"/queues/", queue_has_settings_or_tasks, .kind = KEY_QUEUE, .counts_itself = true},
     {"/schedules/", .kind = KEY_SCHEDULE},
+    {"/znodes/", .kind = KEY_ZNODE, .parts = {KEY_ZNODE_DATA}, .is_data = true},
     {.parent = NULL},
 };
 

@@ -7,6 +7,7 @@
 #include "coord/primitive/group/ranking.h"
 #include "coord/primitive/queue/queue_causes.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/znode/znode_tree.h"
 #include "coord/object/storage_quota.h"
 
 enum { LONG_WAIT_MS = 30 * 1000, MINUTE_MS = 60 * 1000, EXPIRED_CLAIMS_MIN = 5 };
@@ -17,8 +18,8 @@ static void keep(struct survey_pass *pass, struct finding finding, const char *k
 {
     if (pass->counts[finding.code]++ >= SURVEY_KEPT_MAX) return;
     finding.object =
-        arena_printf(&pass->texts, "%s/%ss/%.*s", finding.code == FINDING_TOKEN_EXPIRING ? "/auth" : "", kind,
-                     SLICE_ARGS(name));
+        arena_printf(&pass->texts, "%s/%ss%s%.*s", finding.code == FINDING_TOKEN_EXPIRING ? "/auth" : "",
+                     kind, strcmp(kind, "znode") == 0 ? "" : "/", SLICE_ARGS(name));
     finding.detail =
         arena_printf(&pass->texts, "The %s %.*s %.*s.", kind, SLICE_ARGS(name), SLICE_ARGS(predicate));
     buffer_add(&pass->findings, &finding, sizeof finding);
@@ -131,6 +132,37 @@ static void inspect_token(struct survey_pass *pass, struct apply *apply, struct 
          arena_printf(apply->arena, "expires in %s", units_duration(left_ms).text));
 }
 
+/* --- znodes --- */
+
+static void inspect_znode(struct survey_pass *pass, struct apply *apply, struct slice key)
+{
+    struct znode znode;
+    znode_load_by_key(apply, key, &znode);
+    if (znode_has_many_children(&znode))
+        keep(pass, (struct finding){.code = FINDING_ZNODE_CHILDREN_MANY, .score = znode.listed_bytes},
+             "znode", znode.path,
+             arena_printf(apply->arena, "has %llu children, whose list takes %s",
+                          (unsigned long long)znode.stat.children, units_bytes(znode.listed_bytes).text));
+    if (znode_sequence_is_ending(&znode))
+        keep(pass, (struct finding){.code = FINDING_ZNODE_SEQUENCE_ENDING, .score = znode.sequence}, "znode",
+             znode.path,
+             arena_printf(apply->arena, "has used %llu of its %d sequence numbers",
+                          (unsigned long long)znode.sequence, INT32_MAX));
+}
+
+/* Returns false if the step ends before the last znode that is at risk. */
+static bool survey_znodes(struct object_survey *survey, struct apply *apply)
+{
+    struct long_key from;
+    struct slice key, value;
+    size_t count = 0;
+    long_key_with(&from, KEY_ZNODE_AT_RISK, survey->next_znode);
+    for (; count < SURVEY_STEP_OBJECTS && rows_next_long(apply->rows, &from, 1, &key, &value); count++)
+        inspect_znode(&survey->running, apply, key);
+    if (count) survey->next_znode = arena_copy(&survey->running.texts, slice_skip(long_key_slice(&from), 1));
+    return count < SURVEY_STEP_OBJECTS;
+}
+
 /* --- passes --- */
 
 static void free_pass(struct survey_pass *pass)
@@ -157,6 +189,7 @@ void object_survey_step(struct object_survey *survey, struct apply *apply)
         inspect_token(&survey->running, apply, slice_skip(key, 1), value);
         if (count == SURVEY_STEP_OBJECTS) return;
     }
+    if (!survey_znodes(survey, apply)) return;
     struct storage_quota_use use = {.name = survey->last_quota};
     for (size_t count = 1; storage_quota_next(apply, &use); count++) {
         inspect_quota(&survey->running, apply, &use);

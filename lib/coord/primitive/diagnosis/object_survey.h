@@ -27,7 +27,7 @@ struct survey_pass {
 struct object_survey {
     struct survey_pass finished, running;
     struct key next_queue, next_group, next_token;
-    struct slice last_quota;
+    struct slice next_znode, last_quota;
 };
 
 void object_survey_step(struct object_survey *survey, struct apply *apply);

@@ -91,10 +91,17 @@ static bool names_of(const struct storage_space *space, bool level_6, struct pat
     return true;
 }
 
+/* Znodes are the last space. A check of the invariants has no level, and visits all spaces. */
+bool usage_has_space(const struct apply *apply, const struct storage_space *space)
+{
+    return space->parent &&
+           (space->kind != KEY_ZNODE || !apply->level || rule_holds(apply, RULE_ZNODE_PATHS));
+}
+
 bool range_has_storage(struct apply *apply, struct path_range range)
 {
     struct names names;
-    for (const struct storage_space *space = storage_spaces; space->parent; space++)
+    for (const struct storage_space *space = storage_spaces; usage_has_space(apply, space); space++)
         if (names_of(space, !rule_holds(apply, RULE_OBJECTS_COUNTED), range, &names) &&
             (!space->numbered || (!names.from.size && names.endless)))
             return true;
@@ -158,7 +165,7 @@ static struct cursor *scan_current(struct scan *scan)
 
 struct slice usage_first_path(struct apply *apply, struct path_range range)
 {
-    for (const struct storage_space *space = storage_spaces; space->parent; space++) {
+    for (const struct storage_space *space = storage_spaces; usage_has_space(apply, space); space++) {
         struct names names;
         struct scan scan;
         if (!names_of(space, !rule_holds(apply, RULE_OBJECTS_COUNTED), range, &names)) continue;
@@ -201,7 +208,7 @@ static void tally_object(struct scan *scan, struct cursor *cursor, struct tally 
         advance(scan, cursor);
     }
     tally->bytes += bytes;
-    tally->objects += bytes;
+    if (!scan->space->is_data) tally->objects += bytes;
     tally->count += bytes > 0;
 }
 
@@ -209,7 +216,7 @@ static void tally_object(struct scan *scan, struct cursor *cursor, struct tally 
 struct slice usage_measure(struct apply *apply, struct path_range range, struct tally *tally)
 {
     if (tally->inspected++ >= thresholds.usage_rows) return range.from;
-    for (const struct storage_space *space = storage_spaces; space->parent; space++) {
+    for (const struct storage_space *space = storage_spaces; usage_has_space(apply, space); space++) {
         struct names names;
         struct scan scan;
         if (!names_of(space, tally->level_6, range, &names)) continue;

@@ -21,6 +21,8 @@ struct path_range range_intersection(struct path_range a, struct path_range b);
 /* Stores the ranges that the path of a policy's rule covers, and returns their number. */
 size_t ranges_of_rule(struct arena *arena, struct slice rule, struct path_range ranges[2]);
 void ranges_sort(struct path_range *ranges, size_t count);
+/* Returns false at the end of the storage spaces that the current level has. */
+bool usage_has_space(const struct apply *apply, const struct storage_space *space);
 /* Returns whether an object can have a path in the range. */
 bool range_has_storage(struct apply *apply, struct path_range range);
 /* Returns the first path of an object in the range, or an empty string. */

@@ -8,14 +8,13 @@
 #include "coord/primitive/queue/task_usage.h"
 #include "coord/thresholds.h"
 
-enum { PATH_SIZE_MAX = KV_KEY_MAX + sizeof "/kv/" - 1 };
+#define PATH_BOUNDS .max = ACCESS_PATH_MAX, .max_first = KV_KEY_MAX + sizeof "/kv/" - 1, .max_level = 8
 
 static const struct field args_fields[] = {
-    FIELD(1, BYTES, page_args, prefix, "path", .max = PATH_SIZE_MAX,
+    FIELD(1, BYTES, page_args, prefix, "path", PATH_BOUNDS,
           .about = "A path prefix, such as `/kv/team-a/` or `/queues/`. The default is `/`."),
     PAGE_LIMIT(2, "Maximum number of children in the page."),
-    FIELD(3, BYTES, page_args, cursor, "cursor", .max = PATH_SIZE_MAX,
-          .about = "The `cursor` of the previous page."),
+    FIELD(3, BYTES, page_args, cursor, "cursor", PATH_BOUNDS, .about = "The `cursor` of the previous page."),
 };
 const struct record usage_args_record = RECORD("usage_get", page_args, args_fields);
 
@@ -101,7 +100,7 @@ static bool measure_spaces(struct apply *apply, struct readable readable, struct
 {
     bool complete = true;
     if (!rule_holds(apply, RULE_OBJECTS_COUNTED)) return measure(apply, readable, range, total);
-    for (const struct storage_space *space = storage_spaces; space->parent; space++) {
+    for (const struct storage_space *space = storage_spaces; usage_has_space(apply, space); space++) {
         struct path_range part =
             range_intersection(range, range_of_prefix(apply->arena, slice_text(space->parent)));
         struct tally tally = {0};

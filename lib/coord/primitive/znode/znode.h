@@ -4,7 +4,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_H
 #define COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_H
 
-#include "coord/operation.h"
+#include "coord/event.h"
 
 /* Policies, quotas and events name a znode by this prefix and its path. */
 #define ZNODE_PREFIX "/znodes"
@@ -169,12 +169,13 @@ enum znode_event_kind {
     ZNODE_DATA_CHANGED,
     ZNODE_ACL_CHANGED,
     ZNODE_SESSION_MOVED, /* The session's connections with a lower number than `connection` are obsolete. */
-    ZNODE_SESSION_ENDED  /* It follows the deletion of the session's ephemeral znodes. */
+    ZNODE_SESSION_ENDED  /* It precedes the deletion of the session's ephemeral znodes. */
 };
 struct znode_event {
     uint64_t zxid, session, connection;
     struct slice acl, parent_acl; /* Packed, and empty if every client may read that znode. */
 };
+extern const struct event_kind znode_events[ZNODE_SESSION_ENDED];
 /* Whether a packed ACL grants one of the permissions to one of the identities (struct znode_id). */
 bool znode_acl_allows(struct slice acl, struct list ids, uint64_t permissions);
 
