@@ -16,22 +16,19 @@
 #include "coord/object/simple_object.h"
 #include "coord/primitive/summary.h"
 #include "coord/primitive/usage/usage.h"
+#include "coord/primitive/znode/znode.h"
 #include "coord/txn/txn.h"
 #include "coord/watch/watch.h"
 #include "coord/wait.h"
 
 const struct primitive *const primitives[] = {
-    &wait_primitive,     &lease_primitive,
-    &lock_primitive,     &cluster_primitive,
-    &election_primitive, &kv_primitive,
-    &txn_primitive,      &watch_primitive,
-    &queue_primitive,    &schedule_primitive,
-    &group_primitive,    &journal_primitive,
-    &auth_primitive,     &blocked_request_primitive,
-    &once_primitive,     &counter_primitive,
-    &latch_primitive,    &barrier_primitive,
-    &limit_primitive,    &breaker_primitive,
-    &commit_primitive,   &issuer_primitive,
-    &summary_primitive,  &history_primitive,
-    &usage_primitive,    NULL,
+    &wait_primitive,     &lease_primitive,           &lock_primitive,
+    &cluster_primitive,  &election_primitive,        &kv_primitive,
+    &txn_primitive,      &watch_primitive,           &queue_primitive,
+    &schedule_primitive, &group_primitive,           &journal_primitive,
+    &auth_primitive,     &blocked_request_primitive, &once_primitive,
+    &counter_primitive,  &latch_primitive,           &barrier_primitive,
+    &limit_primitive,    &breaker_primitive,         &commit_primitive,
+    &issuer_primitive,   &summary_primitive,         &history_primitive,
+    &usage_primitive,    &znode_primitive,           NULL,
 };

@@ -462,6 +462,8 @@ static bool matches_any_object(const struct apply *apply, struct slice path)
             if (slice_starts_with(slice_text(on), SLICE("/quotas/")) &&
                 primitives[p]->operations[i].level > apply->level)
                 continue;
+            if (slice_starts_with(slice_text(on), SLICE("/znodes/")) && !rule_holds(apply, RULE_ZNODE_PATHS))
+                continue;
             struct slice root = slice_of(on, strcspn(on, "{*"));
             if (lies_within(path, root) || covers(path, root, false)) return true;
         }
