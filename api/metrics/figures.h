@@ -80,7 +80,7 @@ struct figures_kind {
 };
 enum { FIGURES_SHOWN_MAX = 100, FIGURES_KNOWN_MAX = 1024 /* names tracked per primitive */ };
 extern const struct figures_kind lock_figures, queue_figures, group_figures, schedule_figures,
-    breaker_figures;
+    breaker_figures, znode_figures;
 
 /* Refreshes the per-object metrics, and selects the objects to show (object_metrics.c). */
 void object_metrics_refresh(const struct figures_kind *kind, struct figures_kept *kept, struct rows *rows,

@@ -22,7 +22,7 @@ static void loss_report(struct state *state, uint64_t last)
          "  - Keys have their old values, and deleted keys exist again.\n"
          "  - Finished tasks, once jobs and schedule firings can run again. Newer tasks are lost.\n"
          "  - Released locks and elections are held again until their leases expire. Newer grants are lost.\n"
-         "  - Latches, barriers, commits, groups, rate limits and breakers have their old state.\n"
+         "  - Znodes, latches, barriers, commits, groups, rate limits and breakers have their old state.\n"
          "  - A retry with a newer idempotency key is executed again.\n"
          "Fencing tokens, revisions and IDs continue above the old ones.\n");
 }

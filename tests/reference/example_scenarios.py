@@ -216,6 +216,22 @@ def access(api):
     api.show("auth.end")
 
 
+def znodes(api):
+    api.call("znode.import_begin")
+    api.show("znode.import_abort")
+    begun = api.show("znode.import_begin")["id"]
+    api.show("znode.import_add", id=begun, znodes=[
+        {"path": "/solr", "data": "ready", "acl": [{"permissions": 31, "scheme": "world", "id": "anyone"}],
+         "czxid": 4294967298, "mzxid": 4294967310, "pzxid": 4294967298, "version": 1}])
+    api.show("znode.import_finish", id=begun, zxid=4294967400)
+    api.show("znode.status")
+    api.show("znode.get", name="solr")
+    api.show("znode.list", prefix="so", shallow=True)
+    api.show("znode.delete", name="solr", recursive=True)
+    api.show("znode.sessions")
+    api.show("znode.end_session", session="L2900000")
+
+
 def status(api):
     api.call("lock.acquire", name="deploy", ttl=TTL)
     api.call("lock.break", name="deploy", reason="the worker hangs")
@@ -247,4 +263,4 @@ def membership(api, cluster):
 
 
 ON_ONE_NODE = (leases, locks, elections, keys, queues, schedules, groups, shards, once, counting, decisions, access,
-               status, holds)
+               znodes, status, holds)

@@ -67,3 +67,31 @@ def many_tokens(trial):
 def large_issuers(trial):
     trial.call("policy.put", **trial.largest("policy.put", name="deployers", rules=[{"path": "/kv/a", "may": ["use"]}]))
     trial.read("issuer.get", name=full_page(trial, "issuer.list", "issuer.put"))
+
+
+@case("znode.import_begin znode.import_add znode.import_finish znode.import_abort znode.status znode.get znode.list znode.delete "
+      "znode.sessions znode.end_session")
+def imported_znodes(trial):
+    def alone(operation, **arguments):
+        return trial.alone(trial.request(operation, **arguments)).json()
+
+    def add(paths, data=""):
+        acl = [{"permissions": 31, "scheme": "world", "id": "anyone"}]
+        return trial.request("znode.import_add", id=begun, znodes=[{"path": path, "data": data, "acl": acl} for path in paths])
+
+    many = ["/a"] + [f"/a/{i:0180}" for i in range(1, trial.bound("znode.import_add", "znodes"))]
+    begun = alone("znode.import_begin")["id"]
+    trial.repeated(add(many))
+    assert not alone("znode.import_abort")["more"]
+    begun = alone("znode.import_begin")["id"]
+    trial.succeed(add(many))
+    trial.repeated(add(["/a"], "x" * 2**20), "largest data")
+    for batch in range(4):
+        trial.succeed(add(f"/{batch}{i:04094}" for i in range(250)))
+    alone("znode.import_finish", id=begun)
+    trial.read("znode.status")
+    trial.read("znode.get", name="a")
+    trial.read("znode.list", limit=trial.bound("znode.list", "limit"))
+    trial.read("znode.sessions", limit=trial.bound("znode.sessions", "limit"))
+    alone("znode.end_session", session="L1")
+    alone("znode.delete", name="a", recursive=True)

@@ -232,7 +232,7 @@ static const struct field session_fields[] = {
     FIELD(6, TEXTS, session_view, ephemerals, "ephemerals",
           .about = "Paths of its first 10 ephemeral znodes."),
 };
-const struct record znode_session_record = RECORD("znode_session", session_view, session_fields);
+static const struct record session_record = RECORD("znode_session", session_view, session_fields);
 
 struct sessions {
     uint64_t limit, id;
@@ -246,7 +246,7 @@ static const struct field sessions_args_fields[] = {
 };
 const struct record znode_sessions_args_record = RECORD("znode_session_list", sessions, sessions_args_fields);
 static const struct field sessions_fields[] = {
-    FIELD(1, LIST, sessions, items, "sessions", .record = &znode_session_record,
+    FIELD(1, LIST, sessions, items, "sessions", .record = &session_record,
           .about = "The sessions, oldest first."),
     FIELD(2, LEASE, sessions, id, "cursor",
           .about = "Pass this value as `cursor` to get the next page; null on the last page."),
@@ -285,14 +285,19 @@ void znode_sessions(struct apply *apply, const void *arguments)
     apply_answer(apply, OUTCOME_OK, &znode_sessions_record, page);
 }
 
+struct ended {
+    bool ended;
+};
+static const struct field ended_fields[] = {
+    FIELD(1, BOOL, ended, ended, "ended", .about = "False if no open session had this ID."),
+};
+const struct record znode_ended_record = RECORD("znode_session_end", ended, ended_fields);
+
 void znode_end_session(struct apply *apply, const void *arguments)
 {
     const struct sessions *args = arguments;
-    struct session_view *view = arena_alloc(apply->arena, sizeof *view);
-    if (!load_session_view(apply, args->id, view)) {
-        apply_reject(apply, OUTCOME_LEASE_NOT_FOUND, SLICE("no open ZooKeeper session has this ID"));
-        return;
-    }
-    lease_end(apply, args->id, END_REVOKED);
-    apply_answer(apply, OUTCOME_OK, &znode_session_record, view);
+    struct ended *result = arena_alloc(apply->arena, sizeof *result);
+    result->ended = znode_session_load(apply, args->id, &(struct znode_session){0});
+    if (result->ended) lease_end(apply, args->id, END_REVOKED);
+    apply_answer(apply, OUTCOME_OK, &znode_ended_record, result);
 }

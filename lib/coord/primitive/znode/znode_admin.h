@@ -7,7 +7,7 @@
 /* --- znode_admin.c --- */
 extern const struct record znode_no_args_record, znode_totals_record, znode_name_record, znode_view_record,
     znode_list_args_record, znode_list_record, znode_delete_record, znode_deleted_record,
-    znode_sessions_args_record, znode_sessions_record, znode_session_id_record, znode_session_record;
+    znode_sessions_args_record, znode_sessions_record, znode_session_id_record, znode_ended_record;
 void znode_status(struct apply *apply, const void *arguments);
 void znode_get(struct apply *apply, const void *arguments);
 void znode_get_touches(struct footprint *footprint, const void *arguments);

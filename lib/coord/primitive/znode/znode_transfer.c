@@ -84,16 +84,16 @@ bool znode_walk(struct rows *rows, struct arena *arena, struct long_key *cursor,
 
 /* --- beginning and aborting --- */
 
-/* Deletes a slice of an unfinished import. Its ID is replaced first, so that it can never finish. */
+/* Deletes a slice of an unfinished import, which can then never finish. */
 static void start_over(struct znode_tree *tree, bool begins)
 {
     struct apply *apply = tree->apply;
     struct import *result = arena_alloc(apply->arena, sizeof *result);
-    tree->totals.import = ++tree->last_import;
+    tree->valid_import = 0;
     result->more = !znode_remove_below(tree, SLICE("/"));
     if (!result->more) {
         znode_tree_plant(tree);
-        result->id = tree->totals.import = begins ? tree->last_import : 0;
+        result->id = tree->totals.import = tree->valid_import = begins ? apply->index : 0;
     }
     znode_tree_save(tree);
     apply_answer(apply, OUTCOME_OK, &znode_import_record, result);
@@ -129,7 +129,7 @@ void znode_import_abort(struct apply *apply, const void *arguments)
 
 static bool is_current(const struct znode_tree *tree, uint64_t id)
 {
-    return (id && id == tree->totals.import) ||
+    return (id && id == tree->totals.import && id == tree->valid_import) ||
            apply_reject(tree->apply, OUTCOME_ZNODE_CONFLICT,
                         SLICE("this import has finished, was aborted, or was replaced by a newer one"));
 }
@@ -206,7 +206,7 @@ void znode_import_finish(struct apply *apply, const void *arguments)
 {
     const struct import *args = arguments;
     struct znode_tree tree = znode_tree_load(apply);
-    bool is_retry = !tree.totals.import && args->id == tree.last_import;
+    bool is_retry = !tree.totals.import && args->id == tree.valid_import;
     if (!is_retry) {
         if (!is_current(&tree, args->id)) return;
         tree.totals.import = 0;

@@ -18,7 +18,7 @@ static const struct field tree_fields[] = {
     FIELD(6, UINT, znode_tree, totals.import, "import"),
     FIELD(7, UINT, znode_tree, changed_at, "changed_at"),
     FIELD(8, UINT, znode_tree, last_timer, "last_timer"),
-    FIELD(9, UINT, znode_tree, last_import, "last_import"),
+    FIELD(9, UINT, znode_tree, valid_import, "valid_import"),
 };
 static const struct record tree_record = RECORD("znode_tree", znode_tree, tree_fields);
 static const uint8_t tree_key[] = {KEY_ZNODE_TREE};
@@ -109,8 +109,7 @@ void znode_new_cluster(struct apply *apply, uint64_t gap)
     struct znode_tree tree = znode_tree_load(apply);
     if (!tree.totals.znodes) return;
     tree.totals.zxid += gap * ZNODE_WRITES_MAX;
-    tree.last_import += gap; /* An unfinished import may have lost batches, so it must start over. */
-    if (tree.totals.import) tree.totals.import = tree.last_import;
+    tree.valid_import = 0; /* An unfinished import may have lost batches, so it must start over. */
     znode_tree_save(&tree);
 }
 

@@ -20,7 +20,8 @@ enum { ZNODE_CONTAINER_MS = 60 * 1000 };
 struct znode_tree {
     struct znode_totals totals;
     uint64_t changed_at;
-    uint64_t last_timer, last_import;
+    uint64_t last_timer;
+    uint64_t valid_import; /* The last import that began, or 0 if that one has lost znodes. */
     struct apply *apply;
     bool changing; /* The current change has taken its zxid. Clear this to begin the next change. */
 };
