@@ -223,6 +223,19 @@ SMALL = [("counter", "PUT", "/v1/counters/{}?value=1"), ("latch", "PUT", "/v1/la
 KEYS = [{"kty": "OKP", "crv": "Ed25519", "x": "A" * 43}]
 
 
+def znode_situation(client, name, operation):
+    """Replaces the tree of znodes by an import, which stays unfinished for the operations on imports."""
+    client.request("DELETE", "/v1/zookeeper/import")
+    for znode in client.request("GET", "/v1/znodes?shallow=true")[2]["znodes"]:
+        client.request("POST", "/v1/txn", {"then": [{"op": "znode.delete", "name": znode["name"], "recursive": True}]})
+    known = {"id": client.request("POST", "/v1/zookeeper/import")[2]["id"],
+             "znodes": [{"path": f"/{name}", "acl": [{"permissions": 31, "scheme": "world", "id": "anyone"}]}]}
+    assert client.request("POST", "/v1/zookeeper/import/add", known)[0] == 200
+    if not operation.startswith("znode.import"):
+        assert client.request("POST", f"/v1/zookeeper/import/finish?id={known['id']}")[0] == 200
+    return known | {"session": "L1"}
+
+
 def situation(client, name, operation="txn"):
     """Creates the objects that the operation can act on, and returns the arguments that name them.
 
@@ -256,6 +269,7 @@ def situation(client, name, operation="txn"):
     trust = {"issuer": name, "audience": "coordd", "keys": KEYS}
     if kind == "issuer":
         create("issuer", "PUT", f"/v1/auth/issuers/{name}", trust)
+    znodes = znode_situation(client, name, operation) if kind == "znode" else {}
     return trust | {
             "lease": lease, "id": lease, "ids": [lease], "name": name, "names": [name + "1", name + "2"], "key": name,
             "at": revision,
@@ -265,7 +279,7 @@ def situation(client, name, operation="txn"):
             "participants": ["a"], "participant": "a", "vote": "yes", "parties": 1, "count": 1, "rate": 100, "rules": [],
             "group": name, "member": "m1", "number": sent, "reporter": "me", "results": [{"id": "m1", "ok": 1}],
             "members": [{"group": name, "id": "m1", "token": member}],
-            "queue": name, "schedule": name, "progress": 1, "every": "1h", "cron": "*/5 * * * *", "time_zone": "Europe/Berlin"}
+            "queue": name, "schedule": name, "progress": 1, "every": "1h", "cron": "*/5 * * * *", "time_zone": "Europe/Berlin"} | znodes
 
 
 def of_operation(known, operation):
