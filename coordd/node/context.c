@@ -63,21 +63,12 @@ bool node_misconfigured(const struct node *node)
     return false;
 }
 
-/* A presence frame must keep its place among the commands or entries (request/presence.h). TTLs travel
- * with the notice of the commit. */
-static enum peer_lane lane_of(enum wire_kind kind, size_t size)
-{
-    if (kind == WIRE_ANSWER) return size > PEERS_BUSY_BYTES ? PEER_BULK : PEER_URGENT;
-    bool bulk = kind == WIRE_PROPOSE || kind == WIRE_CHUNK || kind == WIRE_TTLS || kind == WIRE_PRESENCE ||
-                kind == WIRE_PRESENCE_REQUEST;
-    return bulk ? PEER_BULK : PEER_URGENT;
-}
-
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     node->payload.size = 0;
     wire_encode(kind, data, &node->payload);
-    return peers_send_on(node->peers, to, lane_of(kind, node->payload.size), buffer_slice(&node->payload));
+    enum peer_lane lane = wire_is_bulk(kind, node->payload.size) ? PEER_BULK : PEER_URGENT;
+    return peers_send_on(node->peers, to, lane, buffer_slice(&node->payload));
 }
 
 struct slice node_encode_args(struct node *node, const struct operation *operation, const void *args)

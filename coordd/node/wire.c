@@ -4,6 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/primitive/cluster.h"
 #include "coord/lease/lease.h"
+#include "coordd/peers/peers.h"
 
 /* Binary data uses FIELD_TEXT, because the binary encoding accepts any bytes there. */
 static const struct field proposal_fields[] = {
@@ -318,53 +319,22 @@ static const struct field symptoms_fields[] = {
 };
 static const struct record symptoms_record = RECORD("wire_symptoms", wire_symptoms, symptoms_fields);
 
+static const struct {
+    const struct record *record;
+    enum { URGENT, BULK, BY_SIZE } lane;
+} kinds[] = {
+#define FRAME(kind, number, record, lane, ...) [kind] = {&(record), lane},
+#include "coordd/node/wire_frames.h"
+};
+
 const struct record *wire_record(enum wire_kind kind)
 {
-    static const struct record *const records[] = {
-        [WIRE_PROPOSE] = &propose_record,
-        [WIRE_EXPECT] = &expect_record,
-        [WIRE_REFUSE] = &refuse_record,
-        [WIRE_SESSION] = &session_record,
-        [WIRE_READ_INDEX] = &read_index_record,
-        [WIRE_READ_INDEX_REPLY] = &read_index_reply_record,
-        [WIRE_CALL] = &call_record,
-        [WIRE_ANSWER] = &answer_record,
-        [WIRE_JOIN] = &join_record,
-        [WIRE_FOUNDED] = &founded_record,
-        [WIRE_CHUNK] = &chunk_record,
-        [WIRE_CHUNK_TAKEN] = &chunk_taken_record,
-        [WIRE_REMOVED] = &removed_record,
-        [WIRE_ABOUT] = &about_record,
-        [WIRE_DIGEST] = &digest_record,
-        [WIRE_ADDRESSES] = &addresses_record,
-        [WIRE_FOUNDING] = &founding_record,
-        [WIRE_INCARNATION] = &incarnation_record,
-        [WIRE_REMAINING_TTLS] = &remaining_ttls_record,
-        [WIRE_CLOCK] = &clock_record,
-        [WIRE_RENEWALS] = &renewals_record,
-        [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
-        [WIRE_CONTACTS] = &contacts_record,
-        [WIRE_RESTORED] = &restored_record,
-        [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
-        [WIRE_JOIN_OBSERVER] = &join_record,
-        [WIRE_ETCD_URL] = &etcd_url_record,
-        [WIRE_PRESENCE_REQUEST] = &presence_record,
-        [WIRE_PRESENCE] = &presence_record,
-        [WIRE_RENEWAL_REPLY] = &renewal_reply_record,
-        [WIRE_FREE_SPACE] = &free_space_record,
-        [WIRE_SYMPTOMS] = &symptoms_record,
-        [WIRE_HEALTH] = &cluster_health_record,
-        [WIRE_CHANGE] = &change_record,
-        [WIRE_LINKS] = &links_record,
-        [WIRE_RECEIPT] = &receipt_record,
-        [WIRE_RENEW] = &renew_record,
-        [WIRE_RENEWED] = &renewed_record,
-        [WIRE_TTLS_WANTED] = &ttls_record,
-        [WIRE_TTLS] = &ttls_record,
-        [WIRE_IDLE] = &idle_record,
-    };
-    // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
-    return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
+    return (unsigned)kind < sizeof kinds / sizeof *kinds ? kinds[kind].record : NULL;
+}
+
+bool wire_is_bulk(enum wire_kind kind, size_t size)
+{
+    return kinds[kind].lane == BULK || (kinds[kind].lane == BY_SIZE && size > PEERS_BUSY_BYTES);
 }
 
 void wire_encode(enum wire_kind kind, const void *data, struct buffer *out)

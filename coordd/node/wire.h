@@ -1,5 +1,5 @@
 /* The frames that nodes exchange, apart from the greetings of the links. A frame is one byte for the kind,
- * followed by a record. Raft messages have their own encoding (raft/message.h).
+ * followed by a record. Raft messages have their own encoding (raft/message.h). wire_frames.h lists the kinds.
  *
  * Records are decoded strictly, so the record of a released kind must never change: an older node would
  * drop the frame. New data goes into a new kind, which older nodes safely ignore. It can also go into a
@@ -13,53 +13,8 @@
 
 enum wire_kind {
     WIRE_RAFT = 1,
-    WIRE_PROPOSE,    /* A follower sends commands to the leader, as a stream without gaps. */
-    WIRE_EXPECT,     /* The leader reports which position of the stream it expects next. */
-    WIRE_REFUSE,     /* The leader reports that a command is not in the log and never will be. */
-    WIRE_SESSION,    /* A node requests a session from the leader. */
-    WIRE_READ_INDEX, /* A follower requests a read round, with leases to renew or to report on. */
-    WIRE_READ_INDEX_REPLY,
-    WIRE_CALL, /* A follower forwards a cluster operation, or a query that only the leader can run. */
-    WIRE_ANSWER,
-    WIRE_JOIN,        /* A node requests membership from a member. */
-    WIRE_FOUNDED,     /* A node without a cluster is notified of the cluster that it belongs to. */
-    WIRE_CHUNK,       /* A part of a snapshot. */
-    WIRE_CHUNK_TAKEN, /* The receiver of a snapshot reports its progress. */
-    WIRE_REMOVED,     /* A former member is notified of its removal, which it may have missed. */
-    /* From cluster feature level 2 on: */
-    WIRE_ABOUT,       /* The sender's version, feature level and disk health. */
-    WIRE_DIGEST,      /* The digest of the sender's state after an entry. */
-    WIRE_INCARNATION, /* The newest incarnations of both nodes, as the sender knows them. */
-    WIRE_ADDRESSES,   /* The new addresses of members that have moved. */
-    WIRE_FOUNDING,    /* Nodes without a cluster agree on which of them bootstraps it. */
-    /* From level 3 on: */
-    WIRE_REMAINING_TTLS, /* A leader that transfers leadership sends the remaining TTLs of the leases. */
-    WIRE_CLOCK,          /* The readings of the sender's clocks. */
-    /* From level 5 on. leader/contacts.h explains the first three. */
-    WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
-    WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
-    WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
-    WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (cluster/restored.h). */
-    /* Also from level 5 on (cluster/incarnation.c): */
-    WIRE_RELAYED_INCARNATION, /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
-    /* Like WIRE_JOIN, for an observer. Older versions ignore it, so they never add that node as a voter. */
-    WIRE_JOIN_OBSERVER,
-    WIRE_ETCD_URL,         /* The URL at which the sender serves the etcd API. */
-    WIRE_PRESENCE_REQUEST, /* The leader asks a follower to confirm its presence (request/presence.h). */
-    WIRE_PRESENCE,         /* A follower confirms that its waiting clients are connected. */
-    WIRE_RENEWAL_REPLY,    /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
-    WIRE_FREE_SPACE,       /* The space that the sender has for a snapshot (request/history_space.h). */
-    WIRE_HEALTH,           /* The sender's struct cluster_health. */
-    WIRE_CHANGE,           /* Like WIRE_CALL, for a change of the cluster. It adds two conditions. */
-    /* From level 7 on: */
-    WIRE_LINKS,   /* The sender's links to the other members (cluster/links.h). */
-    WIRE_RECEIPT, /* A follower has received entries, and its waiting clients are connected. */
-    WIRE_RENEW,   /* A follower that is behind has the leader run a whole renewal (request/delegation.h). */
-    WIRE_RENEWED,
-    WIRE_TTLS_WANTED, /* A follower has commands in flight (request/known_ttls.h). */
-    WIRE_TTLS,        /* The remaining TTLs that the response to one of them needs. */
-    WIRE_SYMPTOMS,    /* The problems that the sender observes (cluster/symptoms.h). */
-    WIRE_IDLE,        /* A follower has no clients (request/idle_follower.h). */
+#define FRAME(kind, number, ...) kind = (number),
+#include "coordd/node/wire_frames.h"
 };
 
 struct wire_symptoms {
@@ -291,6 +246,8 @@ struct wire_relayed_incarnation {
 
 /* Returns the record of a kind, or NULL for WIRE_RAFT and for unknown kinds. */
 const struct record *wire_record(enum wire_kind kind);
+/* Whether a frame of that size travels in the bulk lane. */
+bool wire_is_bulk(enum wire_kind kind, size_t size);
 void wire_encode(enum wire_kind kind, const void *data, struct buffer *out);
 /* Removes the kind from the front of `body` and returns it. Returns 0 if the kind is missing or unknown. */
 enum wire_kind wire_take_kind(struct slice *body);
