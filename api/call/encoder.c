@@ -119,6 +119,9 @@ struct stream_encoder stream_encoders[STREAM_FORMS] = {
 enum stream_form stream_form_add(const struct stream_encoder *encoder)
 {
     static enum stream_form next = STREAM_NDJSON + 1;
+    /* The server starts twice if the node takes long to open its data. */
+    for (enum stream_form form = STREAM_NDJSON + 1; form < next; form++)
+        if (stream_encoders[form].event == encoder->event) return form;
     CHECK(next < STREAM_FORMS);
     stream_encoders[next] = *encoder;
     return next++;
