@@ -193,6 +193,7 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
     watcher->number = call->number;
     watcher->form = call->request.form;
     watcher->keys = request->keys;
+    watcher->feed = request->feed;
     watcher->seen = call->work.since_given ? call->work.since : watches->view.applied;
     struct reader *reader = reader_of(watches, call->work.caller);
     reader->watchers++;

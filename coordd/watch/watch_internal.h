@@ -81,7 +81,7 @@ struct topic {
     struct topic_survey {
         uint64_t serial; /* of that survey */
         size_t events, first_ordinal, recipients;
-        bool has_holds;
+        bool has_urgent;
         struct topic *next_hidden;
     } survey;
 };
@@ -152,6 +152,7 @@ struct watcher {
     struct initial *initial;
     struct held *held;   /* the grant of a hold stream, or NULL */
     bool keys;           /* It follows the rules of watch.keys (coord/watch/watch_keys.h). */
+    bool feed;           /* It is an API thread's own stream. */
     bool wants_progress; /* It gets a "progress" message when it becomes live. */
     bool over;           /* That grant has ended. */
 };

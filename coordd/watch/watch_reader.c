@@ -167,6 +167,18 @@ void watches_expire(struct watches *watches, uint64_t time_ms)
     end_streams_if(watches, has_lost_jwt);
 }
 
+/* A feed's thread checks the permissions of its clients by itself. */
+static void notify_feeds(struct watches *watches)
+{
+    for (size_t i = 0; i < WATCH_SLOTS; i++)
+        CHAIN_EACH (watcher, &watches->slots[i], of_slot) {
+            if (!watcher->feed) continue;
+            struct chunk *chunk = watch_control("rights", watches->view.applied, false, "", watcher->form);
+            send_chunk(watches, watcher, chunk, false);
+            chunk_release(chunk);
+        }
+}
+
 void watches_access(struct watches *watches)
 {
     watches->rights_serial++;
@@ -174,6 +186,7 @@ void watches_access(struct watches *watches)
         for (struct reader *reader = watches->readers.slots[i].value; reader; reader = reader->next)
             identify(watches, reader);
     end_streams_if(watches, has_lost_permission);
+    notify_feeds(watches);
     discovery_access_changed(watches);
     polls_wake_all(watches);
 }

@@ -40,6 +40,12 @@ static bool concerns(const struct sending *sending, const struct watcher *watche
     return watcher->state == sending->whom && watcher->seen < sending->revision;
 }
 
+/* Replies wait for a feed, so it gives way only if its thread is very far behind. */
+static bool is_urgent_feed(const struct watcher *watcher)
+{
+    return watcher->feed && watcher->unsent < chunk_bytes_budget();
+}
+
 /* --- the survey --- */
 
 static void count_recipients(const struct sending *sending, struct topic *topic)
@@ -47,7 +53,7 @@ static void count_recipients(const struct sending *sending, struct topic *topic)
     CHAIN_EACH (watcher, &topic->watchers, of_topic) {
         if (!concerns(sending, watcher)) continue;
         topic->survey.recipients++;
-        topic->survey.has_holds |= watcher->held != NULL;
+        topic->survey.has_urgent |= watcher->held || is_urgent_feed(watcher);
     }
 }
 
@@ -74,7 +80,7 @@ static void survey_topic(struct sending *sending, struct topic *topic, size_t or
     sending->deliveries += survey->recipients;
     bool too_many =
         survey->events > (sending->deliveries > DELIVERIES_MAX ? TOPIC_EVENTS_MIN : TOPIC_EVENTS_MAX);
-    if (!survey->recipients || (too_many && !survey->has_holds)) divert(sending, topic);
+    if (!survey->recipients || (too_many && !survey->has_urgent)) divert(sending, topic);
 }
 
 /* Returns NULL if the event has no topic. Otherwise the caller sets `event` in the result. */
@@ -118,6 +124,7 @@ static struct chunk *chunk_of(struct sending *sending, struct match *match, stru
 /* Returns true if the watcher gets this event and the following ones later. */
 static bool postpone(struct sending *sending, struct watcher *watcher, const struct match *match)
 {
+    if (is_urgent_feed(watcher)) return false;
     bool first = watcher->sent_revision != sending->revision, room = watcher_has_room(watcher);
     if (first && (!room || (sending->late && !watcher->held))) {
         watcher->seen = sending->revision - 1;
