@@ -123,10 +123,18 @@ static void on_readable(h2o_socket_t *socket, const char *error)
         if (got < 0 && !(barrier && connection_unread_bytes(connection))) break;
         if (got > 0) connection->port->front_end->input(connection, slice_of(space, (size_t)got));
         taken += got > 0 ? (size_t)got : TLS_RECORD_MIN;
-    } while (taken < wanted);
+    } while (taken < wanted && h2o_socket_is_reading(socket));
     connection->since_ms = loop_now_ms(loop);
     loop->served_others = true;
     byte_socket_has_output(connection);
+}
+
+void byte_socket_set_paused(struct connection *connection, bool paused)
+{
+    if (paused)
+        h2o_socket_read_stop(connection->socket);
+    else
+        h2o_socket_read_start(connection->socket, on_readable);
 }
 
 /* --- timeouts and shutdown --- */

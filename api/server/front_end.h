@@ -33,7 +33,7 @@ struct front_end {
     void (*open)(struct connection *connection);
 
     /* These serve a connection after byte_socket_open, and are then required except for `tick`. */
-    /* Takes the next bytes. Reading never pauses, so the front end must limit what it keeps. */
+    /* Takes the next bytes. The front end must limit what it keeps, or pause the socket. */
     void (*input)(struct connection *connection, struct slice bytes);
     /* Appends bytes to `out` until it has at least `limit`. Returns true if there may be more. */
     bool (*output)(struct connection *connection, struct buffer *out, size_t limit);
@@ -55,5 +55,12 @@ enum { BYTE_SOCKET_TICK_MS = 5 * 1000 };
 bool byte_socket_open(struct connection *connection);
 /* Makes `output` run at the end of the pass. That happens anyway after `input`, `tick` and `shut`. */
 void byte_socket_has_output(struct connection *connection);
+/* Stops or resumes reading. Even an expiry barrier does not read a paused socket. */
+void byte_socket_set_paused(struct connection *connection, bool paused);
+
+/* --- secure.c --- */
+
+/* Returns the subject of the client's verified certificate, or NULL. It lives as long as the connection. */
+const X509_NAME *connection_subject(const struct connection *connection);
 
 #endif

@@ -169,6 +169,12 @@ struct slice connection_certificate(const struct connection *connection)
                                                           : (struct slice){0};
 }
 
+const X509_NAME *connection_subject(const struct connection *connection)
+{
+    if (!connection_certificate(connection).size) return NULL;
+    return X509_get_subject_name(SSL_get0_peer_certificate(connection->secure->tls));
+}
+
 /* Returns true if the expensive part of the handshake, the server's reply, is done. */
 static bool has_replied(const struct secure *secure)
 {
