@@ -1,0 +1,28 @@
+/* Divides the input of a connection into frames. */
+#ifndef COORDD_API_ZOOKEEPER_FRAMER_H
+#define COORDD_API_ZOOKEEPER_FRAMER_H
+
+#include "base/buffer.h"
+
+/* A request may have the largest data, and still a path and an ACL. */
+enum { ZK_FRAME_MAX = (1024 + 128) * 1024, ZK_FIRST_FRAME_MAX = 1024 };
+
+/* A struct of zeroes is ready for use. The owner frees `partial`. */
+struct zk_framer {
+    struct buffer partial;
+    size_t wanted;   /* the size that `partial` must reach */
+    size_t skipping; /* the remaining bytes of an oversized frame */
+    bool begun;      /* The first frame has been returned. */
+};
+
+enum zk_framing {
+    ZK_FRAME_INCOMPLETE, /* The input is used up. */
+    ZK_FRAME_COMPLETE,
+    ZK_FRAME_OVERSIZED, /* The frame has only its xid and opcode. The rest is skipped. */
+    ZK_FRAME_INVALID,   /* The frame has the four bytes that are no length. Nothing can follow. */
+};
+
+/* Consumes input up to the end of the next frame. The frame lacks its length, and is valid until the next call. */
+enum zk_framing zk_framer_next(struct zk_framer *framer, struct slice *input, struct slice *frame);
+
+#endif
