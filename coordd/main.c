@@ -2,6 +2,7 @@
 #include "api/api.h"
 #include "api/etcd/etcd_front_end.h"
 #include "api/http/http_front_end.h"
+#include "api/zookeeper/zookeeper_front_end.h"
 #include "api/metrics/figures.h"
 #include "base/memory_share.h"
 #include "coordd/credentials/admin_tokens.h"
@@ -209,6 +210,9 @@ static void announce(const char *fact, const struct config *config, const struct
     if (config->etcd_listen)
         LOG(INFO, "serving the etcd v3 API", {"etcd_listen", api_listens(api, &etcd_front_end)},
             {"url", etcd_url(api)});
+    if (config->zookeeper_listen)
+        LOG(INFO, "serving the ZooKeeper protocol",
+            {"zookeeper_listen", api_listens(api, &zookeeper_front_end)});
     LOG(INFO, fact, {"listen", api_listens(api, &http_front_end)}, {"data_dir", config->data_dir},
         {"version", COORDD_VERSION}, {"console", *console ? console : "off"});
     greet(config, api, console);
@@ -330,10 +334,12 @@ static int serve(int argc, char **argv)
                                      .peer_key = config.peer_key,
                                      .peer_ca = config.peer_ca};
     bool can_open = lmdb_version_check(error, sizeof error) && api_tls_open(&config, error, sizeof error) &&
+                    front_ends_open(&config, error, sizeof error) &&
                     ports_allow_first_start(&config, error, sizeof error);
     struct node *node = can_open ? open_node(&config, &admin, &settings, error, sizeof error) : NULL;
     if (!node) LOG(ERROR, "refused to start", {"why", error});
     int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : misconfigured ? 2 : 1;
+    front_ends_close();
     api_tls_close();
     mailbox_free(mailbox);
     figures_free(settings.figures);

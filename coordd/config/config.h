@@ -22,8 +22,11 @@ struct config {
     const char *name;  /* NULL: use the name stored in the data directory, or "n1" for a new one */
     const char *label; /* NULL if not set */
     const char *data_dir, *listen, *socket_mode, *hosts, *log_format, *log_level, *config;
-    const char *etcd_listen, *etcd_advertise, *etcd_version;           /* NULL if not set */
-    const char *peer_listen, *advertise_peer, *initial_cluster, *join; /* NULL if not set */
+    const char *etcd_listen, *etcd_advertise, *etcd_version;                   /* NULL if not set */
+    const char *peer_listen, *advertise_peer, *initial_cluster, *join;         /* NULL if not set */
+    const char *zookeeper_listen, *zookeeper_superuser, *zookeeper_users_file; /* NULL if not set */
+    const char *zookeeper_keytab, *zookeeper_principal, *zookeeper_principal_strip;
+    uint64_t zookeeper_timeout_min_ms, zookeeper_timeout_max_ms;
     const char *tls_cert, *tls_key, *tls_client_ca, *tls_client_auth;
     const char *admin_token_file, *second_admin_token_file;
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
@@ -33,7 +36,7 @@ struct config {
     uint64_t slow_request_ms;
     uint64_t leader_priority;
     uint64_t max_level; /* 0 if not set */
-    bool observer, repair, ui;
+    bool observer, repair, ui, zookeeper_require_auth;
 
     int argc; /* The original arguments, kept so that a reload can parse them again. */
     char *const *argv;

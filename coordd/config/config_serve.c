@@ -106,6 +106,42 @@ static bool check_etcd(const struct config *config, char *error, size_t error_si
     return true;
 }
 
+static bool is_superuser(struct slice id)
+{
+    struct slice scheme = slice_take_until(&id, ':');
+    if (slice_is(scheme, "digest")) return slice_take_until(&id, ':').size && id.size;
+    return id.size && (slice_is(scheme, "sasl") || slice_is(scheme, "x509"));
+}
+
+static bool is_principal(struct slice name)
+{
+    return name.size < 256 && slice_take_until(&name, '/').size && slice_take_until(&name, '@').size;
+}
+
+static bool check_zookeeper(const struct config *config, char *error, size_t error_size)
+{
+    const char *listen = config->zookeeper_listen, *principal = config->zookeeper_principal;
+    if (config->zookeeper_timeout_min_ms > config->zookeeper_timeout_max_ms)
+        return REJECT("--zookeeper-timeout-min must not exceed --zookeeper-timeout-max");
+    if (config->zookeeper_superuser && !is_superuser(slice_text(config->zookeeper_superuser)))
+        return REJECT("--zookeeper-superuser must be digest:NAME:HASH, sasl:NAME or x509:SUBJECT");
+    if (!config->zookeeper_keytab != !principal)
+        return REJECT("Kerberos needs --zookeeper-keytab and --zookeeper-principal; set both");
+    if (principal && !is_principal(slice_text(principal)))
+        return REJECT("--zookeeper-principal must be SERVICE/HOST, not '%s'", principal);
+    if (!listen) return true;
+    if (!is_host_and_port(without_scheme(listen)))
+        return REJECT("--zookeeper-listen must be one HOST:PORT with a port from 0 to 65535, not '%s'",
+                      listen);
+    if (strncmp(listen, "https://", 8) == 0 && !config->tls_cert)
+        return REJECT("--zookeeper-listen %s needs --tls-cert and --tls-key", listen);
+    if (config->zookeeper_require_auth && !config->zookeeper_users_file && !principal &&
+        !config->tls_client_ca && !config->admin_token_file)
+        return REJECT("--zookeeper-require-auth needs --zookeeper-users-file, --zookeeper-keytab, "
+                      "--tls-client-ca or --admin-token-file");
+    return true;
+}
+
 static bool check_peer_port(const struct config *config, char *error, size_t error_size)
 {
     const char *listen = config->peer_listen, *colon = listen ? strrchr(listen, ':') : NULL;
@@ -137,5 +173,5 @@ bool config_can_serve(const struct config *config, char *error, size_t error_siz
     if (config->observer && !config->join)
         return REJECT("--observer requires --join, because an observer cannot bootstrap a cluster");
     return check_listen(config, error, error_size) && check_etcd(config, error, error_size) &&
-           check_peer_port(config, error, error_size);
+           check_zookeeper(config, error, error_size) && check_peer_port(config, error, error_size);
 }

@@ -42,6 +42,30 @@ const struct config_row config_rows[] = {
     ROW("etcd-version", ADDRESS, etcd_version, "VERSION", .unset = "3.5.30",
         .about = "Version of etcd that the etcd API reports. Programs such as kubeadm require a minimum "
                  "version. The setting does not change how the API behaves."),
+    ROW("zookeeper-listen", ADDRESS, zookeeper_listen, "HOST:PORT", .unset = "the ZooKeeper protocol is off",
+        .about = "Address on which this node serves ZooKeeper's clients. With --tls-cert it uses TLS, unless "
+                 "the address starts with http://."),
+    ROW("zookeeper-timeout-min", DURATION, zookeeper_timeout_min_ms, "DURATION", .initial = "4s", .min = 500,
+        .max = 86400000, .about = "Shortest session timeout that a ZooKeeper client gets."),
+    ROW("zookeeper-timeout-max", DURATION, zookeeper_timeout_max_ms, "DURATION", .initial = "40s", .min = 500,
+        .max = 86400000, .about = "Longest session timeout that a ZooKeeper client gets."),
+    ROW("zookeeper-require-auth", SWITCH, zookeeper_require_auth, "true|false", .initial = "false",
+        .about = "Reject ZooKeeper clients that have not authenticated with SASL, a client certificate or an "
+                 "access token."),
+    ROW("zookeeper-superuser", ADDRESS, zookeeper_superuser, "SCHEME:ID",
+        .about = "Identity that passes all ACLs of znodes: digest:NAME:HASH, sasl:NAME or x509:SUBJECT. "
+                 "Policies still apply."),
+    ROW("zookeeper-users-file", PATH, zookeeper_users_file, "FILE",
+        .about = "File with a line NAME:PASSWORD for each user of SASL DIGEST-MD5. Changes to the file apply "
+                 "immediately."),
+    ROW("zookeeper-keytab", PATH, zookeeper_keytab, "FILE",
+        .about = "Keytab with the key of --zookeeper-principal. It turns on SASL with Kerberos."),
+    ROW("zookeeper-principal", ADDRESS, zookeeper_principal, "SERVICE/HOST",
+        .about = "Kerberos principal of this node, such as zookeeper/n1.example.com."),
+    ROW("zookeeper-principal-strip", CHOICE, zookeeper_principal_strip, "none|host|realm|both",
+        .initial = "none",
+        .about = "Parts to remove from a client's Kerberos principal to get its name in ACLs. Principals "
+                 "outside the default realm stay whole."),
     ROW("tls-cert", PATH, tls_cert, "FILE", .common = true, .file_reloaded = true,
         .about = "Certificate chain that this node presents to clients (PEM or DER). It turns on HTTPS for "
                  "every --listen address that does not start with http:// or unix:."),

@@ -3,16 +3,47 @@
 #include "api/etcd/etcd_front_end.h"
 #include "api/http/http_front_end.h"
 #include "api/openapi/openapi.h"
+#include "api/zookeeper/sasl.h"
+#include "api/zookeeper/zookeeper_front_end.h"
 #include "coordd/config/config_check.h"
+#include "coordd/process/log.h"
+
+static void report_zookeeper_client(const char *address, const char *why)
+{
+    LOG(WARN, "rejected a ZooKeeper client or request", {"client", address}, {"why", why});
+}
+
+bool front_ends_open(const struct config *config, char *error, size_t error_size)
+{
+    struct slice strip = slice_text(config->zookeeper_principal_strip);
+    struct zk_sasl_settings sasl = {.users_file = config->zookeeper_users_file,
+                                    .keytab = config->zookeeper_keytab,
+                                    .principal = config->zookeeper_principal,
+                                    .strips_host = slice_is(strip, "host") || slice_is(strip, "both"),
+                                    .strips_realm = slice_is(strip, "realm") || slice_is(strip, "both")};
+    return !config->zookeeper_listen || zk_sasl_open(&sasl, error, error_size);
+}
+
+void front_ends_close(void)
+{
+    zk_sasl_close();
+}
 
 struct api_ports front_ends(const struct config *config)
 {
     static const struct http_options http = {openapi_json};
     static struct etcd_options etcd;
     etcd = (struct etcd_options){config->etcd_advertise, config->etcd_version};
+    static struct zookeeper_options zookeeper;
+    zookeeper = (struct zookeeper_options){.timeout_min_ms = config->zookeeper_timeout_min_ms,
+                                           .timeout_max_ms = config->zookeeper_timeout_max_ms,
+                                           .require_auth = config->zookeeper_require_auth,
+                                           .superuser = config->zookeeper_superuser,
+                                           .report = report_zookeeper_client};
     return (struct api_ports){{
         {&http_front_end, config->listen, &http},
         {&etcd_front_end, config->etcd_listen, &etcd},
+        {&zookeeper_front_end, config->zookeeper_listen, &zookeeper},
     }};
 }
 

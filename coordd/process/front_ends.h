@@ -5,6 +5,10 @@
 #include "api/api.h"
 #include "coordd/config/config.h"
 
+/* Loads what the configured front ends need, before any other thread starts. */
+bool front_ends_open(const struct config *config, char *error, size_t error_size);
+void front_ends_close(void);
+
 struct api_ports front_ends(const struct config *config);
 /* Returns the first front end to which clients on other machines may be able to connect, or NULL. */
 const struct front_end *front_ends_reachable(const struct config *config);

@@ -29,7 +29,7 @@ def index_table(pages):
 def all_pages(directory):
     """Maps each file name to its text. The node keeps its data in the directory."""
     etcd_port, = free_ports(1)
-    with Node(directory, "--etcd-listen", f"127.0.0.1:{etcd_port}") as node:
+    with Node(directory, "--etcd-listen", f"127.0.0.1:{etcd_port}", "--zookeeper-listen", "127.0.0.1:0") as node:
         # The request metrics have samples only after a request.
         node.request("GET", "/version")
         Client(etcd_port).request("POST", "/v3/maintenance/status", "{}")

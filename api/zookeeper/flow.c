@@ -1,0 +1,92 @@
+/* Flow control. The protocol has none of its own, so a connection stops reading while too many of its requests are
+ * queued, and runs none while too much of its output is unsent. Events cannot be slowed down, so a client that falls
+ * too far behind them is disconnected. It then restores its watches, as after any disconnect. */
+#include "api/zookeeper/port.h"
+
+#include "base/min_max.h"
+
+/* Some clients do not read while they write a request, so each direction has space for more than the largest one. */
+enum { BUFFERED_MAX = 2 * 1024 * 1024, EVENTS_BEHIND_MAX = 64 * 1024 * 1024 };
+
+static struct pool *pool(void)
+{
+    return zk_thread.loop->api->shared.pool;
+}
+
+static bool is_full(const struct zk_client *client, const struct zk_fifo *fifo)
+{
+    size_t size = zk_fifo_bytes(fifo).size;
+    return size >= BUFFERED_MAX ||
+           (size && !pool_admits_more(pool(), POOL_SPARE, 0, 0, client->counted_bytes));
+}
+
+bool zk_flow_is_backed_up(const struct zk_client *client)
+{
+    return is_full(client, &client->order.output);
+}
+
+/* A large frame gets all of its memory at once, so that incomplete frames cannot block each other. */
+static bool admits_frame(struct zk_client *client)
+{
+    struct zk_framer *framer = &client->framer;
+    if (framer->wanted <= larger(framer->partial.capacity, POOL_SMALL_BYTES)) return true;
+    if (!pool_admits_more(pool(), POOL_UPLOAD, framer->wanted, 0, client->counted_bytes)) return false;
+    buffer_reserve(&framer->partial, framer->wanted - framer->partial.size);
+    return true;
+}
+
+/* The end of a paused connection goes unnoticed, so its wait for memory is limited. */
+static bool must_pause(struct zk_client *client)
+{
+    if (client->word) return true; /* A client such as nc closes its side before it reads the page. */
+    if (client->phase != ZK_CONNECTING && client->phase != ZK_CONNECTED) return false;
+    if (is_full(client, &client->order.queue)) return true;
+    if (admits_frame(client)) return false;
+    if (!zk_fifo_bytes(&client->order.queue).size) zk_call_stall(client);
+    return true;
+}
+
+static void evict(struct pool_reader *reader)
+{
+    struct zk_client *client = CONTAINER_OF(reader, struct zk_client, reader);
+    metric_add(&zk_thread.loop->metrics->refused[REFUSED_BYTES], 1);
+    zk_client_report(client, SLICE("the client reads its replies and events too slowly"));
+    zk_client_end(client, ZK_END_LIMIT);
+    shutdown(h2o_socket_get_fd(client->connection.socket), SHUT_RDWR);
+}
+
+static void count_bytes(struct zk_client *client, size_t bytes, size_t unread)
+{
+    pool_resize(pool(), zk_thread.loop->metrics, client->counted_bytes, bytes);
+    client->counted_bytes = bytes;
+    client->reader.evict = evict;
+    pool_set_unread(&zk_thread.loop->dispatcher.readers, &client->reader,
+                    unread > POOL_SMALL_BYTES ? unread : 0);
+}
+
+static bool is_too_far_behind(const struct zk_client *client, size_t unread)
+{
+    return client->order.watcher.watches.count && unread > BUFFERED_MAX &&
+           (unread > EVENTS_BEHIND_MAX || !pool_admits_more(pool(), POOL_OUTCOME, 0, 0, unread));
+}
+
+void zk_flow_update(struct zk_client *client)
+{
+    const struct zk_order *order = &client->order;
+    size_t unread = zk_fifo_bytes(&order->output).size + order->held.size;
+    bool paused = must_pause(client);
+    if (paused != client->paused) byte_socket_set_paused(&client->connection, paused);
+    if (paused && !client->paused) zk_client_wake(client); /* It needs a timer. */
+    client->paused = paused;
+    /* The call has a second copy of the run. */
+    count_bytes(client,
+                client->framer.partial.capacity + order->queue.buffer.size + arena_size(&order->run.arena) +
+                    order->run.bytes + order->run.bodies.size + order->output.consumed + unread,
+                unread);
+    if (client->phase != ZK_ENDED && is_too_far_behind(client, unread)) evict(&client->reader);
+}
+
+void zk_flow_close(struct zk_client *client)
+{
+    count_bytes(client, 0, 0);
+}

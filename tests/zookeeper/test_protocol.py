@@ -1,0 +1,156 @@
+"""Sessions, order, watches and four-letter words on a real node."""
+
+import re
+import socket
+from collections.abc import Callable
+
+import pytest
+
+from tests.support.node import until
+from tests.zookeeper import wire
+from tests.zookeeper.client import PATIENCE_S, Client, Event
+from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
+from tests.zookeeper.wire import CLOSE, PING, Change, Error, Long, Mode, Watches, create, delete, encode, exists, get_data, set_data
+
+
+def changes(client: Client) -> list[tuple[Change, str]]:
+    client.call(wire.sync())
+    events, client.events = client.events, []
+    return [event[:2] for event in events]
+
+
+@pytest.mark.parametrize("wanted, granted", [(-1, 4000), (12_345, 12_345), (90_000, 40_000)])
+def test_the_timeout_is_negotiated(node: ZooKeeperNode, wanted: int, granted: int) -> None:
+    with node.session(timeout_ms=wanted) as client:
+        assert client.timeout_ms == granted
+
+
+def test_an_old_client_can_send_requests_right_behind_its_first_frame(node: ZooKeeperNode) -> None:
+    with socket.create_connection(("127.0.0.1", node.zookeeper_port), timeout=PATIENCE_S) as connection:
+        connection.sendall(encode(encode((0, Long(2**62), 40_000, Long(0), bytes(16)))) + encode(encode((7, CLOSE))))
+        with connection.makefile("rb") as output:
+            frames = wire.Reader(output.read())
+    assert len(frames.buffer() or b"") == 36
+    assert frames.unpack("iiqi")[1::2] == (7, 0)
+
+
+def test_only_the_right_password_of_a_live_session_reattaches(node: ZooKeeperNode, client: Client) -> None:
+    def is_expired(session_id: int, password: bytes | None) -> bool:
+        with node.connect(session_id=session_id, password=password) as attempt:
+            return attempt.timeout_ms == 0 and attempt.wait_closed() == []
+
+    assert is_expired(client.session_id, bytes(16)) and is_expired(client.session_id, None)
+    assert is_expired(0x100_0000_1234_0000, client.password) and is_expired(-5, client.password)
+    client.call(CLOSE)
+    assert client.wait_closed() == [] and is_expired(client.session_id, client.password)
+
+
+def test_a_silent_client_loses_its_session(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node("--zookeeper-timeout-min", "2s")
+    with node.session() as watcher, node.session(timeout_ms=1) as silent:
+        silent.call(create("/holder", mode=Mode.EPHEMERAL))
+        assert silent.timeout_ms == 2000 and silent.wait_closed() == []
+        until(lambda: watcher.reply(exists("/holder")).error == Error.NO_NODE, "the znode is deleted", pause_s=0.05)
+
+
+def test_a_pipeline_takes_effect_in_order(client: Client, root: str) -> None:
+    values = [b"%d" % number * (30_000 if number % 100 == 50 else 1) for number in range(600)]
+    replies = client.pipeline([request for value in values for request in (set_data(root, value), get_data(root))])
+    assert [reply.value[0] for reply in replies[1::2]] == values
+    assert [reply.zxid for reply in replies] == sorted(reply.zxid for reply in replies)
+
+
+def test_an_event_follows_its_watch_and_precedes_its_change(client: Client, root: str) -> None:
+    client.send(*[get_data(root, watch=True), set_data(root, b"1"), set_data(root, b"2")] * 200)
+    assert [isinstance(client.receive(), Event) for _ in range(800)] == [False, True, False, False] * 200
+
+
+def test_each_kind_of_watch(client: Client, root: str) -> None:
+    child = f"{root}/child"
+    writes = [create(child), set_data(child, None), delete(child)]
+    client.pipeline([get_data(child, watch=True), wire.get_children(child, watch=True), *writes])
+    assert changes(client) == []
+    client.pipeline([exists(child, watch=True), wire.get_children(root, watch=True), *writes])
+    assert changes(client) == [(Change.CREATED, child), (Change.CHILDREN, root)]
+    client.pipeline([wire.add_watch(root), *writes, wire.remove_watches(root, Watches.PERSISTENT)])
+    assert changes(client) == [(Change.CHILDREN, root)] * 2
+    client.pipeline([wire.add_watch(root, recursive=True), exists(child, watch=True), *writes])
+    assert changes(client) == [(Change.CREATED, child), (Change.DATA, child), (Change.DELETED, child)]
+    assert [kind for kind in Watches if not client.reply(wire.check_watches(root, kind)).error] == [Watches.ANY, Watches.RECURSIVE]
+
+
+def test_restored_watches_report_what_they_missed(node: ZooKeeperNode, client: Client, root: str) -> None:
+    same, changed, deleted, created = (f"{root}/{name}" for name in "abcd")
+    absent = [f"{root}/{number}" for number in range(3000)]
+    seen = client.pipeline([create(same), create(changed), create(deleted)])[-1].zxid
+    client.pipeline([set_data(changed, b""), delete(deleted), create(created)])
+    with node.reattach(client) as again:
+        again.call(wire.set_watches(seen, [same, changed, deleted], [created, *absent], [root, same], persistent=[changed]))
+        assert changes(again) == [(Change.DATA, changed), (Change.DELETED, deleted), (Change.CREATED, created), (Change.CHILDREN, root)]
+        again.pipeline([set_data(same, b""), set_data(changed, b""), create(absent[-1]), delete(created)])
+        assert changes(again) == [(Change.DATA, same), (Change.DATA, changed), (Change.CREATED, absent[-1])]
+
+
+def test_all_events_of_a_large_multi_precede_its_reply(client: Client, root: str) -> None:
+    paths = [f"{root}/{number}" for number in range(3000)]
+    client.call(wire.add_watch(root, recursive=True))
+    client.call(wire.multi(*map(create, paths)))
+    assert [event.path for event in client.events] == paths
+
+
+def test_words_and_metrics(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node("--api-threads", "2", "--zookeeper-timeout-max", "90s")
+    with node.session() as client:
+        client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True), exists("/b", watch=True), set_data("/a", b"")])
+        client.call(PING)
+        monitored = dict(line.split("\t") for line in node.word("mntr").splitlines())
+        assert [monitored[f"zk_{name}"] for name in ("watch_count", "ephemerals_count", "num_alive_connections")] == ["1"] * 3
+        for word in ("srvr", "stat"):
+            assert f"Outstanding: 0\nZxid: {client.zxid:#x}\nMode: standalone\n" in node.word(word)
+        metrics = node.request("GET", "/metrics")[2]
+    for name in ("connections", "watches", "events_total", 'requests_total{type="exists",result="error"}'):
+        assert f"coordd_zookeeper_{name} 1\n" in metrics
+    assert (node.word("ruok\n"), node.word("isro")) == ("imok", "rw")
+    assert re.search(rf"(?s)clientPort={node.zookeeper_port}\n.*maxSessionTimeout=90000\n", node.word("conf"))
+    assert "zookeeper.version=3.9." in node.word("envi") and "not executed" in node.word("dump")
+    with socket.create_connection(("127.0.0.1", node.zookeeper_port), timeout=PATIENCE_S) as half_closed:
+        half_closed.sendall(b"mntr\n")
+        half_closed.shutdown(socket.SHUT_WR)
+        assert half_closed.recv(10) == b"zk_version"
+
+
+def test_a_session_survives_a_restart(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node()
+    with node.session() as client:
+        client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True)])
+        assert node.stop() == 0 and client.wait_closed() == []
+    with node.start().reattach(client) as again:
+        assert again.call(wire.get_ephemerals()) == ["/a"]
+
+
+def test_a_former_connection_cannot_write(cluster: ZooKeeperCluster) -> None:
+    first, second = cluster.followers()
+    with cluster[first].session() as former:
+        former.call(create("/a"))
+        cluster.pause(first)
+        former.send(set_data("/a", b"stale"))
+        with cluster[second].reattach(former) as current:
+            cluster.resume(first)
+            assert former.wait_closed() == []
+            with cluster[first].reattach(current) as last:
+                assert current.wait_closed() == [] and last.call(get_data("/a"))[0] == b""
+
+
+def test_a_follower_keeps_its_clients_until_it_has_no_quorum(cluster: ZooKeeperCluster) -> None:
+    leader, (first, second) = cluster.wait_leader(), cluster.followers()
+    assert "zk_synced_followers\t2\n" in cluster[leader].word("mntr") and "Mode: follower" in cluster[first].word("srvr")
+    with cluster[first].session() as client:
+        client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True)])
+        cluster.kill9(leader)
+        cluster.wait_leader(but=leader)
+        client.call(set_data("/a", b""))
+        assert changes(client) == [(Change.DATA, "/a")]
+        cluster.kill9(second)
+        client.send(PING, set_data("/a", b"unknown"))
+        assert client.wait_closed() == []
+    until(lambda: "not currently serving" in cluster[first].word("srvr"), "the node reports it", pause_s=0.1)
