@@ -4,7 +4,7 @@
 #include "base/json_read.h"
 #include "coordd/client/supervision/run.h"
 #include "coordd/client/signals.h"
-#include "coordd/client/commands/text.h"
+#include "coordd/client/text.h"
 #include "coordd/client/supervision/waiting.h"
 #include "coordd/commands.h"
 

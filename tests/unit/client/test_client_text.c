@@ -1,6 +1,6 @@
 // links: daemon
 /* Tests that any command output becomes a valid JSON string within the size limit. */
-#include "coordd/client/commands/text.h"
+#include "coordd/client/text.h"
 #include "tests/unit/cmocka_all.h"
 
 static void fits(struct slice text, size_t max, const char *expected, bool same)

@@ -1,4 +1,4 @@
-#include "coordd/client/commands/text.h"
+#include "coordd/client/text.h"
 
 #include "base/json.h"
 
