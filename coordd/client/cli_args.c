@@ -352,7 +352,7 @@ void cli_export(struct cli_args *args)
     for (size_t i = 0; i < COMMON; i++) {
         const char *value = *common_slot(args, i);
         if (!value) continue;
-        bool is_file = strcmp(common[i].value, "FILE") == 0;
+        bool is_file = common[i].value && strcmp(common[i].value, "FILE") == 0;
         if (is_file) value = pipe_path(value);
         bool relative = is_file && *value != '/';
         if (relative && known) snprintf(path, sizeof path, "%s/%s", directory, value);

@@ -152,3 +152,7 @@ def test_a_read_only_token_is_told_the_permission_that_it_lacks(tmp_path, run):
         for command, kind in ("elect", "elections"), ("lock", "locks"), ("once", "once"), ("work", "queues"):
             code, said = run(command, "a/b", "--endpoints", f"127.0.0.1:{node.port}", "--", "true", environment=environment)
             assert code == 125 and f"use on /{kind}/a/b" in said and "/leases" not in said
+
+
+def test_a_command_inherits_spread(client):
+    assert ended(client("lock", "a", "--spread", "--", "printenv", "COORDD_SPREAD")) == (0, "true\n", "")
