@@ -35,7 +35,7 @@ static const struct hold election = {
                true},
               {"on-conflict", "takeover",
                "Replace a leader with the same --candidate, which must have crashed", false},
-              HEALTH_CHECK_OPTIONS}},
+              HOLDER_OPTIONS}},
     .noun = "the leadership of",
     .path = "/v1/elections/",
     .acquire_action = "campaign",

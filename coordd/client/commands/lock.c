@@ -36,7 +36,7 @@ static const struct hold lock = {
                     "Replace a holder with the same --owner, which must have crashed", false},
                    {"delay", "DURATION",
                     "Keep the lock unavailable for this long if the lease expires (default: 0s)", false},
-                   HEALTH_CHECK_OPTIONS}},
+                   HOLDER_OPTIONS}},
     .noun = "the lock",
     .path = "/v1/locks/",
     .acquire_action = "acquire",

@@ -12,7 +12,7 @@ struct held {
     const struct hold *hold;
     const struct cli_args *args;
     char token[24];
-    uint64_t max_hold_ms;
+    uint64_t max_hold_ms, grace_ms;
     struct health_check check;
     bool yield_reported;
 };
@@ -64,7 +64,7 @@ static enum renewal_result renew(struct run *run, struct client *client, uint64_
     enum renewal_result renewal =
         client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
     /* The term remains valid while the command stops, and `finish` then resigns. */
-    if (renewal == RENEWAL_OK && should_yield(held, &run->lease, &response)) renewal = RENEWAL_LOST;
+    if (renewal == RENEWAL_OK && should_yield(held, &run->lease, &response)) renewal = RENEWAL_YIELD;
     response_free(&response);
     buffer_free(&target);
     return renewal;
@@ -136,6 +136,7 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
     struct run run = {.args = waiting->args,
                       .lease = waiting->lease,
                       .input = -1,
+                      .stop_grace_ms = held->grace_ms,
                       .check = held->check,
                       .context = held,
                       .renew = renew,
@@ -201,8 +202,10 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     int code = EXIT_FAILED;
     if (!cli_read(&args, &hold->usage, argc, argv, &code) ||
         !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
-        !cli_duration(&args, "max-hold", 0, &held.max_hold_ms) || !health_check_configure(&held.check, &args))
+        !cli_duration(&args, "max-hold", 0, &held.max_hold_ms) ||
+        !cli_duration(&args, "grace", 0, &held.grace_ms) || !health_check_configure(&held.check, &args))
         return code;
+    if (cli_option(&args, "grace")) held.grace_ms = larger(held.grace_ms, 1); /* 0 selects the default */
     const char *owner = cli_option(&args, hold->holder[1]);
     struct waiting waiting = {.args = &args,
                               .owner = owner ? owner : waiting_default_owner(),

@@ -5,6 +5,14 @@
 
 #include "coordd/client/supervision/health_check.h"
 
+/* The options that `lock` and `elect` share. */
+/* clang-format off */
+#define HOLDER_OPTIONS                                                                                       \
+    {"grace", "DURATION", "How long COMMAND may take to stop while its grant is still renewed "              \
+                          "(default: 10s, and no limit after a signal to this process)", true},              \
+    HEALTH_CHECK_OPTIONS
+/* clang-format on */
+
 struct hold {
     struct usage usage;
     const char *noun;           /* used in messages, such as "the lock" */

@@ -14,7 +14,8 @@ struct client_lease {
     char failure[512];    /* why the last renewal failed; empty if it succeeded */
 };
 
-enum renewal_result { RENEWAL_OK, RENEWAL_LOST, RENEWAL_FAILED };
+/* RENEWAL_YIELD means that the grant was renewed, but that its holder should give it up. */
+enum renewal_result { RENEWAL_OK, RENEWAL_LOST, RENEWAL_FAILED, RENEWAL_YIELD };
 
 /* Creates a lease with the TTL from --ttl (default: 15s). */
 bool client_lease_create(struct client_lease *lease, const struct cli_args *args, struct client *client,

@@ -111,6 +111,12 @@ static void warn_without_proc(const struct cli_args *args)
     checked = true;
 }
 
+static void report_kill(const struct run *run, const struct run_result *result)
+{
+    cli_message(run->args, "sent SIGKILL, because the command did not stop %s",
+                result->grace_expired ? "within the grace period" : "in time");
+}
+
 struct run_result run_command(struct run *run)
 {
     warn_without_proc(run->args);
@@ -132,6 +138,7 @@ struct run_result run_command(struct run *run)
     if (!shared->finished) finish_for_supervisor(run, shared);
     struct run_result result = shared->result;
     munmap(shared, sizeof *shared);
+    if (result.killed && run->args->has_command) report_kill(run, &result);
     return result;
 }
 

@@ -33,6 +33,8 @@ struct run_result {
     bool in_grace;       /* that signal was held back, so the command has not been interrupted */
     bool rejected;       /* the grant has ended or must be given up, as `failure` explains */
     char failure[512];   /* why the last renewal failed; empty if it succeeded */
+    bool killed;         /* the command was sent SIGKILL */
+    bool grace_expired;  /* that SIGKILL ended a voluntary stop */
     bool orphaned;       /* the supervisor was killed, so the captured output is lost */
     bool main_killed;    /* the main process died before the command did */
     bool release_failed; /* the grant could not be released and will end with its lease */
@@ -51,6 +53,9 @@ struct run {
     uint64_t grace_ms;          /* how long SIGTERM is held back, so that the command can finish */
     bool exits_after_signal;    /* after a termination signal and grace_ms, do not wait long for `finish` */
     uint64_t drain_ms; /* how long SIGTERM is delayed; unlike grace_ms, it does not lead to SIGKILL */
+    /* The time from SIGTERM to SIGKILL in a voluntary stop, during which renewals continue. With 0, it has a
+     * default, and a forwarded signal does not lead to SIGKILL. */
+    uint64_t stop_grace_ms;
     /* The supervisor updates the next two fields for the `renew` callback. Without outlives_lease, it stops the
      * command if the check keeps failing. */
     struct health_check check;

@@ -41,6 +41,7 @@ void shared_set_deadlines(struct shared *shared, const struct run *run)
         stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
         kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
     }
+    if (atomic_load(&shared->stop_end_ms)) kill_ms = lesser(kill_ms, atomic_load(&shared->stop_end_ms));
     atomic_store(&shared->sent_ms, run->lease.sent_ms);
     atomic_store(&shared->kill_ms, kill_ms);
     atomic_store(&shared->stop_ms, stop_ms);
@@ -60,27 +61,29 @@ static void wake_at(uint64_t ms)
     timer_settime(timer, TIMER_ABSTIME, &at, NULL);
 }
 
-static void signal_all(struct shared *shared, pid_t supervisor, int number)
+/* Returns true if any process received the signal. */
+static bool signal_all(struct shared *shared, pid_t supervisor, int number)
 {
-    if (tree_signal(supervisor, number)) return;
+    if (tree_signal(supervisor, number)) return true;
     pid_t command = atomic_load(&shared->command); /* without /proc, no other process is known */
-    if (command > 0) kill(command, number);
+    return command > 0 && kill(command, number) == 0;
 }
 
 int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
 {
-    uint64_t now = boot_ms(), kill_ms = atomic_load(&shared->kill_ms),
-             stop_ms = atomic_load(&shared->stop_ms);
+    uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
+             kill_ms = atomic_load(&shared->kill_ms);
     if (now >= kill_ms) {
-        shared->result.lost |= !atomic_exchange(&shared->stopping, true);
-        signal_all(shared, supervisor, SIGKILL);
+        if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
+        if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
+        if (signal_all(shared, supervisor, SIGKILL)) shared->result.killed = true;
         return KILL_POLL_MS;
     }
     if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
         shared->result.lost = true;
         signal_all(shared, supervisor, SIGTERM);
     }
-    uint64_t next = now >= stop_ms ? kill_ms : stop_ms;
+    uint64_t next = now >= stop_ms ? kill_ms : lesser(stop_ms, kill_ms);
     if (next != UINT64_MAX) wake_at(next);
     return next - now < 1000 ? (int)(next - now) : 1000;
 }
@@ -100,6 +103,7 @@ struct supervisor {
     /* When each signal last arrived from a sender other than the main process. */
     uint64_t direct_signal_ms[_NSIG];
     uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
+    bool voluntary;               /* the command is being stopped while its grant is still renewed */
     bool exited, childless;       /* the command has exited; no descendant remains */
 };
 
@@ -167,6 +171,21 @@ static void read_output(struct supervisor *supervisor)
     }
 }
 
+static void kill_by(struct shared *shared, uint64_t kill_ms)
+{
+    if (kill_ms < atomic_load(&shared->kill_ms)) atomic_store(&shared->kill_ms, kill_ms);
+}
+
+/* A second cause for a voluntary stop does not extend the first. */
+static void begin_grace(struct supervisor *supervisor)
+{
+    uint64_t grace_ms = supervisor->run->stop_grace_ms, now = boot_ms();
+    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : GRACE_MS, UINT64_MAX - now);
+    if (atomic_load(&supervisor->shared->stop_end_ms)) return;
+    atomic_store(&supervisor->shared->stop_end_ms, end_ms);
+    kill_by(supervisor->shared, end_ms);
+}
+
 /* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
 static void note_termination(struct supervisor *supervisor, int number)
 {
@@ -174,6 +193,7 @@ static void note_termination(struct supervisor *supervisor, int number)
     if (number == SIGHUP || number == SIGALRM || supervisor->run->shutting_down) return;
     supervisor->run->shutting_down = supervisor->woken = true;
     if (supervisor->run->outlives_lease) supervisor->renew_ms = 0;
+    if (supervisor->run->stop_grace_ms) begin_grace(supervisor);
 }
 
 /* A run without a command ends as if a command had handled the signal and exited with status 0. */
@@ -235,13 +255,20 @@ static void reap(struct supervisor *supervisor)
     supervisor->childless = id < 0 && errno == ECHILD;
 }
 
-/* Makes SIGTERM due immediately, and SIGKILL after the grace period at the latest. */
+/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after GRACE_MS at the latest. */
 static void stop_soon(struct supervisor *supervisor)
 {
-    uint64_t kill_ms = boot_ms() + GRACE_MS;
-    if (kill_ms < atomic_load(&supervisor->shared->kill_ms))
-        atomic_store(&supervisor->shared->kill_ms, kill_ms);
+    supervisor->voluntary = false;
     atomic_store(&supervisor->shared->stop_ms, 0);
+    kill_by(supervisor->shared, boot_ms() + GRACE_MS);
+}
+
+/* Makes SIGTERM due immediately. Each renewal postpones SIGKILL, up to the end of the grace period. */
+static void stop_voluntarily(struct supervisor *supervisor)
+{
+    supervisor->voluntary = true;
+    atomic_store(&supervisor->shared->stop_ms, 0);
+    begin_grace(supervisor);
 }
 
 /* Stops the remaining processes after the command was interrupted or the main process died. This does not
@@ -249,7 +276,11 @@ static void stop_soon(struct supervisor *supervisor)
 static void stop_descendants(struct supervisor *supervisor)
 {
     if (atomic_exchange(&supervisor->shared->stopping, true)) return;
-    stop_soon(supervisor);
+    if (supervisor->run->outlives_lease || supervisor->shared->result.rejected ||
+        getppid() != supervisor->parent)
+        stop_soon(supervisor);
+    else
+        stop_voluntarily(supervisor);
     signal_all(supervisor->shared, getpid(), SIGTERM);
 }
 
@@ -320,7 +351,7 @@ static void check_health(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
     uint64_t limit_ms = (client_lease_due_ms(&run->lease) - run->lease.sent_ms) / 2;
-    if (run->shutting_down) return;
+    if (run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
     health_check_start(&run->check, run->args, limit_ms);
     if (!run->outlives_lease || !run->check.process) return;
     pause_until(supervisor, boot_ms() + limit_ms);
@@ -342,7 +373,7 @@ static void give_up_grant(struct supervisor *supervisor)
     snprintf(result->failure, sizeof result->failure, "the health check failed %u times in a row: %s",
              check->failures, check->failure);
     result->rejected = true;
-    stop_soon(supervisor);
+    stop_voluntarily(supervisor);
 }
 
 /* The poll hook while the grant is released. It cancels the release CLIENT_RETRY_MS after the main process
@@ -354,37 +385,49 @@ static int cleanup_poll_hook(void *context)
     return boot_ms() < supervisor->cleanup_deadline_ms ? 1000 : -1;
 }
 
+static void apply_renewal(struct supervisor *supervisor, enum renewal_result renewal)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    bool stopping = atomic_load(&shared->stopping),
+         renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
+    supervisor->renew_ms = renewed ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
+    if (!supervisor->voluntary || renewal == RENEWAL_LOST) { /* otherwise the stop keeps its cause */
+        snprintf(shared->result.failure, sizeof shared->result.failure, "%s", run->lease.failure);
+        shared->result.rejected = renewal == RENEWAL_LOST || renewal == RENEWAL_YIELD;
+    }
+    if (renewed && (!stopping || (supervisor->voluntary && !shared->result.killed)))
+        shared_set_deadlines(shared, run);
+    if (renewal == RENEWAL_YIELD && !stopping) stop_voluntarily(supervisor);
+    if (renewal == RENEWAL_LOST) stop_soon(supervisor);
+}
+
 static void renew(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
-    struct run_result *result = &supervisor->shared->result;
     bool had_passed = run->check.has_passed;
     if (run->outlives_lease) check_health(supervisor);
     if (is_finished(supervisor)) return;
     bool was_shutting_down = run->shutting_down;
     uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
+    if (supervisor->voluntary) limit_ms = atomic_load(&supervisor->shared->kill_ms);
     if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
     enum renewal_result renewal = run->renew(run, supervisor->client, limit_ms);
-    supervisor->renew_ms =
-        renewal == RENEWAL_OK ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
+    apply_renewal(supervisor, renewal);
     /* A service that has just started needs a second result to become healthy, and to keep inherited shards. */
     if (run->outlives_lease && run->check.has_passed && !had_passed)
         supervisor->renew_ms = lesser(supervisor->renew_ms, boot_ms() + SECOND_CHECK_MS);
     if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
-    snprintf(result->failure, sizeof result->failure, "%s", run->lease.failure);
-    result->rejected = renewal == RENEWAL_LOST;
-    if (renewal == RENEWAL_OK && !atomic_load(&supervisor->shared->stopping))
-        shared_set_deadlines(supervisor->shared, run);
     if (renewal == RENEWAL_OK && !run->outlives_lease) check_health(supervisor);
-    if (renewal == RENEWAL_LOST) stop_soon(supervisor);
 }
 
-/* Renewals end once the command is being stopped, except that a member that shuts down must still drain. */
+/* An involuntary stop ends the renewals, except that a member that shuts down must still drain. */
 static uint64_t next_renewal_ms(const struct supervisor *supervisor)
 {
     const struct run *run = supervisor->run;
     bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
-    return atomic_load(&supervisor->shared->stopping) && !drains ? UINT64_MAX : supervisor->renew_ms;
+    bool renews = drains || (supervisor->voluntary && !supervisor->shared->result.killed);
+    return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
 }
 
 void supervisor_main(struct run *run, struct shared *shared, pid_t parent)

@@ -11,6 +11,7 @@
 struct shared {
     _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
     atomic_bool stopping;              /* SIGTERM has been sent */
+    _Atomic uint64_t stop_end_ms;      /* when a voluntary stop must have ended; 0: there is none */
     _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
     _Atomic pid_t command;             /* 0 before the command has started and after it has exited */
     struct run_result result;
