@@ -4,13 +4,13 @@
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/group/group.h"
 
-enum { BATCH_MAX = 10000, METRICS_MAX = 1024, HEARTBEAT_MS_MAX = 60000 };
+enum { BATCH_MAX = 10000, METRICS_MAX = 1024, REASON_MAX = 1024, HEARTBEAT_MS_MAX = 60000 };
 
 /* --- what a member says --- */
 
 struct heartbeat_args {     /* alone, and in a batch */
     struct slice complaint; /* in a batch: what is wrong with it (FIELD_EACH) */
-    struct slice group, id, metrics;
+    struct slice group, id, metrics, health_reason;
     uint64_t token, load, inflight, capacity, health;
     bool stalled;
 };
@@ -38,6 +38,9 @@ static const struct field heartbeat_fields[] = {
     FIELD(9, BOOL, heartbeat_args, stalled, "stalled", .level = 7,
           .about = "Report that the program is blocked. This counts as `health=fail`, but panic mode uses "
                    "the member only as a last resort."),
+    FIELD(10, TEXT, heartbeat_args, health_reason, "health_reason", .max = REASON_MAX, .level = 8,
+          .about = "Why the member has this health, such as the output of a failed check. It is shown with "
+                   "the member until a heartbeat reports the health again."),
 };
 const struct record group_beat_record = RECORD("group_heartbeat", heartbeat_args, heartbeat_fields);
 
@@ -54,6 +57,7 @@ static void renew(struct apply *apply, const struct heartbeat_args *args, uint64
                                   .capacity = args->capacity,
                                   .health = args->health,
                                   .stalled = args->stalled,
+                                  .health_reason = args->health_reason,
                                   .metrics = args->metrics};
     uint8_t room[256];
     struct buffer bytes = BUFFER_ON(room);

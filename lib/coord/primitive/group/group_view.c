@@ -186,6 +186,8 @@ static const struct field member_fields[] = {
           .about = "Whether the member has a drain that outlasts restarts."),
     FIELD(31, BOOL, member_view, member.starting, "starting", .level = 7,
           .about = "Whether the member has not been healthy since it joined, so that it receives no work."),
+    FIELD(32, TEXT, member_view, said.health_reason, "health_reason", .flags = FIELD_NULL, .level = 8,
+          .about = "Reason that the member gave with its latest health report, or null if it gave none."),
 };
 const struct record member_view_record = RECORD("group_member", member_view, member_fields);
 

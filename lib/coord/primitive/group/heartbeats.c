@@ -24,6 +24,7 @@ static const struct field note_fields[] = {
     FIELD(5, CHOICE, heartbeat_note, health, "health", .choices = member_health_choices),
     FIELD(6, JSON, heartbeat_note, metrics, "metrics"),
     FIELD(7, BOOL, heartbeat_note, stalled, "stalled", .level = 7),
+    FIELD(8, TEXT, heartbeat_note, health_reason, "health_reason", .level = 8),
 };
 const struct record heartbeat_note_record = RECORD("beat_note", heartbeat_note, note_fields);
 
@@ -217,6 +218,15 @@ void heartbeat_want_no_more(struct heartbeats *heartbeats, struct heartbeat *hea
 
 /* --- hearing --- */
 
+static void keep_copy(struct slice *copy, struct slice text)
+{
+    if (slice_equal(*copy, text)) return;
+    uint8_t *kept = text.size ? memory_new(text.size) : NULL;
+    if (kept) memcpy(kept, text.data, text.size);
+    free((void *)(uintptr_t)copy->data);
+    *copy = slice_of(kept, text.size);
+}
+
 void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat, uint64_t now_ms)
 {
     struct member_status *member_status = &heartbeat->member_status;
@@ -229,8 +239,8 @@ void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
     member_status->reported_ms = member_status->load = member_status->inflight = member_status->capacity =
         member_status->health = member_status->picks = 0;
     member_status->calls = (struct member_calls){0};
-    free((void *)(uintptr_t)member_status->metrics.data);
-    member_status->metrics = (struct slice){0};
+    keep_copy(&member_status->metrics, (struct slice){0});
+    keep_copy(&member_status->health_reason, (struct slice){0});
 }
 
 /* A suspicion may have been on its way when it was heard. */
@@ -282,15 +292,6 @@ static void hear_health(struct heartbeats *heartbeats, struct heartbeat *heartbe
         heartbeat_want_no_more(heartbeats, heartbeat, WANTS_HEALTH);
 }
 
-static void set_metrics(struct member_status *member_status, struct slice metrics)
-{
-    if (slice_equal(member_status->metrics, metrics)) return;
-    uint8_t *kept = metrics.size ? memory_new(metrics.size) : NULL;
-    if (kept) memcpy(kept, metrics.data, metrics.size);
-    free((void *)(uintptr_t)member_status->metrics.data);
-    member_status->metrics = slice_of(kept, metrics.size);
-}
-
 /* From another node of another version, it may be one that cannot be read: then it says nothing. */
 static void take_note(struct heartbeats *heartbeats, struct heartbeat *heartbeat, uint64_t arrived_ms,
                       struct slice bytes)
@@ -307,8 +308,9 @@ static void take_note(struct heartbeats *heartbeats, struct heartbeat *heartbeat
     member_status->load = note.load;
     member_status->inflight = note.inflight;
     member_status->capacity = note.capacity;
-    set_metrics(member_status, note.metrics);
+    keep_copy(&member_status->metrics, note.metrics);
     if (note.stalled) note.health = HEALTH_STALLED;
+    if (note.health || note.health_reason.size) keep_copy(&member_status->health_reason, note.health_reason);
     if (note.health) hear_health(heartbeats, heartbeat, note.health);
 }
 

@@ -57,6 +57,7 @@ struct heartbeat_note {
     bool stalled;
     uint64_t load, inflight, capacity, health; /* The first three are stored as in coord/codec/fraction.h. */
     struct slice metrics;                      /* JSON */
+    struct slice health_reason;
 };
 extern const struct record heartbeat_note_record;
 
@@ -77,7 +78,7 @@ struct member_status {
     /* The next fields come from the member's latest report. */
     uint64_t reported_ms; /* Milliseconds since 1970, or 0 if this leader has had no report. */
     uint64_t load, inflight, capacity, health; /* The first three are stored as in coord/codec/fraction.h. */
-    struct slice metrics;
+    struct slice metrics, health_reason;
     uint64_t picks;            /* The number of picks since that report. */
     struct member_calls calls; /* Counted since the member joined or this leader's term began. */
 };

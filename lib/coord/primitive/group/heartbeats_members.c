@@ -132,6 +132,7 @@ static void free_beat(struct heartbeat *heartbeat)
 {
     heartbeat_acquit(heartbeat);
     free((void *)(uintptr_t)heartbeat->member_status.metrics.data);
+    free((void *)(uintptr_t)heartbeat->member_status.health_reason.data);
     free(heartbeat->text);
     free(heartbeat);
 }
