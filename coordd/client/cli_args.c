@@ -137,10 +137,11 @@ static bool set_option(struct cli_args *args, struct slice name, struct slot slo
         cli_message(args, "the value of --%.*s is empty", SLICE_ARGS(name));
         return false;
     }
-    if (*slot.value && **slot.value && slot.placeholder && strstr(slot.placeholder, ",...")) {
+    if (*slot.value && **slot.value && slot.placeholder && strstr(slot.placeholder, "...")) {
+        const char *separator = strstr(slot.placeholder, ",...") ? "," : "\n";
         size_t size = strlen(*slot.value) + strlen(value) + 2;
         char *list = arena_alloc(&joined, size);
-        snprintf(list, size, "%s%s%s", *slot.value, *value ? "," : "", value);
+        snprintf(list, size, "%s%s%s", *slot.value, *value ? separator : "", value);
         value = list;
     } else if (*slot.value && **slot.value && strcmp(*slot.value, value) != 0) {
         cli_message(args, "--%.*s is repeated with different values; specify it once", SLICE_ARGS(name));

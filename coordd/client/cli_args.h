@@ -5,7 +5,7 @@
 
 #include "coordd/client/http/client.h"
 
-enum { OPERANDS_MAX = 64, OPTIONS_MAX = 20 };
+enum { OPERANDS_MAX = 64, OPTIONS_MAX = 24 };
 
 /* Exit codes. A command that runs a child command exits with the child's status, so it reports its own
  * failures with the codes from 120 up. */
@@ -26,7 +26,8 @@ enum exit_code {
 struct option {
     const char *name;
     /* The placeholder in the help, such as "DURATION". NULL means that the option takes no value.
-     * If the placeholder ends with ",...", the option may be repeated, and its values are joined with commas. */
+     * If the placeholder ends with ",...", the option may be repeated, and its values are joined with commas.
+     * If it ends with "..." alone, they are joined with line breaks. */
     const char *value;
     const char *help; /* ends with the default, if there is one: "(default: 15s)" */
     bool client_only; /* cli_parameters does not send it as a request parameter */

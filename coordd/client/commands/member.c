@@ -43,6 +43,7 @@ static const struct usage usage = {
 
 enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2 };
 enum { RESUME_LEVEL = 7 }; /* the cluster level that has the parameters `resume` and `failed` */
+enum { REASON_LEVEL = 8 }; /* the cluster level that has `health_reason` */
 
 struct member {
     const struct cli_args *args;
@@ -104,6 +105,8 @@ static enum renewal_result send_heartbeat(struct run *run, struct client *client
     /* A check can span several heartbeats, but its result must count only once toward `rise` and `fall`. */
     if (run->check.unreported && !run->shutting_down)
         target_add(&target, "&health=%s", *run->check.failure ? "fail" : "pass");
+    if (*run->check.failure && member->cluster_level >= REASON_LEVEL)
+        target_add(&target, "&health_reason=%s", run->check.failure);
     size_t size_without_load = target.size;
     if (load) target_add(&target, "&load=%s", load);
     enum renewal_result renewal =

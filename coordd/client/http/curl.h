@@ -17,6 +17,11 @@ struct curl {
     void (*cleanup)(CURL *curl);
     struct curl_slist *(*slist_append)(struct curl_slist *list, const char *text);
     void (*slist_free_all)(struct curl_slist *list);
+    CURLU *(*url)(void);
+    CURLUcode (*url_set)(CURLU *url, CURLUPart part, const char *text, unsigned flags);
+    CURLUcode (*url_get)(CURLU *url, CURLUPart part, char **text, unsigned flags);
+    void (*url_cleanup)(CURLU *url);
+    void (*free)(void *text);
     CURLM *(*multi_init)(void);
     CURLMcode (*multi_add_handle)(CURLM *multi, CURL *curl);
     CURLMcode (*multi_remove_handle)(CURLM *multi, CURL *curl);

@@ -10,22 +10,29 @@
 /* clang-format off */
 #define HEALTH_CHECK_OPTIONS                                                                                 \
     {"check", "COMMAND", "Health check: a shell command that must exit with status 0", true},                \
-    {"check-http", "URL", "Health check: a GET that must return a status from 200 to 399", true},            \
+    {"check-http", "URL", "Health check: a GET that must return a status from 200 to 399, and must not "     \
+                          "redirect to a 5xx status on the same host", true},                                \
+    {"check-header", "HEADER...", "Header for --check-http, as 'NAME: VALUE'; may be repeated", true},       \
+    {"check-tls-name", "NAME", "Server name for an https:// check (default: the URL's host)", true},         \
     {"check-tcp", "HOST:PORT", "Health check: an address that must accept a connection", true},              \
     {"check-timeout", "DURATION", "Time limit of the checks (default: half the time between two checks)", true}
 /* clang-format on */
 
+enum { CHECK_FAILURE_SIZE = 400 };
+
 struct health_check {
     bool enabled;
     uint64_t timeout_ms; /* 0: the default */
-    char failure[256];   /* why the last run failed; empty if it passed */
-    unsigned failures;   /* consecutive failed runs */
-    bool has_passed;     /* at least once */
-    bool unreported;     /* set when a run ends; the caller clears it */
+    uint64_t start_period_ms;
+    char failure[CHECK_FAILURE_SIZE]; /* why the last run failed, as one line of UTF-8; empty if it passed */
+    unsigned failures;                /* consecutive failed runs */
+    uint64_t checked_ms;              /* when the last finished run started */
+    bool has_passed;                  /* at least once */
+    bool unreported;                  /* set when a run ends; the caller clears it */
     /* The run in progress: */
     pid_t process; /* 0: none */
     uint64_t started_ms, limit_ms;
-    char *message; /* shared memory in which the process explains a failure */
+    struct check_report *report; /* shared memory in which the process explains a failure */
 };
 
 /* Reads the options. Prints an error and returns false if they are invalid. */

@@ -10,6 +10,8 @@
 #define HOLDER_OPTIONS                                                                                       \
     {"grace", "DURATION", "How long COMMAND may take to stop while its grant is still renewed "              \
                           "(default: 10s, and no limit after a signal to this process)", true},              \
+    {"check-start-period", "DURATION", "Time for COMMAND to pass its first health check (default and "       \
+                                       "minimum: one TTL)", true},                                           \
     HEALTH_CHECK_OPTIONS
 /* clang-format on */
 

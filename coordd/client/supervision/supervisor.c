@@ -96,7 +96,7 @@ struct supervisor {
     struct client *client;
     pid_t parent, command;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
-    uint64_t renew_ms;
+    uint64_t started_ms, renew_ms;
     uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
     uint64_t drain_end_ms; /* the same for run->drain_ms */
     bool pausing, woken;   /* pause_until is running; something has happened that ends the pause */
@@ -361,6 +361,8 @@ static void check_health(struct supervisor *supervisor)
 static bool is_unhealthy_holder(const struct supervisor *supervisor)
 {
     const struct run *run = supervisor->run;
+    if (!run->check.has_passed && run->check.checked_ms < supervisor->started_ms + run->check.start_period_ms)
+        return false;
     return !run->outlives_lease && !run->shutting_down && !atomic_load(&supervisor->shared->stopping) &&
            run->check.failures >= (run->check.has_passed ? FAILED_CHECKS_MAX : FAILED_FIRST_CHECKS_MAX);
 }
@@ -447,6 +449,7 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
+    supervisor.started_ms = boot_ms();
     supervisor.renew_ms = client_lease_due_ms(&run->lease);
     client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
     while (poll_hook(&supervisor) >= 0)
