@@ -37,3 +37,14 @@ def test_arguments(node, client):
     assert ended(client("watch", "/kv/", "--", "./missing"))[0] == 127
     assert ended(client("watch", "/kv/", "--initial", "--", "true"))[0] == 2
     assert "write -- before the command" in ended(client("watch", "/kv/", "true"))[2]
+
+
+def test_a_hung_run_is_reported_stopped_and_repeated(client, tmp_path):
+    script = f"[ -e pids ] && exec touch again; trap '' TERM; (sh -c '{UNTIL_GO}' &); {UNTIL_GO}"
+    watch = client("watch", "/kv/", "--run-timeout", "7s", "--", "sh", "-c", script)
+    hung = pids(tmp_path)
+    until(lambda: (tmp_path / "again").exists() and not any(map(alive, hung)), "the next run", pause_s=0.1)
+    watch.terminate()
+    said = ended(watch)[2]
+    assert "has been running for 10" in said and "did not finish within --run-timeout" in said
+    assert ended(client("watch", "/kv/", "--run-timeout", "1s"))[0] == 2

@@ -27,7 +27,9 @@ static const struct usage usage = {
                 {"types", "TYPE,...",
                  "Print only events of these types, e.g. acquired,released (default: all types)", false},
                 {"initial", NULL, "Print the existing objects before the changes", true},
-                {"events", "N", "Exit after N events (default: no limit)", true}}};
+                {"events", "N", "Exit after N events (default: no limit)", true},
+                {"run-timeout", "DURATION",
+                 "Stop a run of COMMAND after this long, and retry it (default: no limit)", true}}};
 
 struct watch {
     const struct cli_args *args;
@@ -106,37 +108,48 @@ static void read_once(struct watch *watch, struct client *client, struct respons
     buffer_free(&target);
 }
 
+static bool has_valid_options(const struct cli_args *args, uint64_t timeout_ms)
+{
+    const char *since = cli_option(args, "since");
+    bool initial = cli_option(args, "initial"), since_time = cli_option(args, "since-time");
+    if (initial && since && *since)
+        cli_message(
+            args,
+            "--since and --initial cannot be combined, because the initial state is always the current one");
+    else if (since_time && (initial || since))
+        cli_message(args, "--since-time cannot be combined with --since or --initial");
+    else if (args->has_command &&
+             (since || since_time || initial || cli_option(args, "events") || args->json))
+        cli_message(
+            args, "--since, --since-time, --initial, --events and --json cannot be combined with a command");
+    else if (cli_option(args, "run-timeout") && (!args->has_command || !timeout_ms))
+        cli_message(args, "--run-timeout needs a command, and must be greater than 0");
+    else
+        return true;
+    return false;
+}
+
 int watch_command(int argc, char **argv)
 {
     struct cli_args args;
     struct response response = {0};
     unsigned long events;
+    uint64_t timeout_ms;
     int code = EXIT_USAGE;
-    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_count(&args, "events", &events)) return code;
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_count(&args, "events", &events) ||
+        !cli_duration(&args, "run-timeout", 0, &timeout_ms) || !has_valid_options(&args, timeout_ms))
+        return code;
     const char *since = cli_option(&args, "since");
-    struct watch watch = {
-        .args = &args, .initial = cli_option(&args, "initial"), .left = events, .pause_ms = EVENTS_PAUSE_MS};
-    if (watch.initial && since && *since) {
-        cli_message(
-            &args,
-            "--since and --initial cannot be combined, because the initial state is always the current one");
-        return EXIT_USAGE;
-    }
-    watch.since_time = cli_option(&args, "since-time");
-    if (watch.since_time && (watch.initial || since)) {
-        cli_message(&args, "--since-time cannot be combined with --since or --initial");
-        return EXIT_USAGE;
-    }
-    if (args.has_command && (since || watch.since_time || watch.initial || events || args.json)) {
-        cli_message(
-            &args, "--since, --since-time, --initial, --events and --json cannot be combined with a command");
-        return EXIT_USAGE;
-    }
+    struct watch watch = {.args = &args,
+                          .since_time = cli_option(&args, "since-time"),
+                          .initial = cli_option(&args, "initial"),
+                          .left = events,
+                          .pause_ms = EVENTS_PAUSE_MS};
     snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
     if (args.has_command)
-        trigger_open(&watch.trigger, &args, client);
+        trigger_open(&watch.trigger, &args, client, timeout_ms);
     else
         client_set_poll_hook(client, NULL, events_poll_hook, NULL);
     for (bool connected = false;; connected = true) {

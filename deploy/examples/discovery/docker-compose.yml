@@ -30,7 +30,7 @@ services:
   proxy:
     <<: *client
     user: root
-    entrypoint: [sh, -c, "nginx && exec coordd watch /groups/web/ -- sh /example/reload.sh web /etc/nginx/web.servers"]
+    entrypoint: [sh, -c, "nginx && exec coordd watch /groups/web --run-timeout 1m -- sh /example/reload.sh web /etc/nginx/web.servers"]
     ports: ["127.0.0.1:${PORT:-8080}:8080"]
   web1:
     <<: *web
