@@ -156,3 +156,19 @@ def test_a_read_only_token_is_told_the_permission_that_it_lacks(tmp_path, run):
 
 def test_a_command_inherits_spread(client):
     assert ended(client("lock", "a", "--spread", "--", "printenv", "COORDD_SPREAD")) == (0, "true\n", "")
+
+
+def test_a_service_starts_while_the_cluster_is_down(node, client, tmp_path):
+    assert ended(client("member", "web", "a", "--join-later", "--weight=x", "--", "true"))[0] == 125
+    node.request("PUT", "/v1/groups/web/members/taken?ttl=1h")
+    node.kill9()
+    wrappers = {name: client("member", "web", name, "--join-later", "--on-conflict=reject", "--", "sh", "-c", UNTIL_GO)
+                for name in ("a", "taken", "stopped")}
+    pids(tmp_path, 3)
+    wrappers["stopped"].terminate()
+    assert ended(wrappers["stopped"])[0] == 143
+    node.start()
+    assert ended(wrappers["taken"])[0] == 120
+    assert any("joined the group" in line for line in wrappers["a"].stderr)
+    (tmp_path / "go").touch()
+    assert ended(wrappers["a"])[0] == 0 and get(node, MEMBER)["state"] == "left"

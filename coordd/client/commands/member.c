@@ -38,16 +38,21 @@ static const struct usage usage = {
                  true},
                 {"no-drain", NULL, "At SIGTERM, leave the group immediately instead of draining", true},
                 {"wait", "DURATION", "How long to wait for a node at the start (default: 30s)", true},
+                {"join-later", NULL,
+                 "If the cluster is unavailable, start COMMAND without a fencing token, and join when it is "
+                 "back. The default of --wait becomes 0s",
+                 true},
                 {"on-conflict", "reject",
                  "Fail if a live member has the same ID (default: replace that member)", false}}};
 
-enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2 };
+enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2, ASSUMED_TTL_MS = 15000 };
 enum { RESUME_LEVEL = 7 }; /* the cluster level that has the parameters `resume` and `failed` */
 enum { REASON_LEVEL = 8 }; /* the cluster level that has `health_reason` */
 
 struct member {
     const struct cli_args *args;
-    char token[24];
+    char token[24];         /* "" until the member has joined */
+    long reported_status;   /* of the last rejected join that was reported */
     uint64_t cluster_level; /* from the last join or heartbeat; 0 before the first, and on older clusters */
     bool drained, left, load_rejected;
     bool failure_reported; /* the last message about the health check said that it fails */
@@ -203,12 +208,36 @@ static enum renewal_result leave_early(struct run *run, struct client *client)
     return member->left ? RENEWAL_OK : RENEWAL_FAILED;
 }
 
+/* Replaces the heartbeat until the member has joined. Only a conflict with a live member stops the command. */
+static enum renewal_result join_late(struct run *run, struct client *client, uint64_t until_ms)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    if (run->shutting_down) return RENEWAL_FAILED;
+    enum renewal_result renewal = join(run, client, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
+    if (renewal == RENEWAL_OK) {
+        cli_message(run->args, "joined the group");
+        if (!run->shutting_down && *run->check.failure) start_unhealthy(run, client);
+    } else if (strcmp(response_string(&response, "code"), "member_alive") == 0) {
+        client_lease_describe_failure(&run->lease, &response);
+        renewal = RENEWAL_LOST;
+    } else {
+        long status = response.permanent ? -1 : response.status;
+        if (status && status != member->reported_status)
+            cli_message(run->args, "cannot join the group: %s; retrying", response.reason);
+        member->reported_status = status;
+    }
+    response_free(&response);
+    return renewal;
+}
+
 static enum renewal_result renew(struct run *run, struct client *client, uint64_t until_ms)
 {
     struct member *member = run->context;
     struct response response = {0};
-    if (must_leave(run)) return leave_early(run, client);
     report_health(run);
+    if (!*member->token) return join_late(run, client, until_ms);
+    if (must_leave(run)) return leave_early(run, client);
     if (run->shutting_down && !member->drained) drain(run, client);
     enum renewal_result renewal = send_heartbeat(run, client, until_ms, &response);
     if (renewal == RENEWAL_LOST && response.status == 409) {
@@ -240,6 +269,7 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
 {
     struct member *member = run->context;
     struct response response = {0};
+    if (!*member->token) return true;
     if (!member->left && !result->lost) leave(run, client, has_crashed(run, result), &response);
     if (!member->left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
     response_free(&response);
@@ -267,7 +297,22 @@ static void warn_about_address(const struct cli_args *args)
                           "exports for nginx and Prometheus omit this member");
 }
 
-/* Joins the group, waiting for a node if necessary. Prints an error and returns false on failure. */
+static bool is_outage(const struct response *response)
+{
+    return !response->tls_failed && !response->misdirected &&
+           (!response->status || response->status == 429 || response->status >= 500);
+}
+
+/* The supervisor paces its attempts by the lease, so this sets one whose renewal is due. */
+static void postpone_join(struct run *run, const struct response *response)
+{
+    uint64_t now = boot_ms();
+    cli_message(run->args, "%s; starting now, and joining when the cluster is available", response->reason);
+    run->lease =
+        (struct client_lease){.ttl_ms = ASSUMED_TTL_MS, .sent_ms = now - lesser(now, ASSUMED_TTL_MS)};
+}
+
+/* Joins the group, waiting for a node if necessary. Returns false if the command must not start. */
 static bool join_at_start(struct run *run, uint64_t wait_ms)
 {
     struct waiting waiting = {.args = run->args};
@@ -279,12 +324,16 @@ static bool join_at_start(struct run *run, uint64_t wait_ms)
     while (!joined && waiting_retry(&waiting, &response));
     if (!joined && waiting.timed_out && !response.status)
         snprintf(response.reason, sizeof response.reason, "no node responded");
-    if (!joined) cli_failed(run->args, &response);
+    bool postponed = !joined && cli_option(run->args, "join-later") && is_outage(&response);
+    if (postponed)
+        postpone_join(run, &response);
+    else if (!joined)
+        cli_failed(run->args, &response);
     client_set_poll_hook(waiting.client, NULL, NULL, NULL); /* from now on, signals are for the command */
     if (joined && run->check.enabled) start_unhealthy(run, waiting.client);
     waiting_close(&waiting);
     response_free(&response);
-    return joined;
+    return joined || postponed;
 }
 
 int member_command(int argc, char **argv)
@@ -292,7 +341,8 @@ int member_command(int argc, char **argv)
     struct cli_args args;
     uint64_t wait_ms;
     int code;
-    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
+    if (!cli_read(&args, &usage, argc, argv, &code) ||
+        !cli_duration(&args, "wait", cli_option(&args, "join-later") ? 0 : UINT64_MAX, &wait_ms) ||
         !has_valid_load(&args))
         return code;
     struct member member = {.args = &args};
@@ -307,7 +357,7 @@ int member_command(int argc, char **argv)
     warn_about_address(&args);
     if (join_at_start(&run, wait_ms)) {
         /* The token of an enclosing lock or election is the one that protects the command's writes. */
-        if (!getenv("COORD_TOKEN")) run_export_token(member.token);
+        if (*member.token && !getenv("COORD_TOKEN")) run_export_token(member.token);
         struct run_result result = run_command(&run);
         code = run_exit_code(&run, &result, "the group membership");
     }
