@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { promisify } from "node:util";
-import { acquire, addWaiter } from "./data.js";
+import { acquire, addWaiter, MARKUP } from "./data.js";
 import { act, click, panel, see, submit } from "./steps.js";
 
 const HOSTILE = "javascript:alert(1)/../'\"$(false)`false`\\n%s %2F#?[1]{a,b}!";
@@ -67,4 +67,11 @@ export async function campaignATransferGoesToTheChosenWaiter(t) {
   await submit(page, { Reason: "a test" });
   await see(page, `${panel("History")} tr`, "transferred");
   assert.equal((await t.api("GET", "locks/spaces")).holders[0].owner, "a  b");
+}
+
+export async function theReasonOfAFailedCheckIsText(t) {
+  const { token } = await t.api("PUT", "groups/checked/members/a?ttl=1h&initial_health=fail");
+  await t.api("POST", "groups/checked/members/a/heartbeat", { token, health: "fail", health_reason: MARKUP });
+  await see(await t.open("groups/checked"), `${panel("Members")} tr`, "fail", MARKUP);
+  await t.api("DELETE", "groups/checked?force=true");
 }
