@@ -268,3 +268,22 @@ def test_glibc(client, tmp_path, listen):
             join(node, number, address)
         _, output, said = ended(client("--net", "--mount", "sh", "-c", script, listen, program="unshare"))
     assert {line.split()[0] for line in output.splitlines()} == addresses | {"fd00::1"}, said
+
+
+def elect(node, name, value):
+    return node.request("POST", f"/v1/elections/{name}/campaign", {"candidate": "a", "ttl": "1h", "value": value})[2]["token"]
+
+
+@pytest.mark.parametrize("watch", [PASS, stream({"type": "bookmark"}), response(403, "forbidden")], ids=["works", "silent", "rejected"])
+def test_changes_of_leaders_need_a_list_only_without_a_watch(node, tmp_path, watch):
+    """With many elections, the periodic list is rare."""
+    token = [elect(node, f"e%2F{number}", "10.0.0.1") for number in range(200)][0]
+    with Relay(node.port, lambda request: watch if "/watch" in request.target else PASS) as relay:
+        with Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
+            dns.expect("e/0.leader", ["10.0.0.1"])
+            for number in range(15 if watch == PASS else 1):
+                node.request("POST", f"/v1/elections/e%2F0/proclaim?token={token}&value=10.0.1.{number}")
+                dns.expect("e/0.leader", [f"10.0.1.{number}"])
+            node.request("POST", f"/v1/elections/e%2F0/resign?token={token}")
+            dns.expect("e/0.leader")
+            assert len(relay.matching("/elections?limit=1000")) < 8
