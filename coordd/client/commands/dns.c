@@ -26,7 +26,10 @@ static const struct usage usage = {
             "fail. Queries for other domains are refused.",
     .options = {{"listen", "HOST:PORT",
                  "Address to listen on, or :PORT for all addresses (default: " DEFAULT_LISTEN ")", true},
-                {"domain", "NAME", "Domain to serve (default: " DEFAULT_DOMAIN ")", true}}};
+                {"domain", "NAME", "Domain to serve (default: " DEFAULT_DOMAIN ")", true},
+                {"single-address", NULL,
+                 "Return one A or AAAA record, chosen by weight, for clients that sort the addresses",
+                 true}}};
 
 enum { SOURCES = 2, SIGNAL_FD = SOURCES, LISTENER_FD, READ_SIZE = 65536 };
 
@@ -123,6 +126,7 @@ int dns_command(int argc, char **argv)
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     const char *address = cli_option(&args, "listen"), *domain = cli_option(&args, "domain");
+    responder.single_address = cli_option(&args, "single-address");
     if (!address) address = DEFAULT_LISTEN;
     if (!domain) domain = DEFAULT_DOMAIN;
     if (!parse_domain(&responder.domain, domain)) {

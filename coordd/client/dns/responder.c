@@ -84,13 +84,13 @@ static bool add_address(struct reply *reply, size_t owner_at, const struct dns_t
 }
 
 /* The target must be a name without compression (RFC 2782), so an IP address becomes HEX.addr.DOMAIN. */
-static void add_service(struct reply *reply, const struct dns_target *target)
+static void add_service(struct reply *reply, const struct dns_target *target, size_t factor)
 {
     static const uint8_t digits[] = "0123456789abcdef";
     struct buffer *out = reply->out;
     size_t start = begin_record(out, QUESTION_AT, DNS_SRV);
     add_u16(out, 1); /* the priority */
-    add_u16(out, target->weight);
+    add_u16(out, target->weight * factor);
     add_u16(out, target->port);
     if (target->is_name) {
         buffer_add_slice(out, target->host);
@@ -141,17 +141,43 @@ static bool has_record(const struct dns_target *target, uint16_t type)
     return type == DNS_SRV ? target->port != 0 : !target->repeats_host && address_type(target) == type;
 }
 
-/* Many clients use only the first record, so each one gets that place with the same probability. A counter would not
+/* An address record has the highest weight among the ports of its host. */
+static uint64_t record_weight(const struct dns_targets *targets, size_t at, uint16_t type)
+{
+    if (!has_record(&targets->items[at], type)) return 0;
+    uint64_t weight = larger(targets->items[at].weight, 1);
+    while (type != DNS_SRV && ++at < targets->count && targets->items[at].repeats_host)
+        weight = larger(weight, targets->items[at].weight);
+    return weight;
+}
+
+/* Many clients use only the first record, so each one gets that place in proportion to its weight. A counter would not
  * do that for a client that alternates between two queries. */
 static size_t choose_first(struct dns_responder *responder, const struct dns_targets *targets, uint16_t type)
 {
-    size_t matching = 0, first = 0;
-    for (size_t i = 0; i < targets->count; i++) matching += has_record(&targets->items[i], type);
-    if (!matching) return 0;
+    uint64_t total = 0;
+    size_t first = 0;
+    for (size_t i = 0; i < targets->count; i++) total += record_weight(targets, i, type);
+    if (!total) return 0;
     responder->random = responder->random * UINT64_C(6364136223846793005) + 1;
-    size_t skip = (responder->random >> 33) % matching;
-    while (!has_record(&targets->items[first], type) || skip--) first++;
+    for (uint64_t draw = (responder->random >> 24) % total; draw >= record_weight(targets, first, type);
+         first++)
+        draw -= record_weight(targets, first, type);
     return first;
+}
+
+/* HAProxy divides SRV weights by 256 and rounds up. Different weights are therefore multiplied by 256, or by as much as
+ * 16 bits allow. */
+static size_t weight_factor(const struct dns_targets *targets)
+{
+    enum { HAPROXY_DIVISOR = 256 };
+    size_t least = UINT16_MAX, most = 1;
+    for (size_t i = 0; i < targets->count; i++) {
+        if (!has_record(&targets->items[i], DNS_SRV)) continue;
+        least = lesser(least, targets->items[i].weight);
+        most = larger(most, targets->items[i].weight);
+    }
+    return least == most ? 1 : lesser(UINT16_MAX / most, HAPROXY_DIVISOR);
 }
 
 /* Adds the addresses of the SRV records, which start at the offset `at` with the target `first`. */
@@ -180,12 +206,13 @@ static void add_targets(struct reply *reply, const struct dns_targets *targets, 
     if (type == DNS_ANY || (only_names && (type == DNS_A || type == DNS_AAAA)))
         type = (uint16_t)address_type(&targets->items[0]);
     size_t first = choose_first(reply->responder, targets, type), start = reply->out->size;
-    size_t count = type == DNS_CNAME ? 1 : targets->count;
+    bool single = type == DNS_CNAME || (type != DNS_SRV && reply->responder->single_address);
+    size_t count = single ? 1 : targets->count, factor = type == DNS_SRV ? weight_factor(targets) : 1;
     for (size_t i = 0; i < count && !reply->truncated; i++) {
         const struct dns_target *target = &targets->items[(first + i) % targets->count];
         if (!has_record(target, type)) continue;
         if (type == DNS_SRV)
-            add_service(reply, target);
+            add_service(reply, target, factor);
         else
             add_address(reply, QUESTION_AT, target, ANSWER);
     }
