@@ -40,6 +40,8 @@ def test_records(node, dns):
     assert dns.dig(four, "+tcp").data() == ["10.0.0.1"]
     join(node, "a", "db.example:5432", "named")
     dns.expect("named.group", ["db.example."])
+    dns.expect("_sql._tcp.named.group", ["1 100 5432 db.example."], "SRV")
+    assert not dns.dig("_sql._tcp.named.group").data()
 
 
 def test_the_cluster_selects_the_members_of_a_group_and_of_each_tag(node, dns):

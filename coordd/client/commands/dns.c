@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coordd/client/address.h"
 #include "coordd/client/dns/feed.h"
-#include "coordd/client/dns/listener.h"
+#include "coordd/client/dns/hosts.h"
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
 
@@ -27,11 +27,13 @@ static const struct usage usage = {
     .options = {{"listen", "HOST:PORT",
                  "Address to listen on, or :PORT for all addresses (default: " DEFAULT_LISTEN ")", true},
                 {"domain", "NAME", "Domain to serve (default: " DEFAULT_DOMAIN ")", true},
+                {"resolve-hosts", NULL,
+                 "Look up the host names of members and leaders, and serve their IP addresses", true},
                 {"single-address", NULL,
                  "Return one A or AAAA record, chosen by weight, for clients that sort the addresses",
                  true}}};
 
-enum { SOURCES = 2, SIGNAL_FD = SOURCES, LISTENER_FD, READ_SIZE = 65536 };
+enum { SOURCES = 2, SIGNAL_FD = SOURCES, HOSTS_FD, LISTENER_FD, READ_SIZE = 65536 };
 
 /* A feed, as the main process sees it. */
 struct source {
@@ -94,19 +96,23 @@ static void stop_source(struct source *source)
     buffer_free(&source->updates);
 }
 
-static int serve(const struct cli_args *args, struct dns_listener *listener, struct source *sources)
+static int serve(const struct cli_args *args, struct dns_listener *listener, struct source *sources,
+                 const struct dns_responder *responder, struct dns_hosts *hosts)
 {
     struct pollfd fds[LISTENER_FD + DNS_LISTENER_FDS];
     struct signalfd_siginfo info;
     for (size_t i = 0; i < SOURCES; i++) fds[i] = (struct pollfd){.fd = sources[i].pipe, .events = POLLIN};
     fds[SIGNAL_FD] = (struct pollfd){.fd = signalfd(-1, signals_block(), SFD_NONBLOCK), .events = POLLIN};
     for (;;) {
+        int lookups = responder->hosts ? dns_hosts_prepare(hosts, responder, listener, args) : -1;
+        fds[HOSTS_FD] = (struct pollfd){.fd = lookups, .events = POLLIN};
         if (poll(fds, LISTENER_FD + dns_listener_prepare(listener, fds + LISTENER_FD), 1000) < 0) continue;
         if (fds[SIGNAL_FD].revents && read(fds[SIGNAL_FD].fd, &info, sizeof info) == sizeof info &&
             signals_is_termination((int)info.ssi_signo))
             return EXIT_DONE;
         for (size_t i = 0; i < SOURCES; i++)
             if (fds[i].revents && !read_updates(&sources[i])) return exit_code_of(&sources[i], args);
+        if (fds[HOSTS_FD].revents) dns_hosts_read(hosts);
         dns_listener_serve(listener, fds + LISTENER_FD, boot_ms());
     }
 }
@@ -122,11 +128,13 @@ int dns_command(int argc, char **argv)
 {
     struct cli_args args;
     struct dns_responder responder = {.random = boot_ms()};
+    struct dns_hosts hosts = {0};
     char error[256];
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     const char *address = cli_option(&args, "listen"), *domain = cli_option(&args, "domain");
     responder.single_address = cli_option(&args, "single-address");
+    if (cli_option(&args, "resolve-hosts")) responder.hosts = &hosts.zone;
     if (!address) address = DEFAULT_LISTEN;
     if (!domain) domain = DEFAULT_DOMAIN;
     if (!parse_domain(&responder.domain, domain)) {
@@ -148,8 +156,9 @@ int dns_command(int argc, char **argv)
         {.subject = "groups", .follow = dns_feed_groups, .zone = &responder.groups},
         {.subject = "leaders", .follow = dns_feed_leaders, .zone = &responder.leaders}};
     bool started = start_source(&sources[0], &args, listener) && start_source(&sources[1], &args, listener);
-    code = started ? serve(&args, listener, sources) : EXIT_NO_RESPONSE;
+    code = started ? serve(&args, listener, sources, &responder, &hosts) : EXIT_NO_RESPONSE;
     for (size_t i = 0; i < SOURCES; i++) stop_source(&sources[i]);
+    dns_hosts_free(&hosts);
     dns_listener_close(listener);
     return code;
 }

@@ -1,6 +1,7 @@
 #include "coordd/client/dns/responder.h"
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "base/min_max.h"
 #include "coordd/client/address.h"
 
@@ -219,6 +220,29 @@ static void add_targets(struct reply *reply, const struct dns_targets *targets, 
     if (type == DNS_SRV && !reply->truncated) add_service_addresses(reply, targets, first, start);
 }
 
+/* Replaces each host name with its addresses. Only one of them gets an SRV record, so that a dual-stack host does not
+ * receive a double share. */
+static enum dns_rcode add_resolved_targets(struct reply *reply, const struct dns_targets *targets)
+{
+    struct dns_targets resolved = {memory_new(2 * targets->count * sizeof *targets->items), 0};
+    for (size_t i = 0; i < targets->count; i++) {
+        const struct dns_target *target = &targets->items[i];
+        const struct dns_targets *found =
+            target->is_name ? dns_zone_find(reply->responder->hosts, target->host) : NULL;
+        if (!target->is_name) resolved.items[resolved.count++] = *target;
+        CHECK(!found || found->count <= 2);
+        for (size_t k = 0; found && k < found->count; k++) {
+            bool serves = found->count == 1 || found->items[k].host.size == IPV4_SIZE;
+            resolved.items[resolved.count++] = (struct dns_target){
+                .host = found->items[k].host, .port = serves ? target->port : 0, .weight = target->weight};
+        }
+    }
+    dns_targets_normalize(&resolved);
+    add_targets(reply, &resolved, reply->query.type);
+    free(resolved.items);
+    return resolved.count ? DNS_NOERROR : DNS_SERVFAIL;
+}
+
 /* --- names --- */
 
 static bool remove_suffix(struct slice *labels, struct slice suffix)
@@ -257,14 +281,21 @@ static enum dns_rcode resolve_in_zone(struct reply *reply, const struct dns_zone
 {
     if (now_ms >= zone->valid_until_ms) return DNS_SERVFAIL;
     const struct dns_targets *targets = dns_zone_find(zone, labels);
-    if (!targets) {
+    bool is_service = !targets;
+    if (is_service) {
         struct slice first = dns_take_label(&labels);
         if (is_protocol(first) && dns_zone_find(zone, labels)) return DNS_NOERROR;
         if (slice_starts_with(first, SLICE("_")) && is_protocol(dns_take_label(&labels)))
             targets = dns_zone_find(zone, labels);
     }
-    if (targets) add_targets(reply, targets, reply->query.type);
-    return targets ? DNS_NOERROR : DNS_NXDOMAIN;
+    if (!targets) return DNS_NXDOMAIN;
+    if (!targets->count) return DNS_NOERROR;
+    if (reply->responder->hosts && targets->items[targets->count - 1].is_name)
+        return add_resolved_targets(reply, targets);
+    /* A resolver that has seen a CNAME does not ask for the SRV records of that name (RFC 2181, section 10.1). */
+    if (!is_service || !targets->items[0].is_name || reply->query.type == DNS_SRV)
+        add_targets(reply, targets, reply->query.type);
+    return DNS_NOERROR;
 }
 
 static enum dns_rcode resolve(struct reply *reply, uint64_t now_ms)

@@ -13,8 +13,9 @@ enum {
 struct dns_responder {
     struct dns_name domain;
     struct dns_zone groups, leaders;
-    bool single_address; /* a response has only one A or AAAA record */
-    uint64_t random;     /* selects the first record of each response */
+    const struct dns_zone *hosts; /* the IP addresses that replace host names; NULL: serve the names */
+    bool single_address;          /* a response has only one A or AAAA record */
+    uint64_t random;              /* selects the first record of each response */
 };
 
 /* Replaces the content of `response`. It is empty if the message must be ignored. */

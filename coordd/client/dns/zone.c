@@ -38,7 +38,25 @@ const struct dns_targets *dns_zone_find(const struct dns_zone *zone, struct slic
     return item && slice_starts_with(item->key, name) ? &none : NULL;
 }
 
+void dns_zone_each_target(const struct dns_zone *zone,
+                          void (*visit)(void *context, const struct dns_target *target), void *context)
+{
+    const struct sorted_item *item = sorted_seek_back(&zone->entries, SLICE("\xff"));
+    for (; item; item = sorted_seek_back(&zone->entries, item->key)) {
+        const struct dns_targets *targets = &((const struct entry *)item)->targets;
+        for (size_t i = 0; i < targets->count; i++) visit(context, &targets->items[i]);
+    }
+}
+
 /* --- writing updates --- */
+
+void dns_update_copy_target(struct buffer *targets, const struct dns_target *target)
+{
+    buffer_add_sized(targets, target->host);
+    buffer_add_varint(targets, target->is_name);
+    buffer_add_varint(targets, target->port);
+    buffer_add_varint(targets, target->weight);
+}
 
 bool dns_update_add_target(struct buffer *targets, struct slice address, uint16_t weight)
 {
@@ -46,10 +64,12 @@ bool dns_update_add_target(struct buffer *targets, struct slice address, uint16_
     struct dns_name name = {0};
     if (!address_parse(&parsed, address) || (!parsed.ip_size && !dns_name_parse(&name, parsed.host)))
         return false;
-    buffer_add_sized(targets, parsed.ip_size ? slice_of(parsed.ip, parsed.ip_size) : dns_labels(&name));
-    buffer_add_varint(targets, !parsed.ip_size);
-    buffer_add_varint(targets, parsed.port);
-    buffer_add_varint(targets, weight);
+    struct dns_target target = {.host =
+                                    parsed.ip_size ? slice_of(parsed.ip, parsed.ip_size) : dns_labels(&name),
+                                .is_name = !parsed.ip_size,
+                                .port = parsed.port,
+                                .weight = weight};
+    dns_update_copy_target(targets, &target);
     return true;
 }
 
@@ -106,19 +126,29 @@ static int compare_targets(const void *left, const void *right)
 }
 
 /* A response must not contain the same record twice (RFC 2181, section 5). */
-static struct dns_targets distinct_targets(struct slice list)
+void dns_targets_normalize(struct dns_targets *targets)
 {
-    size_t count = 0, kept = 1;
-    for (struct slice rest = list; rest.size; count++) take_target(&rest);
-    if (!count) return (struct dns_targets){0};
-    struct dns_target *items = memory_new(count * sizeof *items);
-    for (size_t i = 0; i < count; i++) items[i] = take_target(&list);
-    qsort(items, count, sizeof *items, compare_targets);
-    for (size_t i = 1; i < count; i++) {
+    struct dns_target *items = targets->items;
+    size_t kept = 1;
+    if (!targets->count) return;
+    qsort(items, targets->count, sizeof *items, compare_targets);
+    items[0].repeats_host = false;
+    for (size_t i = 1; i < targets->count; i++) {
         items[i].repeats_host = compare_hosts(&items[kept - 1], &items[i]) == 0;
         if (compare_targets(&items[kept - 1], &items[i])) items[kept++] = items[i];
     }
-    return (struct dns_targets){items, kept};
+    targets->count = kept;
+}
+
+static struct dns_targets distinct_targets(struct slice list)
+{
+    struct dns_targets targets = {0};
+    for (struct slice rest = list; rest.size; targets.count++) take_target(&rest);
+    if (!targets.count) return targets;
+    targets.items = memory_new(targets.count * sizeof *targets.items);
+    for (size_t i = 0; i < targets.count; i++) targets.items[i] = take_target(&list);
+    dns_targets_normalize(&targets);
+    return targets;
 }
 
 static void add_entry(struct dns_zone *zone, struct slice update)
