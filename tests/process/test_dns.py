@@ -1,6 +1,7 @@
 """`coordd dns`, as dig and glibc see it."""
 
 import contextlib
+import signal
 import socket
 import struct
 
@@ -289,3 +290,9 @@ def test_changes_of_leaders_need_a_list_only_without_a_watch(node, tmp_path, wat
             node.request("POST", f"/v1/elections/e%2F0/resign?token={token}")
             dns.expect("e/0.leader")
             assert len(relay.matching("/elections?limit=1000")) < 8
+
+
+def test_sighup_does_not_end_it(node, dns):
+    dns.process.send_signal(signal.SIGHUP)
+    join(node, "a", "10.0.0.1")
+    dns.expect("web.group", ["10.0.0.1"])

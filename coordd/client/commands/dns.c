@@ -23,7 +23,7 @@ static const struct usage usage = {
             "TAG.GROUP.group.DOMAIN\tThe same, among the members that have TAG\n"
             "ELECTION.leader.DOMAIN\tThe address that the leader has published as its value\n\n"
             "While the cluster is unreachable, groups keep their last known members, and queries for leaders "
-            "fail. Queries for other domains are refused.",
+            "fail. Queries for other domains are refused. SIGHUP is ignored.",
     .options = {{"listen", "HOST:PORT",
                  "Address to listen on, or :PORT for all addresses (default: " DEFAULT_LISTEN ")", true},
                 {"domain", "NAME", "Domain to serve (default: " DEFAULT_DOMAIN ")", true},
@@ -108,7 +108,7 @@ static int serve(const struct cli_args *args, struct dns_listener *listener, str
         fds[HOSTS_FD] = (struct pollfd){.fd = lookups, .events = POLLIN};
         if (poll(fds, LISTENER_FD + dns_listener_prepare(listener, fds + LISTENER_FD), 1000) < 0) continue;
         if (fds[SIGNAL_FD].revents && read(fds[SIGNAL_FD].fd, &info, sizeof info) == sizeof info &&
-            signals_is_termination((int)info.ssi_signo))
+            signals_is_termination((int)info.ssi_signo) && info.ssi_signo != SIGHUP)
             return EXIT_DONE;
         for (size_t i = 0; i < SOURCES; i++)
             if (fds[i].revents && !read_updates(&sources[i])) return exit_code_of(&sources[i], args);
