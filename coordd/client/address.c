@@ -32,3 +32,17 @@ bool address_parse(struct address *address, struct slice text)
     address->ip_size = bracketed ? IPV6_SIZE : IPV4_SIZE;
     return true;
 }
+
+const char *address_mistake(const char *text)
+{
+    static const uint8_t wildcard[IPV6_SIZE];
+    struct address address;
+    if (address_parse(&address, slice_text(text)))
+        return address.ip_size && memcmp(address.ip, wildcard, sizeof wildcard) == 0
+                   ? "is a wildcard address, at which other hosts cannot reach this one"
+                   : NULL;
+    if (inet_pton(AF_INET6, text, address.ip) == 1)
+        return "is an IPv6 address without brackets, so DNS omits it; write it like [fd00::1]:8080";
+    bool is_url = strncmp(text + strspn(text, "abcdefghijklmnopqrstuvwxyz"), "://", 3) == 0;
+    return is_url ? "is a URL, so DNS omits it; coordd dns serves only HOST or HOST:PORT" : NULL;
+}

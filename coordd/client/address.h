@@ -15,5 +15,7 @@ struct address {
 
 /* Accepts HOST, HOST:PORT, [IPv6] and [IPv6]:PORT. */
 bool address_parse(struct address *address, struct slice text);
+/* Returns why clients cannot use a value that looks like an address, as the end of a sentence, or NULL. */
+const char *address_mistake(const char *text);
 
 #endif

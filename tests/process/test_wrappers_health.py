@@ -139,9 +139,12 @@ def test_mistakes_are_reported(client):
                    "--check-timeout=0s --check=true", "--drain-for=soon", "--"):
         code, _, said = ended(client("member", "web", "a", *option.split()))
         assert code == 125 and option.partition("=")[0] in said
-    for address, warns in ("http://10.0.0.1:80", True), ("[::1]:80", False), ("unix:/run/a", False):
+    for address, warns in ("http://10.0.0.1:80", True), ("[::1]:80", False), ("unix:/run/a", False), ("0.0.0.0:80", True):
         code, _, said = ended(client("member", "web", "a", "--address", address, "--", "true"))
         assert code == 0 and ("warning: --address" in said) == warns
+    for value, warns in ("http://a", True), ("fd00::1", True), ("[::]:80", True), ("a:80", False), ('{"url": "http://a"}', False):
+        code, _, said = ended(client("elect", "db", "--value", value, "--", "true"))
+        assert code == 0 and ("warning: --value" in said) == warns
     assert "separate several queues with spaces" in ended(client("work", "hi,lo", "--wait", "0s", "--", "true"))[2]
 
 

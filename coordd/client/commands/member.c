@@ -293,8 +293,12 @@ static void warn_about_address(const struct cli_args *args)
     const char *text = cli_option(args, "address");
     struct address address;
     if (text && strncmp(text, "unix:/", 6) != 0 && !address_parse(&address, slice_text(text)))
-        cli_message(args, "warning: --address is not HOST:PORT, such as 10.0.0.1:8080, so DNS and the "
-                          "exports for nginx and Prometheus omit this member");
+        cli_message(
+            args,
+            "warning: --address is not HOST:PORT, such as 10.0.0.1:8080 or [fd00::1]:8080, so DNS and the "
+            "exports for nginx and Prometheus omit this member");
+    else if (text && address_mistake(text))
+        cli_message(args, "warning: --address %s", address_mistake(text));
 }
 
 static bool is_outage(const struct response *response)

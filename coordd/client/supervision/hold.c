@@ -1,5 +1,6 @@
 #include "coordd/client/supervision/hold.h"
 
+#include "coordd/client/address.h"
 #include "coordd/client/supervision/nesting.h"
 #include "coordd/client/supervision/run.h"
 #include "coordd/client/supervision/waiting.h"
@@ -185,6 +186,9 @@ static void add_grant_request(struct buffer *target, const struct held *held, co
                         "is asked; set --priority above the leader's",
                         cli_option(held->args, "ask-to-yield") ? "ask-to-yield" : "preempt");
     }
+    const char *value = cli_option(held->args, "value");
+    if (value && address_mistake(value))
+        cli_message(held->args, "warning: --value %s", address_mistake(value));
     if (hold->takes_meta) nesting_add_meta(target);
     if (cli_option(held->args, hold->holder[1])) return;
     target_parameter(target, hold->holder[1]);
