@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "coord/lineage.h"
 #include "base/buffer.h"
 #include "storage/disk.h"
 #include "storage/log/raftlog_damage.h"
@@ -285,7 +286,8 @@ static bool make_log_and_state(struct datadir *directory, const struct datadir_s
     char path[PATH_SIZE];
     const struct datadir_bootstrap *bootstrap = settings->bootstrap;
     struct raftlog_creation creation = {
-        .identity = {bootstrap ? bootstrap->cluster : random_id(), directory->node, ""},
+        .identity = {bootstrap ? bootstrap->cluster : lineage_continue(settings->ancestor, random_id()),
+                     directory->node, ""},
         .state_dir = FIRST_STATE,
         .segment_bytes = settings->segment_bytes ? settings->segment_bytes : RAFTLOG_SEGMENT_BYTES};
     snprintf(creation.identity.name, sizeof creation.identity.name, "%s",

@@ -55,6 +55,7 @@ struct datadir_settings {
     uint64_t segment_bytes; /* for a new log; 0 selects RAFTLOG_SEGMENT_BYTES */
     /* Used only for a fresh directory. NULL creates a single-node cluster with a random ID. */
     const struct datadir_bootstrap *bootstrap;
+    uint64_t ancestor; /* the cluster whose lineage that random ID continues (coord/lineage.h), or 0 */
 };
 
 struct datadir_contents {

@@ -92,7 +92,7 @@ static bool create(struct next_state *next, struct datadir_contents *contents, u
     struct raftlog_beginning beginning = {.cluster = cluster,
                                           .index = mark.applied,
                                           .term = mark.term,
-                                          .chain = (uint32_t)cluster,
+                                          .chain = (uint32_t)(cluster ^ cluster >> 32),
                                           .config = {.members = {*self}, .member_count = 1},
                                           .hard = {.term = term + 1, .commit = mark.applied}};
     beginning.config.members[0].membership = RAFT_VOTER;

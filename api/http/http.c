@@ -4,6 +4,7 @@
 #include "api/http/http_front_end.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/lineage.h"
 #include "coord/primitive/backup.h"
 
 #include <sys/epoll.h>
@@ -20,6 +21,11 @@ const struct node_view *loop_view(struct loop *loop)
         int size =
             snprintf(http_thread.term, sizeof http_thread.term, "%llu", (unsigned long long)view->term);
         http_thread.term_size = (size_t)size;
+        if (!view->cluster)
+            http_thread.cluster[0] = 0;
+        else if (view->cluster != http_thread.cluster_id)
+            snprintf(http_thread.cluster, sizeof http_thread.cluster, "%08x", lineage_of(view->cluster));
+        http_thread.cluster_id = view->cluster;
     }
     return view;
 }

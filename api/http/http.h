@@ -42,8 +42,10 @@ extern __thread struct http_thread {
     size_t metrics_bytes;       /* bytes of metrics that were generated in this pass */
     size_t manual_bytes;        /* bytes of the manual that were unpacked in this pass */
 
-    uint64_t view_version;     /* the version of the node's view from which the next two were formatted */
+    uint64_t view_version;     /* the version of the node's view from which the next three were formatted */
     char leader[64], term[24]; /* the values of Coord-Leader and Coord-Term */
+    char cluster[9];           /* the value of Coord-Cluster; empty until the node belongs to a cluster */
+    uint64_t cluster_id;
     size_t leader_size, term_size;
     struct reply reply; /* the response between encode_response and send_response */
 } http_thread;
@@ -109,7 +111,7 @@ static inline struct slice slice_of_iovec(h2o_iovec_t iovec)
 
 /* --- http.c --- */
 
-/* Returns the node's view, and updates http_thread.leader and http_thread.term from it. */
+/* Returns the node's view, and updates the header values in http_thread from it. */
 const struct node_view *loop_view(struct loop *loop);
 
 /* --- http_head.c --- */

@@ -81,6 +81,8 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
         head->trace = slice_of_iovec(header->value);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("coord-reason")))
         head->reason = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("coord-cluster")))
+        join(pool, &head->cluster, slice_of_iovec(header->value));
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("priority")))
         head->lowest_priority = slice_is(slice_of_iovec(header->value), "u=7");
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("origin")))

@@ -119,9 +119,11 @@ void refuse_unfinished(struct connection *connection)
         &text,
         "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: %zu\r\nServer: coordd\r\n"
         "Content-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
-        "Coord-Node: %s\r\nCoord-Leader: %.*s\r\nCoord-Term: %s\r\nRetry-After: 1\r\n\r\n",
+        "Coord-Node: %s\r\nCoord-Leader: %.*s\r\nCoord-Term: %s\r\nRetry-After: 1\r\n",
         body.size, reply.type, loop->api->node, (int)http_thread.leader_size, http_thread.leader,
         http_thread.term);
+    if (http_thread.cluster_id) buffer_printf(&text, "Coord-Cluster: %s\r\n", http_thread.cluster);
+    buffer_add_text(&text, "\r\n");
     buffer_add_slice(&text, buffer_slice(&body));
     connection_write(connection, buffer_slice(&text));
     buffer_free(&body);

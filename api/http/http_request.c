@@ -250,6 +250,16 @@ static bool is_under_v1(struct slice target)
            !slice_starts_with(target, SLICE("/v1/slow-requests"));
 }
 
+/* A node without a cluster cannot tell yet whether it will join the one that the client expects. */
+static bool is_expected_cluster(struct loop *loop, struct slice expected, struct problem *problem)
+{
+    if (!expected.size) return true;
+    bool known = loop_view(loop)->cluster != 0;
+    if (slice_is(expected, http_thread.cluster)) return true;
+    problem->outcome = known ? OUTCOME_OTHER_CLUSTER : OUTCOME_STARTING;
+    return false;
+}
+
 int on_request(h2o_handler_t *handler, h2o_req_t *req)
 {
     (void)handler;
@@ -277,7 +287,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         refuse(loop, req, NULL,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail = SLICE("this address requires TLS; use https:// in the URL")});
-    } else if (!origin_check_admits(hosts, &head, page && page->open, &problem)) {
+    } else if (!origin_check_admits(hosts, &head, page && page->open, &problem) ||
+               !is_expected_cluster(loop, head.cluster, &problem)) {
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
         refuse(loop, req, NULL, &problem);

@@ -14,6 +14,7 @@ enum header {
     HEADER_NODE,
     HEADER_LEADER,
     HEADER_TERM,
+    HEADER_CLUSTER,
     HEADER_ID,
     HEADER_CURSOR,
     HEADER_TOKEN,
@@ -50,6 +51,7 @@ static const struct {
     [HEADER_NODE] = {{H2O_STRLIT("coord-node")}, "Coord-Node"},
     [HEADER_LEADER] = {{H2O_STRLIT("coord-leader")}, "Coord-Leader"},
     [HEADER_TERM] = {{H2O_STRLIT("coord-term")}, "Coord-Term"},
+    [HEADER_CLUSTER] = {{H2O_STRLIT("coord-cluster")}, "Coord-Cluster"},
     [HEADER_ID] = {{H2O_STRLIT("coord-id")}, "Coord-Id"},
     [HEADER_CURSOR] = {{H2O_STRLIT("coord-cursor")}, "Coord-Cursor"},
     [HEADER_TOKEN] = {{H2O_STRLIT("coord-token")}, "Coord-Token"},
@@ -112,6 +114,8 @@ static void add_common(struct header_writer *writer, struct loop *loop, bool rev
     add_text(writer, HEADER_NODE, loop->api->node, loop->api->node_size);
     add_text(writer, HEADER_LEADER, http_thread.leader, http_thread.leader_size);
     add_text(writer, HEADER_TERM, http_thread.term, http_thread.term_size);
+    if (http_thread.cluster_id)
+        add_text(writer, HEADER_CLUSTER, http_thread.cluster, sizeof http_thread.cluster - 1);
 }
 
 /* Of a refusal that leaves before all of its request is there, the head is written later. */

@@ -21,6 +21,7 @@ struct request_head {
     struct conditions conditions;
     struct mcp_headers mcp;
     struct slice last_event_id;
+    struct slice cluster; /* Coord-Cluster */
     struct slice authorization, trace /* traceparent */, reason /* Coord-Reason */;
     size_t header_bytes;              /* the size of all header names and values */
     int version;                      /* 0x101 is HTTP/1.1. */

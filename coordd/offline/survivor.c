@@ -7,6 +7,7 @@
 #include "coord/coord.h"
 #include "coord/history/unconfirmed.h"
 #include "coord/level.h"
+#include "coord/lineage.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/process/clock.h"
 #include "storage/state/state_view.h"
@@ -118,7 +119,9 @@ bool survivor_recover(struct datadir *directory, struct datadir_contents *conten
                       struct survivor_result *result, char error[OFFLINE_ERROR])
 {
     struct survivor survivor = {.contents = contents, .error = error};
-    *result = (struct survivor_result){.cluster = random_number(), .self = find_self(&contents->found)};
+    *result = (struct survivor_result){
+        .cluster = lineage_continue(contents->found.identity.cluster, random_number()),
+        .self = find_self(&contents->found)};
     bool good = !has_no_data(&survivor, directory) &&
                 next_state_begin(&survivor.next, directory, result->cluster, error, OFFLINE_ERROR) &&
                 copy_rows(&survivor) && apply_log(&survivor);
