@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/group/group_discover.h"
+#include "coord/primitive/group/member_load.h"
 #include "coord/object/page.h"
 #include "coord/watch/watch.h"
 
@@ -102,16 +102,13 @@ void group_list(struct apply *apply, const void *arguments)
 
 /* --- members --- */
 
-struct calls_view {
-    uint64_t picked, ok, failed, slow;
-};
 static const struct field calls_fields[] = {
     FIELD(1, UINT, calls_view, picked, "picked", .about = "Number of times the member was picked."),
     FIELD(2, UINT, calls_view, ok, "ok", .about = "Number of successful calls that clients reported."),
     FIELD(3, UINT, calls_view, failed, "failed", .about = "Number of failed calls that clients reported."),
     FIELD(4, UINT, calls_view, slow, "slow", .about = "Number of calls that clients reported as too slow."),
 };
-static const struct record calls_record = RECORD("group_member_calls", calls_view, calls_fields);
+const struct record member_calls_record = RECORD("group_member_calls", calls_view, calls_fields);
 
 struct member_view {
     struct member member;
@@ -179,7 +176,7 @@ static const struct field member_fields[] = {
     FIELD(28, TIME, member_view, member.half_open_ms, "half_open_until",
           .about =
               "Time at which the half-open state ends, or null if the circuit breaker is not half-open."),
-    FIELD(29, RECORD, member_view, calls, "calls", .level = 3, .record = &calls_record,
+    FIELD(29, RECORD, member_view, calls, "calls", .level = 3, .record = &member_calls_record,
           .about = "Picks and reported calls since the member joined or the Raft leader changed. It is null "
                    "if the responding node does not have them."),
     FIELD(30, BOOL, member_view, sticky, "sticky", .level = 7,
