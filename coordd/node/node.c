@@ -25,6 +25,7 @@
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/leadership.h"
+#include "coordd/node/leader/member_loads.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/readiness.h"
@@ -258,6 +259,7 @@ bool node_turn(struct node *node)
     requests_reject_overdue(node);
     watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
+    member_loads_tick(node);
     requests_rerun_reads(node, watches_due(node->watches));
     read_index_add_calls(node, reads_serve(node));
     backups_write(node);

@@ -13,6 +13,7 @@
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
+#include "coordd/watch/discovery_loads.h"
 #include "coordd/watch/watch.h"
 
 enum { INSTALL_RETRY_MS = 20 }; /* The pause between attempts to install a received snapshot. */
@@ -42,6 +43,7 @@ uint64_t wakeup_next_ms(struct node *node)
     earliest(&until_ms, saving_next_ms(node));
     earliest(&until_ms, pending_next_ms(node->pending));
     earliest(&until_ms, watches_next_ms(node->watches));
+    earliest(&until_ms, discovery_loads_next_ms(node->watches));
     earliest(&until_ms, proposals_next_ms(node));
     earliest(&until_ms, admission_next_ms(node));
     earliest(&until_ms, questions_next_ms(node));

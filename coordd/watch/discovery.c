@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "coordd/watch/discovery_loads.h"
+#include "coordd/watch/load_sweep.h"
 #include "coordd/watch/roster_events.h"
 
 #define NO_MEMORY                                                                                            \
@@ -17,6 +19,8 @@ struct feed {
     CHAIN(, subscription) subscriptions;
     struct roster roster;
     uint64_t announced; /* the roster's position when the streams were last woken */
+    struct load_sweep sweep;
+    size_t load_readers;
     uint8_t key[];
 };
 
@@ -27,6 +31,10 @@ struct subscription {
     uint64_t since;    /* the revision of the copy with which the client has started, or 0 */
     uint64_t start;    /* Entries up to this position are compared with that copy. 0: it has not started. */
     uint64_t position; /* The client has the entries up to this one. */
+    uint64_t load_position; /* the same for the loads */
+    /* It receives loads once this many sweeps have finished, because older ones could replace what the client
+     * has just read. 0: it wants none. */
+    uint64_t first_sweep;
 };
 
 struct subscriptions {
@@ -39,6 +47,7 @@ struct subscriptions {
 struct shared_page {
     const struct feed *feed;
     enum stream_form form;
+    bool of_loads;
     uint64_t from, to;
     struct chunk *chunk;
 };
@@ -47,6 +56,7 @@ struct discovery {
     struct member_log log;
     struct sorted by_selection;
     CHAIN(, feed) feeds;
+    struct load_sweeps sweeps;
     size_t feed_count, bytes;
     size_t outdated; /* This many feeds at the front of the chain may be behind the log. */
 };
@@ -67,6 +77,7 @@ struct discovery *discovery_new(void)
 void discovery_free(struct discovery *discovery)
 {
     member_log_clear(&discovery->log);
+    heap_free(&discovery->sweeps.timers);
     free(discovery);
 }
 
@@ -128,13 +139,24 @@ void discovery_access_changed(struct watches *watches)
 
 /* --- opening and closing --- */
 
+static struct slice key_of_selection(struct arena *arena, const struct selection *selection)
+{
+    return arena_printf(arena, "%.*s\n%.*s\n%.*s", SLICE_ARGS(selection->group),
+                        SLICE_ARGS(selection->filter.tag), SLICE_ARGS(selection->filter.version));
+}
+
+static struct feed *find_feed(const struct discovery *discovery, struct slice key)
+{
+    struct feed *feed = (struct feed *)sorted_seek(&discovery->by_selection, key);
+    return feed && slice_equal(feed->by_selection.key, key) ? feed : NULL;
+}
+
 static struct feed *feed_of(struct discovery *discovery, struct arena *arena,
                             const struct selection *selection)
 {
-    struct slice key = arena_printf(arena, "%.*s\n%.*s\n%.*s", SLICE_ARGS(selection->group),
-                                    SLICE_ARGS(selection->filter.tag), SLICE_ARGS(selection->filter.version));
-    struct feed *feed = (struct feed *)sorted_seek(&discovery->by_selection, key);
-    if (feed && slice_equal(feed->by_selection.key, key)) return feed;
+    struct slice key = key_of_selection(arena, selection);
+    struct feed *feed = find_feed(discovery, key);
+    if (feed) return feed;
     feed = memory_new(sizeof *feed + key.size);
     discovery->bytes += sizeof *feed + key.size;
     key.data = memcpy(feed->key, key.data, key.size);
@@ -147,6 +169,19 @@ static struct feed *feed_of(struct discovery *discovery, struct arena *arena,
     CHAIN_APPEND(&discovery->feeds, feed, link);
     discovery->feed_count++;
     return feed;
+}
+
+static void add_load_reader(struct discovery *discovery, struct subscription *subscription)
+{
+    discovery->sweeps.readers++;
+    subscription->feed->load_readers++;
+    subscription->first_sweep = load_sweep_request(&discovery->sweeps, &subscription->feed->sweep);
+}
+
+static void remove_load_reader(struct discovery *discovery, struct feed *feed)
+{
+    discovery->sweeps.readers--;
+    if (!--feed->load_readers) heap_remove(&discovery->sweeps.timers, &feed->sweep.timer);
 }
 
 void discovery_open(struct watches *watches, struct call *call, const struct watch_request *request)
@@ -170,6 +205,7 @@ void discovery_open(struct watches *watches, struct call *call, const struct wat
         subscription->watcher = watcher;
         subscription->feed = feed_of(watches->discovery, &call->arena, selection);
         CHAIN_APPEND(&subscription->feed->subscriptions, subscription, of_feed);
+        if (selection->load) add_load_reader(watches->discovery, subscription);
     }
     watcher->subscriptions = all;
     watcher_enter(watches, watcher, WATCHER_DISCOVERING);
@@ -184,6 +220,7 @@ void discovery_close(struct watches *watches, struct watcher *watcher)
         struct subscription *subscription = &watcher->subscriptions->items[i];
         struct feed *feed = subscription->feed;
         CHAIN_REMOVE(&feed->subscriptions, subscription, of_feed);
+        if (subscription->first_sweep) remove_load_reader(discovery, feed);
         if (feed->subscriptions.first) continue;
         roster_clear(&feed->roster);
         sorted_remove(&discovery->by_selection, &feed->by_selection);
@@ -241,12 +278,59 @@ static bool update_feed(struct step *step, struct feed *feed)
         return false;
     if (feed->announced == feed->roster.position) return true;
     feed->announced = feed->roster.position;
+    if (feed->load_readers) load_sweep_request(&step->watches->discovery->sweeps, &feed->sweep);
     CHAIN_EACH (subscription, &feed->subscriptions, of_feed)
         discovery_wake(step->watches, subscription->watcher);
     return true;
 }
 
+/* --- loads --- */
+
+static bool lacks_loads(const struct subscription *subscription)
+{
+    const struct feed *feed = subscription->feed;
+    return subscription->first_sweep && feed->sweep.finished >= subscription->first_sweep &&
+           subscription->load_position < feed->roster.load_position;
+}
+
+uint64_t discovery_loads_next_ms(const struct watches *watches)
+{
+    const struct timer *first = heap_first(&watches->discovery->sweeps.timers);
+    return first ? first->at_ms : UINT64_MAX;
+}
+
+bool discovery_loads_query(struct watches *watches, struct arena *arena, struct member_loads *query)
+{
+    struct load_sweeps *sweeps = &watches->discovery->sweeps;
+    uint64_t now_ms = watches->view.now_ms;
+    if (discovery_loads_next_ms(watches) > now_ms) return false;
+    struct feed *feed = CONTAINER_OF(heap_first(&sweeps->timers), struct feed, sweep.timer);
+    if (feed->roster.phase != ROSTER_LOADED || feed->roster.unranked) {
+        heap_set(&sweeps->timers, &feed->sweep.timer, now_ms + WATCH_RETRY_MS);
+        return false;
+    }
+    *query = load_sweep_query(sweeps, &feed->sweep, &feed->roster, arena, now_ms);
+    return true;
+}
+
+void discovery_loads_receive(struct watches *watches, struct arena *arena,
+                             const struct member_loads *response)
+{
+    struct discovery *discovery = watches->discovery;
+    struct feed *feed = find_feed(discovery, key_of_selection(arena, &response->selection));
+    if (!feed || !feed->load_readers ||
+        !load_sweep_receive(&discovery->sweeps, &feed->sweep, &feed->roster, response, watches->view.now_ms))
+        return;
+    CHAIN_EACH (subscription, &feed->subscriptions, of_feed)
+        if (lacks_loads(subscription)) discovery_wake(watches, subscription->watcher);
+}
+
 /* --- sending --- */
+
+static bool lacks_members(const struct subscription *subscription)
+{
+    return !subscription->start || subscription->position < subscription->feed->roster.position;
+}
 
 /* Whether the roster has deleted an entry that the client needs. */
 static bool has_gap(const struct subscription *subscription)
@@ -266,6 +350,11 @@ static void write_page(struct roster_writer *writer, struct subscription *subscr
         if (subscription->start || subscription->since < roster->floor) subscription->since = 0;
         subscription->start = roster->position;
         subscription->position = 0;
+        if (subscription->load_position) {
+            subscription->load_position = 0;
+            subscription->first_sweep =
+                load_sweep_request(&writer->watches->discovery->sweeps, &subscription->feed->sweep);
+        }
         if (!subscription->since) roster_write_list(writer);
     }
     for (size_t i = 0; i < PAGE_ENTRIES && writer->text.size < PAGE_BYTES; i++) {
@@ -279,15 +368,16 @@ static void write_page(struct roster_writer *writer, struct subscription *subscr
     }
 }
 
-static bool send_shared_page(struct step *step, struct subscription *subscription)
+static bool send_shared_page(struct step *step, struct subscription *subscription, bool of_loads,
+                             uint64_t *position)
 {
     for (size_t i = 0; i < step->page_count; i++) {
         const struct shared_page *page = &step->pages[i];
-        if (page->feed != subscription->feed || page->from != subscription->position ||
+        if (page->feed != subscription->feed || page->of_loads != of_loads || page->from != *position ||
             page->form != subscription->watcher->form)
             continue;
         send_chunk(step->watches, subscription->watcher, page->chunk, false);
-        subscription->position = page->to;
+        *position = page->to;
         return true;
     }
     return false;
@@ -298,11 +388,16 @@ static bool send_page(struct step *step, struct subscription *subscription)
 {
     const struct subscription before = *subscription;
     struct watcher *watcher = before.watcher;
+    bool of_loads = !lacks_members(subscription);
+    uint64_t *position = of_loads ? &subscription->load_position : &subscription->position, from = *position;
     bool shares = before.start && before.position >= before.start && !has_gap(&before) &&
                   !watcher->subscriptions->restriction;
-    if (shares && send_shared_page(step, subscription)) return true;
+    if (shares && send_shared_page(step, subscription, of_loads, position)) return true;
     struct roster_writer writer = {step->watches, &before.feed->roster, &step->apply, watcher->form, {0}};
-    write_page(&writer, subscription);
+    if (of_loads)
+        *position = roster_write_loads(&writer, from, PAGE_BYTES);
+    else
+        write_page(&writer, subscription);
     bool admitted = writer.text.size <= WATCH_SMALL_BYTES || watch_memory_admits(step->watches, watcher);
     if (!admitted) {
         *subscription = before;
@@ -311,8 +406,8 @@ static bool send_page(struct step *step, struct subscription *subscription)
         struct chunk *chunk = chunk_new(buffer_slice(&writer.text));
         send_chunk(step->watches, watcher, chunk, false);
         if (shares && step->page_count < SHARED_PAGES)
-            step->pages[step->page_count++] = (struct shared_page){
-                before.feed, watcher->form, before.position, subscription->position, chunk};
+            step->pages[step->page_count++] =
+                (struct shared_page){before.feed, watcher->form, of_loads, from, *position, chunk};
         else
             chunk_release(chunk);
     }
@@ -336,7 +431,7 @@ static void serve(struct step *step, struct watcher *watcher)
     for (size_t i = 0; i < watcher->subscriptions->count; i++) {
         struct subscription *subscription = &watcher->subscriptions->items[i];
         if (!update_feed(step, subscription->feed)) return;
-        while (!subscription->start || subscription->position < subscription->feed->roster.position) {
+        while (lacks_members(subscription) || lacks_loads(subscription)) {
             if (sent && boottime_ms() >= step->until_ms) return;
             if (!has_room(watches, watcher) || !send_page(step, subscription)) return;
             sent = true;

@@ -42,10 +42,21 @@ static void uncount(struct roster *roster, struct roster_entry *entry)
     if (entry->absent) CHAIN_REMOVE(&roster->absent, entry, of_absent);
 }
 
+static void drop_load(struct roster *roster, struct roster_load *load)
+{
+    if (!load) return;
+    size_t bytes = sizeof *load + load->value.metrics.size;
+    sorted_remove(&roster->loads, &load->by_position);
+    roster->bytes -= bytes;
+    *roster->total_bytes -= bytes;
+    free(load);
+}
+
 static void drop(struct roster *roster, struct roster_entry *entry)
 {
     size_t bytes = sizeof *entry + entry->by_name.key.size;
     uncount(roster, entry);
+    drop_load(roster, entry->load);
     sorted_remove(&roster->by_name, &entry->by_name);
     sorted_remove(&roster->by_position, &entry->by_position);
     roster->dropped = larger(roster->dropped, entry->position);
@@ -127,6 +138,42 @@ bool roster_differs(const struct roster *roster, const struct roster_entry *entr
            (entry->standing != STANDING_FIT && entry->standing != STANDING_EXCLUDED);
 }
 
+/* --- reported loads --- */
+
+struct roster_entry *roster_find(const struct roster *roster, struct slice id)
+{
+    if (id.size > GROUP_ID_MAX) return NULL;
+    struct key name = name_of(roster->selection.group, id);
+    struct sorted_item *item = sorted_seek(&roster->by_name, key_slice(&name));
+    return item && slice_equal(item->key, key_slice(&name)) ? (struct roster_entry *)item : NULL;
+}
+
+void roster_set_load(struct roster *roster, struct roster_entry *entry, const struct member_load *value)
+{
+    size_t bytes = sizeof(struct roster_load) + value->metrics.size;
+    struct roster_load *load = memory_new(bytes);
+    load->position = ++roster->load_position;
+    load->entry_position = entry->position;
+    load->value = *value;
+    load->value.id = slice_skip(entry->by_name.key, roster->selection.group.size + 1);
+    load->value.calls = &load->calls;
+    load->value.metrics.data = load->metrics;
+    if (value->calls) load->calls = *value->calls;
+    if (value->metrics.size) memcpy(load->metrics, value->metrics.data, value->metrics.size);
+    load->by_position.key = position_key(load->position_key, load->position);
+    drop_load(roster, entry->load);
+    entry->load = load;
+    sorted_add(&roster->loads, &load->by_position);
+    roster->bytes += bytes;
+    *roster->total_bytes += bytes;
+}
+
+const struct roster_load *roster_load_after(const struct roster *roster, uint64_t position)
+{
+    uint8_t bytes[8];
+    return (const struct roster_load *)sorted_seek(&roster->loads, position_key(bytes, position + 1));
+}
+
 /* --- loading --- */
 
 void roster_clear(struct roster *roster)
@@ -134,6 +181,7 @@ void roster_clear(struct roster *roster)
     while (roster->count) drop(roster, entry_after(roster, 0));
     buffer_free(&roster->leader);
     roster->dropped = ++roster->position;
+    roster->load_position++;
 }
 
 static void begin_loading(struct roster *roster, const struct member_log *log, struct apply *apply)

@@ -1,17 +1,28 @@
 /* A roster lists the members of one selection in the order of their last changes. All streams with that selection
- * share it, and each keeps only its position. An entry holds no data of the member, which is read when it is sent. */
+ * share it, and each keeps only its position. The replicated data of a member is read when it is sent. */
 #ifndef COORDD_WATCH_ROSTER_H
 #define COORDD_WATCH_ROSTER_H
 
 #include "base/sorted.h"
-#include "coord/primitive/group/group_discover.h"
+#include "coord/primitive/group/member_load.h"
 #include "coordd/watch/member_log.h"
+
+/* The loads have their own order of changes. A member that has never reported a measurement has none. */
+struct roster_load {
+    struct sorted_item by_position;
+    uint64_t position, entry_position;
+    struct member_load value;
+    struct calls_view calls;
+    uint8_t position_key[8];
+    uint8_t metrics[];
+};
 
 struct roster_entry {
     struct sorted_item by_name, by_position;
     CHAIN_LINK(roster_entry) of_absent;
     uint64_t position;
     uint64_t revision; /* of its last change, or 0 if that is not after the roster's floor */
+    struct roster_load *load;
     enum standing standing;
     bool absent; /* It has left the selection, which some clients may not know yet. */
     uint8_t position_key[8];
@@ -29,6 +40,8 @@ struct roster {
     uint64_t dropped;  /* the newest position of an entry that was deleted */
     uint64_t floor;    /* The roster can update a copy of this revision or a later one. */
     uint64_t log_position;
+    struct sorted loads;
+    uint64_t load_position; /* of the newest load; never 0 once the roster is loaded */
     enum { ROSTER_EMPTY, ROSTER_READING_GROUPS, ROSTER_READING_MEMBERS, ROSTER_LOADED } phase;
     struct key next_row;
     bool unranked; /* The following fields, except for the census, are out of date. */
@@ -53,5 +66,11 @@ bool roster_lists(const struct roster *roster, const struct roster_entry *entry)
 /* Whether a copy of the revision `since` may have the entry wrong. With 0, the copy is empty. */
 bool roster_differs(const struct roster *roster, const struct roster_entry *entry, uint64_t since);
 void roster_clear(struct roster *roster);
+
+/* Returns the entry of a member of the roster's group, or NULL. */
+struct roster_entry *roster_find(const struct roster *roster, struct slice id);
+void roster_set_load(struct roster *roster, struct roster_entry *entry, const struct member_load *value);
+/* Returns the first load after `position`, or NULL. */
+const struct roster_load *roster_load_after(const struct roster *roster, uint64_t position);
 
 #endif

@@ -40,3 +40,23 @@ void roster_write_entry(struct roster_writer *writer, const struct roster_entry 
     }
     arena_rewind(writer->apply->arena, mark);
 }
+
+uint64_t roster_write_loads(struct roster_writer *writer, uint64_t position, size_t max_bytes)
+{
+    enum { EVENT_MEMBERS = 256 };
+    struct arena mark = *writer->apply->arena;
+    const struct roster *roster = writer->roster;
+    struct member_load *members = arena_alloc(writer->apply->arena, EVENT_MEMBERS * sizeof *members);
+    struct member_loads loads = {.selection = roster->selection, .members = {members, 0}, .reset = !position};
+    for (size_t bytes = 0; loads.members.count < EVENT_MEMBERS && bytes < max_bytes;) {
+        const struct roster_load *load = roster_load_after(roster, position);
+        position = load ? load->position : roster->load_position;
+        if (!load) break;
+        members[loads.members.count++] = load->value;
+        bytes += member_load_bytes(&load->value);
+    }
+    write_event(writer, "load", &(struct discovered){.selection = roster->selection}, &member_loads_record,
+                &loads);
+    arena_rewind(writer->apply->arena, mark);
+    return position;
+}

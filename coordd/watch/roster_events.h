@@ -16,5 +16,7 @@ struct roster_writer {
 /* Writes the event that makes a client discard its copy. */
 void roster_write_list(struct roster_writer *writer);
 void roster_write_entry(struct roster_writer *writer, const struct roster_entry *entry);
+/* Writes about `max_bytes` of the loads after `position`, and returns the new position. 0 starts with a reset. */
+uint64_t roster_write_loads(struct roster_writer *writer, uint64_t position, size_t max_bytes);
 
 #endif

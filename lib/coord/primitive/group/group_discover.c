@@ -13,8 +13,9 @@ static const struct field args_fields[] = {
     FIELD(
         1, TEXT, discover_args, groups, "groups", .max = 16384,
         .about =
-            "Up to 256 groups, separated by commas. Each may be followed by `;tag=TAG`, `;version=VERSION` "
-            "and `;since=REVISION`. The latter is for a copy that is older than the request's `since`, and 0 "
+            "Up to 256 groups, separated by commas. Each may be followed by `;tag=TAG`, `;version=VERSION`, "
+            "`;load` and `;since=REVISION`. The latter is for a copy that is older than the request's "
+            "`since`, and 0 "
             "requests the whole list. Within a name, write `%`, `,` and `;` as `%25`, `%2C` and `%3B`."),
 };
 const struct record group_discover_record = RECORD("group_discover", discover_args, args_fields);
@@ -45,6 +46,10 @@ static bool read_option(struct arena *arena, struct slice value, struct selectio
     if (slice_is(name, "tag")) return read_name(arena, value, NAME_BYTES_MAX, &selection->filter.tag);
     if (slice_is(name, "version"))
         return read_name(arena, value, VERSION_BYTES_MAX, &selection->filter.version);
+    if (slice_is(name, "load") && !value.size) {
+        selection->load = true;
+        return true;
+    }
     if (!slice_is(name, "since") || selection->since_given) return false;
     selection->since_given = true;
     return number_from_text(value, &selection->since);
@@ -76,11 +81,11 @@ void group_discover(struct arena *arena, const void *args, struct watch_request 
     struct slice *paths = arena_alloc(arena, count * sizeof *paths);
     for (size_t i = 0; i < count; i++) {
         if (!read_selection(arena, slice_take_until(&rest, ','), &selections[i])) {
-            request->refusal = arena_printf(
-                arena,
-                "item %zu of groups is invalid; write NAME[;tag=TAG][;version=VERSION][;since=REVISION], "
-                "with at most %d bytes in a name or tag and %d in a version",
-                i + 1, NAME_BYTES_MAX, VERSION_BYTES_MAX);
+            request->refusal = arena_printf(arena,
+                                            "item %zu of groups is invalid; write "
+                                            "NAME[;tag=TAG][;version=VERSION][;load][;since=REVISION], "
+                                            "with at most %d bytes in a name or tag and %d in a version",
+                                            i + 1, NAME_BYTES_MAX, VERSION_BYTES_MAX);
             return;
         }
         paths[i] = access_path(arena, GROUPS_PATH, selections[i].group);

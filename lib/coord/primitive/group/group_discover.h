@@ -11,6 +11,7 @@ struct selection {
     struct member_filter filter;
     uint64_t since; /* The revision of the client's copy, or 0 if it has none. */
     bool since_given;
+    bool load; /* The client wants the event "load". */
 };
 
 extern const struct record group_discover_record;
