@@ -60,6 +60,7 @@ bool backup_file_check(struct backup_file *file)
     struct backup_reader *reader = backup_reader_new(NULL, NULL);
     bool good = (read_file(file, reader) || skip_trailer(file, backup_size(reader))) &&
                 offline_supports_level(backup_head(reader)->level, file->path, file->error);
+    file->cluster = backup_head(reader)->cluster;
     file->last = backup_place(reader)->index;
     backup_reader_free(reader);
     return good;

@@ -11,6 +11,7 @@ struct backup_file {
     bool skips_validation;
     int fd;                         /* The caller sets it to -1, and closes it. */
     uint64_t size;                  /* of the file, and then of the backup in it */
+    uint64_t cluster;               /* the ID of the cluster that took the backup */
     uint64_t last;                  /* index of the last log entry in the backup */
     struct snapshot_intake *intake; /* The caller ends it, even after a failure. */
 };

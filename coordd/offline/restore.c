@@ -53,7 +53,7 @@ static bool check(struct restore *restore)
 
 static bool create_cluster(struct restore *restore, const char *name)
 {
-    struct datadir_settings settings = {.name = name};
+    struct datadir_settings settings = {.name = name, .ancestor = restore->file.cluster};
     struct datadir_contents *contents = &restore->contents;
     if (!datadir_open(restore->directory, &settings, &restore->arena, contents, restore->error,
                       sizeof restore->error))
