@@ -100,7 +100,10 @@ func (a *acquisition) obtainInTurn(ctx context.Context) error {
 func (a *acquisition) obtain(ctx context.Context) error {
 	start := now()
 	for end := start + a.wait; ; start = now() {
-		a.grant, a.request = nil, newRequest(a.kind.acquire, a.arguments)
+		a.grant, a.request = nil, newRequest(a.kind.acquire, a.arguments).pinned(&pin{})
+		if a.session != nil {
+			a.request.pin = a.session.pin
+		}
 		if wait := min(end-start, longestWait); wait > 0 && a.request.err == nil {
 			a.request.arguments["wait"], a.request.wait, a.request.canShortenWait = duration(wait), wait, true
 		}
@@ -130,7 +133,7 @@ func (a *acquisition) accept(ctx context.Context, response reply) error {
 		return err
 	}
 	a.grant = a.client.newGrant(ctx, a.kind, a.name, a.arguments, t, response.sentAt)
-	a.grant.data = response.body
+	a.grant.data, a.grant.pin = response.body, a.request.pin
 	if a.session != nil {
 		a.grant.session, a.grant.ownsLease = a.session, false
 	}
@@ -145,6 +148,7 @@ func (a *acquisition) undo(ctx context.Context) {
 			return
 		}
 		a.grant = a.client.newGrant(ctx, a.kind, a.name, a.arguments, t, response.sentAt)
+		a.grant.pin = a.request.pin
 	}
 	_ = a.grant.sendRelease(ctx)
 }

@@ -94,7 +94,7 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 	case errors.As(failure, &end) && end.release:
 		release = func(ctx context.Context) {
 			r := newRequest("queue.release", g.identityWith(withoutZeros(api.Args{"delay": *end.delay})))
-			if _, err := c.send(ctx, r.as(finishing), c.config.Timeout, 0); err != nil {
+			if _, err := c.send(ctx, r.as(finishing).pinned(g.pin), c.config.Timeout, 0); err != nil {
 				c.log().Warn("coordd: could not release a task, whose claim expires by itself", "task", g.Name, "error", err)
 			}
 		}

@@ -37,6 +37,7 @@ type lanes struct{ reads, writes, releases [64]lane }
 type batchedCall struct {
 	item, task       []byte
 	queue, key       string
+	pin              *pin
 	limit            time.Duration
 	taken, withdrawn bool
 	done             chan struct{} // The remaining fields may be read after it has been closed.
@@ -81,7 +82,7 @@ func (l *lane) leaveDirectly() {
 
 // attemptInBatch returns nil if ctx has ended or the request must be sent singly.
 func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit time.Duration) *batchedCall {
-	call := &batchedCall{queue: r.groupQueue(), key: r.key, limit: limit, done: make(chan struct{})}
+	call := &batchedCall{queue: r.groupQueue(), key: r.key, pin: r.pin, limit: limit, done: make(chan struct{})}
 	if call.item, call.task = r.batchItem(call.queue); call.item == nil || ctx.Err() != nil {
 		return nil
 	}
@@ -163,6 +164,7 @@ func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (s
 		limit = min(limit, call.limit)
 	}
 	r := &request{operation: batchOperation, arguments: api.Args{"requests": batchBody(groups)}}
+	r.pin = jointPin(calls, func(call *batchedCall) *pin { return call.pin })
 	encoded, err := r.encode(node, c.credentials.token(), 0)
 	if err != nil || c.background.Err() != nil {
 		return false, false

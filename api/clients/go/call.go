@@ -15,6 +15,7 @@ type callOptions struct {
 	arguments  api.Args
 	key, fence *string
 	grant      *Grant
+	pins       []*pin
 	timeout    time.Duration
 	err        error
 }
@@ -28,7 +29,7 @@ func WithFence(g *Grant) Option {
 		} else if fence := g.Fence(); fence == "" {
 			o.err = invalid("only locks and leadership terms have a fence; use the token of %q instead", g.Name)
 		} else {
-			o.grant, o.fence = g, &fence
+			o.grant, o.fence, o.pins = g, &fence, append(o.pins, g.pin)
 		}
 	}
 }
@@ -83,7 +84,7 @@ func (c *Client) call(ctx context.Context, operation string, o callOptions, resu
 	response, err := c.send(ctx, r, min(either(o.timeout, c.config.Timeout), never), 0)
 	text, wantsText := result.(*string)
 	switch problem := refusal(err); {
-	case o.grant != nil && problem.Code == "fenced":
+	case o.grant != nil && (problem.Code == "fenced" || problem.Code == otherCluster):
 		return o.grant.lose(problem.describe(), problem.Code)
 	case err != nil:
 		return err
@@ -115,6 +116,11 @@ func (o *callOptions) applyTo(r *request) error {
 	if o.key != nil {
 		// A caller who repeats the request with its own key must find the same arguments under that key.
 		r.key, r.callersKey, r.canShortenWait = *o.key, true, false
+	}
+	if len(o.pins) == 1 {
+		r.pin = o.pins[0]
+	} else if len(o.pins) > 1 {
+		r.pin = jointPin(o.pins, func(each *pin) *pin { return each })
 	}
 	if o.fence != nil {
 		r.fence = *o.fence

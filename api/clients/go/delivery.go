@@ -52,7 +52,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 		}
 		t := terms{Token: task.Token, Lease: task.Lease, ExpiresInMs: *either(task.ExpiresInMs, new(int64))}
 		g := c.newGrant(w.claiming, taskKind, queue+"/"+task.ID, api.Args{"queue": queue, "id": task.ID}, t, response.sentAt)
-		g.data, grants = data, append(grants, g)
+		g.data, g.pin, grants = data, r.pin, append(grants, g)
 	}
 	if err != nil || len(grants) == 0 {
 		return d, err
@@ -107,6 +107,6 @@ func (c *Client) undoClaim(ctx context.Context, r *request, lease string) {
 		}
 	}
 	if t.Lease != "" {
-		c.repeat(ctx, repeatableRequest("lease.revoke", api.Args{"id": t.Lease}))
+		c.repeat(ctx, repeatableRequest("lease.revoke", api.Args{"id": t.Lease}).pinned(r.pin))
 	}
 }

@@ -21,21 +21,22 @@ const (
 	discoveryPausePerMember = time.Millisecond
 	discoveryPollPeriod     = 5 * time.Minute // How long a list is polled after no node has provided the stream.
 
-	discoveryLate = 2500 * time.Millisecond // A list is read while a new stream takes longer than this.
-	checksPerLoad = 10                      // Of this many checks for a late stream, one reads the load.
+	discoveryLate  = 2500 * time.Millisecond // A list is read while a new stream takes longer than this.
+	readLaterLimit = 2 * time.Second
 )
 
 // DiscoverOptions select the members that have this tag and version.
 type DiscoverOptions struct {
 	Tag, Version string
-	// SkipLoad saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date.
-	SkipLoad bool
+	// ReadLater starts with an empty list instead of failing if the cluster does not respond within 2 seconds.
+	ReadLater bool
 }
 
 // A memberList and its members are immutable.
 type memberList struct {
 	members  []*api.GroupMember
 	revision int64
+	pin      *pin
 }
 
 func (l *memberList) find(id string) (int, bool) {
@@ -59,7 +60,6 @@ func (l *memberList) withLoad(member *api.GroupMember) *api.GroupMember {
 type Discovery struct {
 	client    *Client
 	selection selection
-	skipLoad  bool
 	snapshot  atomic.Pointer[memberList] // During a subscription, its writers hold the stream's mutex.
 	stop      func()
 }
@@ -67,15 +67,24 @@ type Discovery struct {
 // Discover reads the members, and then follows the group until the Discovery or the client is closed.
 // The context limits only the first read.
 func (c *Client) Discover(ctx context.Context, group string, options DiscoverOptions) (*Discovery, error) {
-	d := &Discovery{client: c, selection: selection{group, options.Tag, options.Version}, skipLoad: options.SkipLoad}
-	if err := d.refresh(ctx, 0); err != nil {
-		return nil, err
+	d := &Discovery{client: c, selection: selection{group, options.Tag, options.Version}}
+	d.snapshot.Store(&memberList{})
+	var limits []Option
+	if options.ReadLater {
+		limits = append(limits, WithTimeout(readLaterLimit))
+	}
+	err := d.refresh(ctx, 0, limits...)
+	if err != nil {
+		if !options.ReadLater || !unreachable(err) || ctx.Err() != nil {
+			return nil, err
+		}
+		c.log().Warn("coordd: starting without members", "group", group, "error", err)
 	}
 	ctx, d.stop = c.bind(context.WithoutCancel(ctx))
 	c.addBusy(1)
 	go func() {
 		defer c.addBusy(-1)
-		d.follow(ctx)
+		d.follow(ctx, err != nil)
 	}()
 	return d, nil
 }
@@ -109,8 +118,8 @@ func (d *Discovery) Pick() (api.GroupMember, bool) {
 // Close stops following the group.
 func (d *Discovery) Close() { d.stop() }
 
-func (d *Discovery) follow(ctx context.Context) {
-	for failing, pollUntil := false, now(); ; {
+func (d *Discovery) follow(ctx context.Context, failing bool) {
+	for pollUntil := now(); ; {
 		streams := !failing && now() >= pollUntil
 		if streams && !d.followStream(ctx) {
 			pollUntil = now() + discoveryPollPeriod
@@ -129,7 +138,9 @@ func (d *Discovery) follow(ctx context.Context) {
 		if err != nil && !failing && ctx.Err() == nil && !d.client.closed() {
 			d.client.log().Warn("coordd: keeping the last known members", "group", d.selection.Group, "error", err)
 		}
-		failing = err != nil
+		if failing = err != nil; failing {
+			pollUntil = now() // The stream may have failed for the same reason.
+		}
 	}
 }
 
@@ -137,23 +148,34 @@ func (d *Discovery) follow(ctx context.Context) {
 func (d *Discovery) followStream(ctx context.Context) bool {
 	ctx, release := context.WithCancel(ctx)
 	defer release()
-	stream, interval := &d.client.discovery, between(discoveryLate, discoveryWait/checksPerLoad)
+	stream := &d.client.discovery
 	subscribed := stream.subscribe(d, release)
-	for check := 1; sleep(ctx, interval); check++ {
-		began := now()
-		if !stream.hasWaitedSince(subscribed, began-discoveryLate) && (d.skipLoad || check%checksPerLoad != 0) {
-			continue
-		}
-		if found, err := d.read(ctx, 0); err == nil {
-			stream.applyRead(subscribed, found, began)
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-subscribed.restarted:
+			d.readWhileLate(ctx, subscribed)
 		}
 	}
 	return stream.unsubscribe(subscribed)
 }
 
-func (d *Discovery) apply(events []memberEvent, revision int64) {
+func (d *Discovery) readWhileLate(ctx context.Context, subscribed *subscription) {
+	stream := &d.client.discovery
+	for pause := discoveryLate; sleep(ctx, between(pause, pause*6/5)); pause = min(2*pause, discoveryWait) {
+		began := now()
+		if !stream.hasWaitedSince(subscribed, began-discoveryLate) {
+			return
+		}
+		if found, err := d.read(ctx, 0); err == nil {
+			stream.applyRead(subscribed, found, began)
+		}
+	}
+}
+
+func (d *Discovery) apply(events []memberEvent, revision int64, origin *pin) {
 	last := d.snapshot.Load()
-	next := &memberList{last.members, revision}
+	next := &memberList{last.members, revision, origin}
 	if len(events) > 0 {
 		next.members = slices.Clone(last.members)
 	}
@@ -161,29 +183,41 @@ func (d *Discovery) apply(events []memberEvent, revision int64) {
 		switch at, found := next.find(event.Data.ID); {
 		case event.Type == "list":
 			next.members = nil
+		case event.Type == "load":
+			next.applyLoads(event.Data.Members, event.Data.Reset)
 		case event.Type == "withdrawn" && found:
 			next.members = slices.Delete(next.members, at, at+1)
 		case event.Type == "serving" && event.Data.Member != nil:
-			if !found {
-				next.members = slices.Insert(next.members, at, nil)
+			if found {
+				next.members[at] = next.withLoad(event.Data.Member)
+			} else {
+				next.members = slices.Insert(next.members, at, last.withLoad(event.Data.Member))
 			}
-			next.members[at] = last.withLoad(event.Data.Member)
 		}
 	}
 	d.snapshot.Store(next)
 }
 
-func (d *Discovery) applyLoad(reported *memberList) {
-	last := d.snapshot.Load()
-	next := &memberList{revision: last.revision}
-	for _, member := range last.members {
-		next.members = append(next.members, reported.withLoad(member))
+// applyLoads changes a list that is not shared yet.
+func (l *memberList) applyLoads(loads []memberLoad, reset bool) {
+	for at := 0; reset && at < len(l.members); at++ {
+		if m := l.members[at]; isMeasured(m) {
+			l.members[at] = memberLoad{AsOf: m.AsOf, Metrics: []byte("null"), Calls: &api.GroupMemberCalls{}}.into(*m)
+		}
 	}
-	d.snapshot.Store(next)
+	for _, load := range loads {
+		if at, found := l.find(load.ID); found && l.members[at].Token == load.Token {
+			l.members[at] = load.into(*l.members[at])
+		}
+	}
 }
 
-func (d *Discovery) refresh(ctx context.Context, since int64) error {
-	list, err := d.read(ctx, since)
+func isMeasured(m *api.GroupMember) bool {
+	return m.Load+m.Inflight+m.Capacity > 0 || string(m.Metrics) != "null" || m.Calls != nil && *m.Calls != api.GroupMemberCalls{}
+}
+
+func (d *Discovery) refresh(ctx context.Context, since int64, options ...Option) error {
+	list, err := d.read(ctx, since, options...)
 	if err == nil {
 		d.snapshot.Store(list)
 	}
@@ -191,35 +225,39 @@ func (d *Discovery) refresh(ctx context.Context, since int64) error {
 }
 
 // read first waits for a change unless since is 0. Below cluster level 7, it returns the eligible members.
-func (d *Discovery) read(ctx context.Context, since int64) (*memberList, error) {
+func (d *Discovery) read(ctx context.Context, since int64, options ...Option) (*memberList, error) {
+	origin := &pin{}
+	options = append(options, withPin(origin))
 	yes, limit, version := true, int64(memberPageSize), d.selection.Version
 	query := api.GroupMembersArgs{Group: d.selection.Group, Tag: d.selection.Tag, Version: version, Serving: &yes, Limit: &limit}
-	found, err := d.readPages(ctx, query, since)
+	found, err := d.readPages(ctx, query, since, options)
 	if problem := refusal(err); problem.Status == 400 || problem.Code == "cluster_level" {
 		query.Version, query.Serving, query.Eligible = "", nil, &yes
-		found, err = d.readPages(ctx, query, since)
+		found, err = d.readPages(ctx, query, since, options)
 		found.Members = slices.DeleteFunc(found.Members, func(m api.GroupMember) bool { return version != "" && m.Version != version })
 	}
 	if refusal(err).Code == "group_not_found" {
 		found, err = api.GroupMembers{}, nil
 	}
-	list := &memberList{revision: found.Revision}
+	list := &memberList{revision: found.Revision, pin: origin}
 	for i := range found.Members {
 		list.members = append(list.members, &found.Members[i])
 	}
 	return list, err
 }
 
-func (d *Discovery) readPages(ctx context.Context, query api.GroupMembersArgs, since int64) (all api.GroupMembers, err error) {
+func (d *Discovery) readPages(
+	ctx context.Context, query api.GroupMembersArgs, since int64, options []Option,
+) (all api.GroupMembers, err error) {
 	if since != 0 {
-		all, err = Call(ctx, d.client, query, WithArgument("since", since), WithArgument("wait", discoveryWait))
+		all, err = Call(ctx, d.client, query, append(options, WithArgument("since", since), WithArgument("wait", discoveryWait))...)
 	}
 	if since == 0 || errors.Is(err, ErrNotModified) {
-		all, err = Call(ctx, d.client, query)
+		all, err = Call(ctx, d.client, query, options...)
 	}
 	for page := all; err == nil && page.Cursor != ""; {
 		query.Cursor = page.Cursor
-		page, err = Call(ctx, d.client, query)
+		page, err = Call(ctx, d.client, query, options...)
 		all.Members = append(all.Members, page.Members...)
 	}
 	return all, err

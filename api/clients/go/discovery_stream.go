@@ -2,15 +2,24 @@ package coordd
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coordd/api"
+	"coordd/internal/decode"
+)
+
+const (
+	discoverySilence = 8 * time.Second // A node sends a bookmark every 5 s.
+	// Where streams are known to work, this many further ones may fail. Reading the lists would prolong an overload.
+	discoveryRetries = 30
 )
 
 var (
@@ -21,13 +30,33 @@ var (
 type selection struct{ Group, Tag, Version string }
 
 type memberEvent struct {
-	Type     string
-	Revision int64
+	Type     string `json:"type"`
+	Revision int64  `json:"revision"`
 	Data     struct {
-		selection
-		ID     string
-		Member *api.GroupMember
-	}
+		Group   string           `json:"group"`
+		Tag     string           `json:"tag"`
+		Version string           `json:"version"`
+		ID      string           `json:"id"`
+		Member  *api.GroupMember `json:"member"`
+		Reset   bool             `json:"reset"`
+		Members []memberLoad     `json:"members"`
+	} `json:"data"`
+}
+
+type memberLoad struct {
+	ID       string                `json:"id"`
+	Token    int64                 `json:"token"`
+	Load     float64               `json:"load"`
+	Inflight float64               `json:"inflight"`
+	Capacity float64               `json:"capacity"`
+	Metrics  json.RawMessage       `json:"metrics"`
+	AsOf     string                `json:"as_of"`
+	Calls    *api.GroupMemberCalls `json:"calls"`
+}
+
+func (l memberLoad) into(m api.GroupMember) *api.GroupMember {
+	m.Load, m.Inflight, m.Capacity, m.Metrics, m.AsOf, m.Calls = l.Load, l.Inflight, l.Capacity, l.Metrics, l.AsOf, l.Calls
+	return &m
 }
 
 type subscription struct {
@@ -36,6 +65,7 @@ type subscription struct {
 	release context.CancelFunc
 	// When it began to wait for the first bookmark of a new stream, or never.
 	waitingSince time.Duration
+	restarted    chan struct{}
 }
 
 // A discoveryStream updates all lists of a client over one connection.
@@ -43,13 +73,14 @@ type discoveryStream struct {
 	mu            sync.Mutex
 	subscriptions []*subscription
 	stop          context.CancelFunc
+	proven        atomic.Bool // A stream has delivered a bookmark, or a node had no room for one.
 }
 
 // subscribe updates the list until unsubscribe is called. It calls release when no node provides the stream.
 func (s *discoveryStream) subscribe(list *Discovery, release context.CancelFunc) *subscription {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	added := &subscription{list: list, release: release, waitingSince: never}
+	added := &subscription{list: list, release: release, waitingSince: never, restarted: make(chan struct{}, 1)}
 	s.subscriptions = append(s.subscriptions, added)
 	s.restartLocked(list.client)
 	return added
@@ -71,14 +102,12 @@ func (s *discoveryStream) hasWaitedSince(of *subscription, since time.Duration) 
 	return of.waitingSince <= since
 }
 
-// applyRead takes only the load if the stream may have delivered newer members than the read, which began at that time.
+// applyRead does nothing if the stream may have delivered newer members than the read, which began at that time.
 func (s *discoveryStream) applyRead(to *subscription, found *memberList, began time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if to.waitingSince < began {
 		to.list.snapshot.Store(found)
-	} else {
-		to.list.applyLoad(found)
 	}
 }
 
@@ -91,6 +120,9 @@ func (s *discoveryStream) restartLocked(c *Client) {
 	}
 	for _, each := range s.subscriptions {
 		each.waitingSince = min(each.waitingSince, now())
+		if len(each.restarted) == 0 {
+			each.restarted <- struct{}{}
+		}
 	}
 	ctx, stop := context.WithCancel(c.open)
 	s.stop = stop
@@ -117,22 +149,38 @@ func (s *discoveryStream) unlessStopped(ctx context.Context, action func()) {
 	}
 }
 
-// follow resumes the stream until a node rejects it or each node has failed.
+// follow resumes the stream until a node rejects it or the nodes keep failing.
 func (s *discoveryStream) follow(ctx context.Context, c *Client) {
-	for failures, pause := 0, discoveryPause; failures < len(c.endpoints()) && sleep(ctx, pause); {
-		node, opened := c.current.Load(), now()
+	for failures, again, pause := 0, reconnects(0), discoveryPause; sleep(ctx, pause); {
+		node, opened, r := c.current.Load(), now(), s.request()
 		failures++
-		failed, err := c.stream(ctx, node, s.request(), func(ctx context.Context, lines *bufio.Reader) error {
-			if s.read(ctx, lines) {
+		failed, err := c.stream(ctx, node, r, discoverySilence, func(ctx context.Context, lines *bufio.Reader) error {
+			if s.read(ctx, lines, r.pin) {
 				failures = 0
 			}
 			return nil
 		})
+		pause = discoveryPause + again.pause(c, failures == 0, now()-opened)
+		if refusal(err).Code == otherCluster {
+			s.unlessStopped(ctx, s.forgetRevisionsLocked)
+			continue
+		}
 		if err != nil || failed.stay || ctx.Err() != nil {
 			return
 		}
 		c.failOver(node, failed.full)
-		pause = discoveryPause + stagger(now()-opened, never)
+		s.proven.CompareAndSwap(false, failed.full)
+		if surplus := failures - len(c.endpoints()); surplus >= discoveryRetries || surplus >= 0 && !s.proven.Load() {
+			return
+		} else if surplus == 0 {
+			c.log().Warn("coordd: keeping the last known members", "error", failed.cause)
+		}
+	}
+}
+
+func (s *discoveryStream) forgetRevisionsLocked() {
+	for _, each := range s.subscriptions {
+		each.list.apply(nil, 0, nil)
 	}
 }
 
@@ -142,31 +190,39 @@ func (s *discoveryStream) request() *request {
 	groups, newest, escape := []string{}, int64(0), selectionEscapes.Replace
 	for _, each := range s.subscriptions {
 		of, since := each.list.selection, each.list.snapshot.Load().revision
-		groups = append(groups, fmt.Sprintf("%s;tag=%s;version=%s;since=%d", escape(of.Group), escape(of.Tag), escape(of.Version), since))
+		groups = append(groups, fmt.Sprintf("%s;tag=%s;version=%s;load;since=%d",
+			escape(of.Group), escape(of.Tag), escape(of.Version), since))
 		newest = max(newest, since)
 	}
-	return requestFor(discoverOperation, api.Args{"groups": strings.Join(groups, ","), "since": newest})
+	origin := jointPin(s.subscriptions, func(each *subscription) *pin { return each.list.snapshot.Load().pin })
+	return requestFor(discoverOperation, api.Args{"groups": strings.Join(groups, ","), "since": newest}).pinned(origin)
 }
 
 // read applies the events at each bookmark, and returns whether there was one.
-func (s *discoveryStream) read(ctx context.Context, lines *bufio.Reader) (served bool) {
-	decoder, events := json.NewDecoder(lines), map[selection][]memberEvent{}
+func (s *discoveryStream) read(ctx context.Context, lines *bufio.Reader, origin *pin) (served bool) {
+	events := map[selection][]memberEvent{}
 	for {
 		var event memberEvent
-		if decoder.Decode(&event) != nil || event.Type == "end" {
+		line, err := lines.ReadBytes('\n')
+		if err == nil && len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		if err != nil || decode.Unmarshal(line, &event) != nil || event.Type == "end" {
 			return served
 		}
 		if event.Type != "bookmark" {
-			events[event.Data.selection] = append(events[event.Data.selection], event)
+			of := selection{event.Data.Group, event.Data.Tag, event.Data.Version}
+			events[of] = append(events[of], event)
 			continue
 		}
 		s.unlessStopped(ctx, func() {
 			for _, each := range s.subscriptions {
-				each.list.apply(events[each.list.selection], event.Revision)
+				each.list.apply(events[each.list.selection], event.Revision, origin)
 				each.served, each.waitingSince = true, never
 			}
 		})
 		clear(events)
+		s.proven.Store(true)
 		served = true
 	}
 }

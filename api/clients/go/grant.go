@@ -60,6 +60,7 @@ type Grant struct {
 	arguments api.Args // The arguments of the request that acquired it. For a task, its queue and ID.
 	names     []string
 	lease     string
+	pin       *pin
 	ctx       context.Context
 	yield     chan struct{}
 	session   *Session // The session whose lease a lock uses, or nil.
@@ -205,7 +206,7 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 	if g.unrepeatable {
 		operation, arguments = "lease.revoke", api.Args{"id": g.lease}
 	}
-	r := repeatableRequest(operation, arguments).as(finishing)
+	r := repeatableRequest(operation, arguments).as(finishing).pinned(g.pin)
 	response, err := c.send(ctx, r, min(max(left, 0), c.config.Timeout), min(max(ttl/6, time.Second/2), responseLimit))
 	confirmed = err == nil || grantEnded(err)
 	var released struct{ Names []string }
@@ -214,7 +215,7 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 		c.log().Warn("coordd: could not release a lock; its session keeps trying", "name", g.Name, "error", err)
 	case !confirmed:
 		c.log().Warn("coordd: could not release a grant, which expires by itself", "name", g.Name, "error", err)
-	case r.doubtful(): // An earlier attempt may have released it.
+	case r.doubtful() && refusal(err).Code != otherCluster: // An earlier attempt may have released it.
 	case err != nil:
 		return &LostError{Name: g.Name, Reason: refusal(err).describe()}
 	case g.kind == lockSetKind && response.decode(&released) == nil && len(released.Names) < len(g.names):
@@ -346,12 +347,12 @@ func (g *Grant) use(ctx context.Context, operation string, arguments api.Args, r
 	if err := g.Check(); err != nil {
 		return err
 	}
-	return g.loseIfEnded(g.client.Call(ctx, operation, arguments, result))
+	return g.loseIfEnded(g.client.Call(ctx, operation, arguments, result, withPin(g.pin)))
 }
 
 func (g *Grant) loseIfEnded(err error) error {
 	switch problem := refusal(err); problem.Code {
-	case "lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost":
+	case "lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost", otherCluster:
 		return g.lose(problem.describe(), problem.Code)
 	}
 	return err

@@ -48,6 +48,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) (entry 
 // Entries returns all keys with the prefix, in order and as of one revision.
 func (c *Client) Entries(ctx context.Context, prefix string, options ...Option) ([]Entry, error) {
 	arguments := api.KvListArgs{Prefix: prefix, Limit: api.Int(1000)}
+	options = append([]Option{withPin(&pin{})}, options...)
 	var entries []Entry
 	for {
 		var page struct {

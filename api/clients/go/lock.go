@@ -169,7 +169,7 @@ func (g *Grant) sendChange(ctx context.Context, r *request) (reply, error) {
 	ctx, unbind := c.bind(ctx)
 	defer unbind()
 	defer context.AfterFunc(g.ctx, unbind)()
-	response, err := c.sendAcquire(ctx, r, c.config.Timeout)
+	response, err := c.sendAcquire(ctx, r.pinned(g.pin), c.config.Timeout)
 	if err != nil && r.doubtful() && !errors.Is(err, ErrHeld) && !errors.Is(err, ErrRefused) {
 		c.mu.Lock()
 		g.doubtfulChanges = append(g.doubtfulChanges, r)

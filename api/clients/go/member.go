@@ -12,6 +12,11 @@ import (
 	"coordd/api"
 )
 
+const (
+	drainWait  = 2 * time.Second
+	drainLimit = 5 * time.Second // How long Drain tries to reach the cluster.
+)
+
 // MemberOptions are the optional settings of a group member.
 type MemberOptions struct {
 	Address, Zone, Version string
@@ -21,6 +26,7 @@ type MemberOptions struct {
 	TTL                    time.Duration  // How long the membership lasts without a heartbeat (default: that of the group).
 	RejectIfAlive          bool           // Fail with the code "member_alive" instead of replacing a member with the same ID.
 	NoRejoin               bool           // End the work when the membership may expire, instead of joining again.
+	JoinLater              bool           // Start the work immediately and join in the background, however long the cluster is down.
 	Load                   func() float64 // Its result is sent with the heartbeats. It is called from another goroutine.
 	Health                 func() string  // Like Load, but also called before each join. It returns "pass", "warn" or "fail".
 
@@ -35,6 +41,7 @@ type Member struct {
 	yield   chan struct{}
 	drain   func()
 	vitals  *vitals
+	leaving atomic.Bool // Drain has been called.
 }
 
 // Current returns the grant of the current membership. Its context ends before that membership can expire.
@@ -43,8 +50,28 @@ func (m *Member) Current() *Grant { return m.current.Load() }
 // Check returns a *LostError while this process is not certain to be a member.
 func (m *Member) Check() error { return m.Current().Check() }
 
-// Yield returns a channel that is closed when an operator drains the member.
+// Yield returns a channel that is closed when the member is drained.
 func (m *Member) Yield() <-chan struct{} { return m.yield }
+
+// Drain stops new traffic before a shutdown, and then waits for callers to notice (0 selects 2 seconds). Keep accepting
+// requests until it returns. The member never joins again. If the cluster is unreachable, Drain logs a warning.
+func (m *Member) Drain(wait time.Duration) {
+	m.leaving.Store(true)
+	g := m.Current()
+	g.sendDrain()
+	sleep(g.client.open, waitOf(either(wait, drainWait)))
+	m.drain()
+}
+
+func (g *Grant) sendDrain() {
+	if g.Token == 0 {
+		return
+	}
+	c, r := g.client, repeatableRequest("group.drain", g.identityWith(nil)).as(finishing).pinned(g.pin)
+	if _, err := c.send(c.open, r, min(drainLimit, c.config.Timeout), 0); err != nil && !grantEnded(err) {
+		c.log().Warn("coordd: could not drain a member", "name", g.Name, "error", err)
+	}
+}
 
 func (m *Member) adopt(g *Grant) {
 	g.client.mu.Lock()
@@ -61,7 +88,7 @@ func (m *Member) adopt(g *Grant) {
 func (c *Client) Member(ctx context.Context, group, id string, options MemberOptions,
 	serve func(context.Context, *Member) error) (err error) {
 	name := group + "/" + id
-	first, err := c.join(ctx, options.Health, false, acquisition{kind: memberKind, name: name, arguments: withoutZeros(api.Args{
+	first, err := c.joinFirst(ctx, options, acquisition{kind: memberKind, name: name, arguments: withoutZeros(api.Args{
 		"group": group, "id": id, "address": options.Address, "zone": options.Zone, "version": options.Version,
 		"tags": options.Tags, "meta": optionalDocument(options.Meta), "weight": options.Weight, "ttl": options.TTL,
 		"on_conflict": onConflict(options.RejectIfAlive, "reject"),
@@ -106,6 +133,19 @@ func (c *Client) Member(ctx context.Context, group, id string, options MemberOpt
 	return err
 }
 
+// joinFirst returns the first membership. With JoinLater, that is one with the token 0 that has already ended.
+func (c *Client) joinFirst(ctx context.Context, options MemberOptions, a acquisition) (*Grant, error) {
+	if !options.JoinLater {
+		return c.join(ctx, options.Health, false, a)
+	}
+	if options.NoRejoin {
+		return nil, invalid("JoinLater cannot be combined with NoRejoin")
+	}
+	g := c.newGrant(ctx, a.kind, a.name, a.arguments, terms{}, now()-time.Second)
+	g.lose("it has not joined yet", "member_unknown")
+	return g, nil
+}
+
 // stay joins again after each loss until ctx ends. It returns the loss after which it could not do that.
 func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 	for {
@@ -121,14 +161,23 @@ func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 		if options.NoRejoin || lost.code == "member_fenced" || lost.Reason == reasonReleased {
 			return lost
 		}
+		if m.leaving.Load() {
+			<-ctx.Done()
+		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		g.client.log().Warn("coordd: joining again", "error", lost)
+		if g.Token != 0 {
+			g.client.log().Warn("coordd: joining again", "error", lost)
+		}
 		next, err := g.rejoin(ctx, lost)
 		switch problem := refusal(err); {
 		case err == nil:
-			m.adopt(next)
+			if m.adopt(next); m.leaving.Load() {
+				next.sendDrain()
+			}
+		case g.Token == 0 && ctx.Err() == nil && !unreachable(err):
+			return &LostError{g.Name, err.Error(), problem.Code}
 		case problem.Code == "member_fenced" || problem.Code == "member_alive":
 			return &LostError{g.Name, problem.describe(), problem.Code}
 		case ctx.Err() == nil:
@@ -168,17 +217,19 @@ func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
 		}
 		if err == nil {
 			next := c.newGrant(ctx, memberKind, g.Name, g.arguments, t, response.sentAt)
-			next.data = response.body
+			next.data, next.pin = response.body, g.pin
 			c.keep(next)
 			return next, nil
 		}
-		if status := refusal(err).Status; status != 404 && status != 410 {
+		if p := refusal(err); p.Status != 404 && p.Status != 410 && p.Code != otherCluster {
 			return nil, err
 		}
 	}
 	// With a takeover, two processes that use the same ID would keep displacing each other.
 	arguments := maps.Clone(g.arguments)
-	arguments["on_conflict"] = "reject"
+	if g.Token != 0 {
+		arguments["on_conflict"] = "reject"
+	}
 	delete(arguments, "initial_health")
 	delete(arguments, "resume")
 	c.mu.Lock()

@@ -51,8 +51,8 @@ func (g *Grant) complete() error {
 	c.addBusy(1)
 	defer c.addBusy(-1)
 	defer g.releaseOnce.Do(func() { g.lose(reasonReleased, "") })
-	_, err := c.send(c.background, newRequest("once.complete", g.identityWith(nil)).as(finishing), c.config.Timeout, 0)
-	if problem := refusal(err); problem.Code == "stale_token" {
+	_, err := c.send(c.background, newRequest("once.complete", g.identityWith(nil)).as(finishing).pinned(g.pin), c.config.Timeout, 0)
+	if problem := refusal(err); problem.Code == "stale_token" || problem.Code == otherCluster {
 		return g.lose(problem.describe(), problem.Code)
 	}
 	return err

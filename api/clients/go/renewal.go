@@ -146,7 +146,7 @@ func renewalLimit(ttl time.Duration) time.Duration {
 func (g *Grant) renewal(name string) (*request, time.Duration) {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	r := repeatableRequest(g.kind.renew, g.identityLocked(name)).as(renewing)
+	r := repeatableRequest(g.kind.renew, g.identityLocked(name)).as(renewing).pinned(g.pin)
 	if g.kind == onceKind {
 		r.arguments = api.Args{"id": g.lease}
 	}
@@ -199,6 +199,7 @@ func (c *Client) renewLeases(group []*Grant) {
 	}
 	c.mu.Unlock()
 	r := repeatableRequest("lease.renew_many", api.Args{"ids": ids}).as(renewing)
+	r.pin = jointPin(group, func(g *Grant) *pin { return g.pin })
 	var result struct{ Renewed []terms }
 	response, err := c.send(c.open, r, 0, limit)
 	if refusal(err).Status == 413 && len(group) > 1 {
@@ -217,11 +218,14 @@ func (c *Client) renewLeases(group []*Grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, g := range group {
-		if t, found := renewed[g.lease]; err != nil {
+		if t, found := renewed[g.lease]; refusal(err).Code == otherCluster {
+			g.ownsLease, g.renewAt = false, now() // Single renewals show which of the grants are lost.
+		} else if err != nil {
 			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), retryAt
 		} else if !found {
 			g.loseLocked("its lease has ended", "lease_over")
 		} else if t.OnlyToken == g.token {
+			g.pin.learn(response.header)
 			g.renewedLocked(response.sentAt, t)
 		} else { // The lease may have outlived the grant, or the node is too old to report that.
 			g.ownsLease, g.renewAt = false, response.sentAt

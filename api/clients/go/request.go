@@ -38,6 +38,7 @@ type request struct {
 	*operation
 	arguments      api.Args
 	key, fence     string
+	pin            *pin
 	callersKey     bool
 	priority       priority
 	wait           time.Duration
@@ -172,6 +173,9 @@ func (r *request) setHeaders(header http.Header, token string) {
 	}
 	if token != "" {
 		header["Authorization"] = []string{"Bearer " + token}
+	}
+	if cluster := r.pin.cluster(); cluster != "" {
+		header["Coord-Cluster"] = []string{cluster}
 	}
 	if r.fence != "" {
 		header["Coord-Fence"] = []string{r.fence}

@@ -69,6 +69,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 	}
 	if fromNode && (o.status < 300 || o.status == 304) {
 		if r.returnsText || len(o.body) == 0 || o.validated || decode.Valid(o.body) {
+			r.pin.learn(o.header)
 			return nil, nil
 		}
 		return &setback{cause: "the response is not valid JSON", doubtful: true}, nil
@@ -116,6 +117,17 @@ func (c *Client) failOver(node *endpoint, onlyFull bool) {
 func (c *Client) backoff(failures int) time.Duration {
 	longest := min(10*time.Millisecond<<(2*min(failures/len(c.endpoints()), 4)), time.Second)
 	return between(longest/2, longest)
+}
+
+// A reconnects counts the streams in a row that have failed or ended within a second.
+type reconnects int
+
+// pause returns how long to wait before the next stream. It grows to a few seconds.
+func (r *reconnects) pause(c *Client, served bool, lasted time.Duration) time.Duration {
+	if *r++; served && lasted >= time.Second {
+		*r = 1
+	}
+	return c.backoff(int(*r))*time.Duration(min(1+*r/8, 4)) + stagger(lasted, never)
 }
 
 // stagger returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose

@@ -53,7 +53,7 @@ func (s *Session) Put(ctx context.Context, key string, value []byte, options ...
 	if err := s.Check(); err != nil {
 		return 0, err
 	}
-	revision, err = s.client.Put(ctx, key, value, append([]Option{WithLease(s.lease)}, options...)...)
+	revision, err = s.client.Put(ctx, key, value, append([]Option{WithLease(s.lease), withPin(s.pin)}, options...)...)
 	return revision, s.loseIfEnded(err)
 }
 
@@ -117,7 +117,7 @@ func (s *Session) free(name string) {
 // insist repeats a cleanup for as long as the session lives, because its locks do not expire by themselves.
 // If the cleanup is impossible, it gives up the session. It returns whether the request has succeeded.
 func (s *Session) insist(r *request, result any) bool {
-	response, err := s.client.sendAcquire(s.ctx, r.as(finishing), never)
+	response, err := s.client.sendAcquire(s.ctx, r.as(finishing).pinned(s.pin), never)
 	if err == nil {
 		err = response.decodeComplete(result)
 	}

@@ -57,7 +57,8 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 	ctx, unbind := c.bind(ctx)
 	defer unbind()
 	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil && options.SinceTime.IsZero()}
-	for ctx.Err() == nil {
+	w.pin = &pin{}
+	for again := reconnects(0); ctx.Err() == nil; {
 		node, opened := c.current.Load(), now()
 		failed, err := w.stream(ctx, node)
 		if err != nil {
@@ -72,7 +73,7 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 		if w.failures++; w.failures == 3*len(c.endpoints()) {
 			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)
 		}
-		sleep(ctx, max(failed.pause, c.backoff(w.failures))+stagger(now()-opened, never))
+		sleep(ctx, max(failed.pause, again.pause(c, w.failures == 1, now()-opened)))
 	}
 	return loopResult(ctx)
 }
@@ -81,6 +82,7 @@ type watch struct {
 	WatchOptions // Since advances with each complete revision.
 	client       *Client
 	apply        func(Batch) error
+	pin          *pin
 	reset        bool
 	failures     int
 }
@@ -91,9 +93,9 @@ func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error)
 		"prefix": w.Prefix, "path": w.Path, "types": w.Types, "since": w.Since, "since_time": w.SinceTime,
 		"initial": w.Initial && w.Since == nil && w.SinceTime.IsZero(),
 	}))
-	failed, err := w.client.stream(parent, node, r, w.read)
-	if failed != streamEnded && refusal(err).Code == "revision_gone" {
-		w.Since, w.SinceTime, w.reset = nil, time.Time{}, true
+	failed, err := w.client.stream(parent, node, r.pinned(w.pin), silenceLimit, w.read)
+	if code := refusal(err).Code; failed != streamEnded && (code == "revision_gone" || code == otherCluster) {
+		w.Since, w.SinceTime, w.reset, w.pin = nil, time.Time{}, true, &pin{}
 		return &setback{cause: err.Error(), stay: true}, nil
 	}
 	return failed, err
@@ -103,7 +105,7 @@ var streamEnded = &setback{cause: "the stream ended"}
 
 // stream passes the lines of one stream to read. It returns streamEnded and the error of read, or why no stream was opened.
 func (c *Client) stream(
-	parent context.Context, node *endpoint, r *request, read func(context.Context, *bufio.Reader) error,
+	parent context.Context, node *endpoint, r *request, limit time.Duration, read func(context.Context, *bufio.Reader) error,
 ) (*setback, error) {
 	encoded, err := r.encode(node, c.credentials.token(), 0)
 	if err != nil {
@@ -124,7 +126,8 @@ func (c *Client) stream(
 	}
 	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
 		defer response.Body.Close()
-		return streamEnded, read(parent, bufio.NewReader(guardedReader{response.Body, silence}))
+		r.pin.learn(response.Header)
+		return streamEnded, read(parent, bufio.NewReader(guardedReader{response.Body, silence, limit}))
 	}
 	failed, err := interpret(r, readOutcome(response))
 	return either(failed, &setback{cause: response.Status}), err
@@ -134,10 +137,11 @@ func (c *Client) stream(
 type guardedReader struct {
 	reader  io.Reader
 	silence *time.Timer
+	limit   time.Duration
 }
 
 func (g guardedReader) Read(buffer []byte) (int, error) {
-	g.silence.Reset(silenceLimit)
+	g.silence.Reset(g.limit)
 	defer g.silence.Stop()
 	return g.reader.Read(buffer)
 }

@@ -185,7 +185,7 @@ func (w *worker) claimOf(slots int) api.Args {
 
 func (w *worker) poll(slots int) {
 	w.polling = true
-	r := w.claims.next(w.claimOf(slots))
+	r := w.claims.next(w.claimOf(slots)).pinned(&pin{})
 	w.exchange(w.claiming, r, slots, func(d delivery, err error) {
 		w.polling = false
 		w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
@@ -202,7 +202,7 @@ func (w *worker) report(queue string) {
 	count, arguments, alone := 0, api.Args{"queue": queue}, pending[0].alone
 	for size := 0; count < min(len(pending), batchItems) && size < batchBytes; count++ {
 		r := pending[count]
-		if count > 0 && (alone || r.alone) {
+		if count > 0 && (alone || r.alone || r.grant.pin.cluster() != pending[0].grant.pin.cluster()) {
 			break
 		}
 		items, _ := arguments[r.field].([]api.Args)
@@ -217,7 +217,7 @@ func (w *worker) report(queue string) {
 	if w.reports[queue], w.reporting[queue] = pending[count:], true; count == len(pending) {
 		delete(w.reports, queue)
 	}
-	w.exchange(w.finishing, newRequest("queue.next", arguments), slots, func(_ delivery, err error) {
+	w.exchange(w.finishing, newRequest("queue.next", arguments).pinned(batch[0].grant.pin), slots, func(_ delivery, err error) {
 		delete(w.reporting, queue)
 		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == "cluster_level" {
 			w.isolate(batch, err)
@@ -269,6 +269,10 @@ func (w *worker) exchange(ctx context.Context, r *request, slots int, done func(
 		}
 		if refusal(err).Code == "queue_not_found" {
 			err = nil // The queue was deleted with its tasks. The next claim creates it again.
+		}
+		if refusal(err).Code == otherCluster {
+			c.log().Warn("coordd: the results of tasks from a previous cluster were discarded", "queue", r.arguments["queue"])
+			err = nil
 		}
 		if err != nil && ctx.Err() != nil {
 			err = errInterrupted

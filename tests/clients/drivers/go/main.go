@@ -54,7 +54,8 @@ type command struct {
 	SinceTime                                    time.Time `json:"since_time"`
 	IfMatch                                      *int64    `json:"if_match"`
 	Any, Initial, Preempt, Reverse, Linger       bool
-	SkipLoad                                     bool `json:"skip_load"`
+	ReadLater                                    bool `json:"read_later"`
+	JoinLater                                    bool `json:"join_later"`
 	Spread                                       bool
 	AskToYield                                   bool `json:"ask_to_yield"`
 	Value, Payload                               any
@@ -77,6 +78,7 @@ type command struct {
 	client                   *coordd.Client
 	grant                    atomic.Pointer[coordd.Grant]
 	session                  atomic.Pointer[coordd.Session]
+	member                   atomic.Pointer[coordd.Member]
 	found                    atomic.Pointer[coordd.Discovery]
 	target, fencedBy, within *command
 }
@@ -299,12 +301,13 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 		return c.once(client)
 	case "member":
 		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, NoRejoin: c.Rejoin != nil && !*c.Rejoin,
-			Load: func() float64 { return c.Load }, MaxStall: waitOf(c.MaxStall)}
+			Load: func() float64 { return c.Load }, MaxStall: waitOf(c.MaxStall), JoinLater: c.JoinLater}
 		if c.Health != "" || c.StallFile != "" {
 			options.Health = c.health
 		}
 		return nil, client.Member(c.ctx, c.Group, c.Member, options, func(ctx context.Context, me *coordd.Member) error {
 			c.grant.Store(me.Current())
+			c.member.Store(me)
 			c.emit("granted", fields{"token": me.Current().Token})
 			if err := c.hold(ctx, me.Yield()); err != nil || !c.Fail {
 				return err
@@ -376,6 +379,8 @@ func (c *command) useTarget() (result any, err error) {
 	case "downgrade":
 		err = g.Downgrade(c.ctx, c.Permits)
 		result = g.Token
+	case "drain":
+		c.target.member.Load().Drain(waitOf(c.Wait))
 	case "proclaim":
 		err = g.Proclaim(c.ctx, c.Value)
 	default:
@@ -419,7 +424,7 @@ func main() {
 }
 
 func (c *command) discover(client *coordd.Client) error {
-	found, err := client.Discover(c.ctx, c.Group, coordd.DiscoverOptions{Tag: c.Tag, Version: c.Version, SkipLoad: c.SkipLoad})
+	found, err := client.Discover(c.ctx, c.Group, coordd.DiscoverOptions{Tag: c.Tag, Version: c.Version, ReadLater: c.ReadLater})
 	if err != nil {
 		return err
 	}
