@@ -142,7 +142,7 @@ def perform(scope, do, client=None, target=None, **options):
             return other.grant.data
         case "spin":
             common.spin(scope.id, other.grant, options["file"])
-        case "upgrade" | "downgrade" | "proclaim":
+        case "upgrade" | "downgrade" | "proclaim" | "drain":
             getattr(other.grant, do)(**options)
             return other.grant.token
         case "get":

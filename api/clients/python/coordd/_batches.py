@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from ._config import Endpoint
+from ._pin import Pin
 from ._time import now
 
 DIRECT_CALLS = 4  # This many concurrent calls of a lane are sent singly.
@@ -22,12 +23,14 @@ class Call:
     """The step of a flow that offers an attempt for a batch. If `outcome` is None afterwards, the attempt was not executed."""
 
     __slots__ = ("encode", "lane", "limit", "item", "waiter", "taken", "withdrawn", "done", "outcome", "sent", "node", "direct",
-                 "queue", "task", "key")
+                 "queue", "task", "key", "pin", "cluster")
     item: bytes
     task: bytes  # The arguments without the queue, if `queue` is set.
     waiter: object  # What the driver needs to wake the caller.
     sent: float
     node: Endpoint
+    pin: Pin | None
+    cluster: str  # The cluster that has responded.
 
     def __init__(self, encode: Callable[["Call"], bytes], kind: str, limit: float) -> None:
         self.encode, self.lane, self.limit = encode, (kind, math.frexp(limit)[1]), limit

@@ -23,7 +23,7 @@ from ._config import Config, FilePath
 from ._consumer import Consumer
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Tenure
 from ._members import Membership
 from ._retry import Flow, Nodes, T
 from ._signals import guarded, reraise_signal, tracked_exit
@@ -39,7 +39,6 @@ if TYPE_CHECKING:
     from . import types
 
 Grant = BaseGrant[threading.Event]
-Member = BaseMember[threading.Event]
 OnLost = Callable[[Lost], object]
 
 
@@ -77,6 +76,16 @@ class Term(_Releasable):
     def proclaim(self, value: Any) -> None:
         """Replaces the value that observers of the election see."""
         self._client._run(flows.proclaim(self._client._nodes, self._tenure, value))
+
+
+class Member(Membership[threading.Event]):
+    _client: "Client"
+
+    def drain(self, wait: Duration = 2) -> None:
+        """Stops new traffic before a shutdown, and gives callers `wait` to notice. Keep accepting requests until it returns.
+
+        The member never joins again. If the cluster is unreachable, this logs a warning."""
+        self._client._run(self._drain(wait))
 
 
 class Task(_Bound, BaseTask[threading.Event]):
@@ -411,32 +420,35 @@ class Client(BlockingCalls):
     def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None, version: str | None = None,
                tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None, ttl: Duration | None = None,
                on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
-               health: Callable[[], str] | None = None, rejoin: bool = True,
-               max_stall: Duration | None = None) -> _Holding[Membership[threading.Event]]:
+               health: Callable[[], str] | None = None, rejoin: bool = True, join_later: bool = False,
+               max_stall: Duration | None = None) -> _Holding[Member]:
         """Is a member of the group for the `with` block. `load` and `health` are called in a background thread.
 
-        `health` is also called once in the caller's thread, before the member joins."""
-        def create(_: Client, tenure: Tenure) -> Membership[threading.Event]:
+        `health` is also called once in the caller's thread, before the member joins.
+        With `join_later`, the block starts immediately, and the member joins in the background."""
+        def create(_: Client, tenure: Tenure) -> Member:
             def sample() -> Json:
                 with busy:  # A function that hangs is not called again for the next membership.
                     return {"load": load() if load else None, "health": health() if health else None}
 
             pool, busy = threads.Pool(), threading.Lock()
-            member = Membership(tenure, threads.event, lambda: pool.run(sample), rejoin)
+            member = Member(tenure, threads.event, lambda: pool.run(sample), rejoin, stall_limit(max_stall))
+            member._client = self
             member._tenure.listen(pool.close)
             return member
 
         return _Holding(self, create, lambda: flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), None, None, max_stall)
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health)), join_later), None, None, max_stall)
 
     def discover(self, group: str, *, tag: str | None = None, version: str | None = None,
-                 skip_load: bool = False) -> discovery.Discovery:
+                 read_later: bool = False) -> discovery.Discovery:
         """Returns a watched list of the members that should receive traffic. Create it once, and share it.
 
-        `skip_load` saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date."""
+        With `read_later`, the list starts empty instead of failing if the cluster does not respond within 2 s."""
         query = {"group": group, "tag": tag, "version": version}
-        return discovery.Discovery(lambda: self._engine, query, self._run(discovery.read(self._nodes, query)), skip_load)
+        first = self._run(discovery.read_first(self._nodes, query, read_later))
+        return discovery.Discovery(lambda: self._engine, query, first)
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,

@@ -1,7 +1,9 @@
 """A watched copy of the members of a group that should receive traffic. The cluster decides which members those are."""
 
 import asyncio
+import bisect
 import itertools
+import operator
 import os
 import random
 from collections.abc import Callable
@@ -11,12 +13,13 @@ from . import _flows as flows
 from ._background import Remote
 from ._discovery_stream import Subscription, selection_of
 from ._engine import Engine
+from ._pin import Pin
 from ._retry import Flow, Nodes
 from ._signals import suppress
 from ._threads import log
 from ._time import now
 from ._wire import Json
-from .errors import Refused
+from .errors import Refused, Unavailable
 
 if TYPE_CHECKING:
     from .types import GroupMember
@@ -27,62 +30,93 @@ RETRY_PAUSE = 1.0  # This also applies while the group does not exist.
 PAUSE, PAUSE_PER_MEMBER = 0.02, 0.001  # A burst of changes causes few reads.
 POLL_PERIOD = 300  # How long a list is polled after no node has provided the stream.
 LATE = 2.5  # A list is read while a new stream takes longer than this.
-CHECKS_PER_LOAD = 10  # Of this many checks for a late stream, one reads the load.
+READ_LATER_LIMIT = 2
 LOAD_FIELDS = "load", "inflight", "capacity", "metrics", "as_of", "expires_in_ms", "calls"  # Only the Raft leader knows these.
+UNMEASURED: Json = {"load": 0, "inflight": 0, "capacity": 0, "metrics": None,
+                    "calls": {"picked": 0, "ok": 0, "failed": 0, "slow": 0}}
 
 
 class Snapshot:
-    def __init__(self, members: "list[GroupMember]", revision: int | None) -> None:
-        self.members, self.revision = members, revision
-        self.weight_sums = list(itertools.accumulate(member["weight"] or 1 for member in members))
+    def __init__(self, members: "list[GroupMember]", revision: int | None, pin: Pin | None = None) -> None:
+        self.members, self.revision, self.pin = members, revision, pin
+        self._weight_sums: list[int] = []
+
+    @property
+    def weight_sums(self) -> list[int]:
+        self._weight_sums = self._weight_sums or list(itertools.accumulate(member["weight"] or 1 for member in self.members))
+        return self._weight_sums
 
 
-def _with_load(member: Any, reported: Json) -> Any:
-    known = reported.get(member["id"])
+def _find(members: list[Any], id: str) -> tuple[int, Any]:
+    """Returns where the ID is or belongs, and its member or None."""
+    at = bisect.bisect_left(members, id, key=operator.itemgetter("id"))
+    return at, members[at] if at < len(members) and members[at]["id"] == id else None
+
+
+def _with_load(member: Any, known: Any) -> Any:
     return member | {name: known.get(name) for name in LOAD_FIELDS} if known and known["token"] == member["token"] else member
 
 
-def _read_pages(nodes: Nodes, query: Json, since: int | None) -> Flow[Snapshot]:
-    query, page = query | {"limit": PAGE_SIZE}, None
+def _apply_loads(members: list[Any], data: Json) -> None:
+    if data["reset"]:
+        members[:] = [each if UNMEASURED.items() <= each.items() else each | UNMEASURED for each in members]
+    for load in data["members"]:
+        at, known = _find(members, load["id"])
+        if known and known["token"] == load["token"]:
+            members[at] = known | load
+
+
+def _read_pages(nodes: Nodes, query: Json, since: int | None, timeout: float | None) -> Flow[Snapshot]:
+    query, page, pin = query | {"limit": PAGE_SIZE}, None, Pin()
     try:
         if since:
-            page = yield from flows.call(nodes, "group.members", query | {"since": since, "wait": POLL_WAIT})
+            page = yield from flows.call(nodes, "group.members", query | {"since": since, "wait": POLL_WAIT}, pin=pin)
         if not page:
-            page = yield from flows.call(nodes, "group.members", query)
+            page = yield from flows.call(nodes, "group.members", query, timeout, pin=pin)
         members, revision = page["members"], page["revision"]
         while page["cursor"]:
-            page = yield from flows.call(nodes, "group.members", query | {"cursor": page["cursor"]})
+            page = yield from flows.call(nodes, "group.members", query | {"cursor": page["cursor"]}, timeout, pin=pin)
             members += page["members"]
     except Refused as error:
         if error.code != "group_not_found":
             raise
         return Snapshot([], None)
-    return Snapshot(members, revision)
+    return Snapshot(members, revision, pin)
 
 
-def read(nodes: Nodes, query: Json, since: int | None = None) -> Flow[Snapshot]:
+def read(nodes: Nodes, query: Json, since: int | None = None, timeout: float | None = None) -> Flow[Snapshot]:
     """With `since`, it first waits for a change. Below cluster level 7, it returns the eligible members."""
     try:
-        return (yield from _read_pages(nodes, query | {"serving": True}, since))
+        return (yield from _read_pages(nodes, query | {"serving": True}, since, timeout))
     except Refused as error:
         if error.status != 400 and error.code != "cluster_level":
             raise
-    found = yield from _read_pages(nodes, query | {"eligible": True, "version": None}, since)
-    return Snapshot([each for each in found.members if query["version"] in (None, "", each["version"])], found.revision)
+    found = yield from _read_pages(nodes, query | {"eligible": True, "version": None}, since, timeout)
+    members = [each for each in found.members if query["version"] in (None, "", each["version"])]
+    return Snapshot(members, found.revision, found.pin)
+
+
+def read_first(nodes: Nodes, query: Json, read_later: bool) -> Flow[Snapshot | None]:
+    try:
+        return (yield from read(nodes, query, None, READ_LATER_LIMIT if read_later else None))
+    except Unavailable as error:
+        if not read_later:
+            raise
+        log.warning("starting without members of %r: %s", query["group"], error)
+        return None
 
 
 class Discovery:
     """It follows the group until it or its client is closed, and keeps its last list while the cluster is unreachable."""
 
-    def __init__(self, engine: Callable[[], Engine], query: Json, first: Snapshot, skip_load: bool) -> None:
-        self._skip_load = skip_load
-        self._engine, self._query, self._snapshot, self._closed = engine, query, first, False
-        self._start()
+    def __init__(self, engine: Callable[[], Engine], query: Json, first: Snapshot | None) -> None:
+        self._engine, self._query, self._snapshot, self._closed = engine, query, first or Snapshot([], None), False
+        self._start(failing=not first)
 
-    def _start(self) -> None:
+    def _start(self, failing: bool = False) -> None:
         self._process = os.getpid()
         engine = self._engine()
-        self._follower = Remote(engine.loop, self._follow(engine))
+        self._follower = Remote(engine.loop, self._follow(engine, failing))
         self._follower.start()
 
     def _current(self) -> Snapshot:
@@ -90,8 +124,8 @@ class Discovery:
             self._start()
         return self._snapshot
 
-    async def _follow(self, engine: Engine) -> None:
-        failing, poll_until = False, now()
+    async def _follow(self, engine: Engine, failing: bool) -> None:
+        poll_until = now()
         while True:
             streams = not failing and now() >= poll_until
             if streams and not await self._follow_stream(engine):
@@ -110,45 +144,46 @@ class Discovery:
                     return
                 if not failing:
                     log.warning("keeping the last known members of %r: %s", self._query["group"], error)
-                failing = True
+                failing, poll_until = True, now()  # The stream may have failed for the same reason.
 
     async def _follow_stream(self, engine: Engine) -> bool:
-        subscription = Subscription(selection_of(self._query), self._snapshot.revision or 0, self._apply)
-        reads = asyncio.create_task(self._supplement(engine, subscription))
+        subscription = Subscription(selection_of(self._query), self._snapshot.revision or 0, self._snapshot.pin, self._apply)
+        reads = asyncio.create_task(self._read_while_late(engine, subscription))
         try:
             return await engine.discovery.serve(subscription)
         finally:
             if not engine.loop.is_closed():
                 reads.cancel()
 
-    async def _supplement(self, engine: Engine, subscription: Subscription) -> None:
-        """Reads what the stream does not provide: the load, and the members while the stream is late."""
-        interval = random.SystemRandom().uniform(LATE, POLL_WAIT / CHECKS_PER_LOAD)
-        for check in itertools.count(1):
-            await asyncio.sleep(interval)
+    async def _read_while_late(self, engine: Engine, subscription: Subscription) -> None:
+        pause, jitter = LATE, random.SystemRandom().uniform(1, 1.2)
+        while True:
+            await asyncio.sleep(pause * jitter)
             since = subscription.waiting_since
-            late = since is not None and now() - since >= LATE
-            if not late and (self._skip_load or check % CHECKS_PER_LOAD):
+            if since is None or now() - since < LATE:
+                pause = LATE
                 continue
+            pause = min(2 * pause, POLL_WAIT)
             with suppress(Exception):
                 found = await engine.streams.run(read(engine.nodes, self._query))
-                if late and subscription.waiting_since == since:
+                if subscription.waiting_since == since:
                     self._snapshot = found
-                else:
-                    last, reported = self._snapshot, {each["id"]: each for each in found.members}
-                    self._snapshot = Snapshot([_with_load(each, reported) for each in last.members], last.revision)
 
-    def _apply(self, events: list[Json], revision: int) -> None:
-        last = {each["id"]: each for each in self._snapshot.members}
-        members = dict(last)
+    def _apply(self, events: list[Json], revision: int, pin: Pin) -> None:
+        members = list(last := self._snapshot.members)
         for event in events:
+            data = event["data"]
             if event["type"] == "list":
                 members.clear()
-            elif event["type"] == "withdrawn":
-                members.pop(event["data"]["id"], None)
-            elif event["type"] == "serving":
-                members[event["data"]["id"]] = _with_load(event["data"]["member"], last)
-        self._snapshot = Snapshot([members[each] for each in sorted(members)], revision)
+            elif event["type"] == "load":
+                _apply_loads(members, data)
+            elif event["type"] in ("serving", "withdrawn"):
+                at, known = _find(members, data["id"])
+                if known:
+                    del members[at]
+                if event["type"] == "serving":
+                    members.insert(at, _with_load(data["member"], known or _find(last, data["id"])[1]))
+        self._snapshot = Snapshot(members, revision, pin)
 
     @property
     def members(self) -> "list[GroupMember]":

@@ -68,6 +68,9 @@ class Engine:
         Engine.instances.add(self)
 
     def keep(self, tenure: Tenure, max_stall: float | None, home: Post | None, block: Block | None = None) -> None:
+        if not tenure.lease:  # The member has not joined yet.
+            tenure.home, tenure.block = home, block
+            return
         if max_stall is None:
             max_stall = STALL_LIMIT * tenure.ttl if tenure.kind in ("election", "member") else math.inf
         if tenure.session:  # Renewing the lock also renews its session.

@@ -11,6 +11,7 @@ from typing import Any, Literal
 
 from ._batches import DIRECT_CALLS
 from ._grants import BaseGrant, Fence, Tenure
+from ._pin import OTHER_CLUSTER, Pin, joint
 from ._retry import MANY_WAITS, RESPONSE_LIMIT, Flow, Nodes, Reply
 from ._signals import suppress
 from ._threads import log
@@ -24,6 +25,7 @@ WAIT_MAX = 600.0  # The longest wait that a node accepts in one request.
 CLEANUP_LIMIT = 15.0  # A node that has died keeps its waiting requests for 10 s.
 LOCK_CONNECTIONS = 512  # Further callers that wait for a lock poll for it,
 LOCK_POLLS = 200  # together at most about this often per second.
+DRAIN_LIMIT = 5.0
 LOAD_MAX = 1_000_000_000
 HEALTHS = ("pass", "warn", "fail")
 ENDED = (404, 409, 410)
@@ -46,12 +48,14 @@ def complete_value(reply: Reply) -> Any:
 
 
 def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
-         fence: Fence = None, discard: bool = False, items: list[bytes] | None = None) -> Flow[Any]:
+         fence: Fence = None, discard: bool = False, items: list[bytes] | None = None, pin: Pin | None = None) -> Flow[Any]:
     """With `discard`, it returns None, so a truncated response is no error."""
     grant = fence if isinstance(fence, BaseGrant) else None
     if grant:
         grant._tenure.check()
-    request = Request(operation, arguments, key=key, fence=fence.fence if isinstance(fence, BaseGrant) else fence, items=items)
+        pin = joint((pin, grant._tenure.pin)) if pin else grant._tenure.pin
+    request = Request(operation, arguments, key=key, fence=fence.fence if isinstance(fence, BaseGrant) else fence, items=items,
+                      pin=pin)
     try:
         reply = yield from nodes.send(request, None if timeout is None else seconds(timeout))
         return None if discard else complete_value(reply)
@@ -60,7 +64,7 @@ def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Du
             raise Unknown(f"{operation} may have been executed: the client was closed", request.key) from None
         raise
     except Refused as error:
-        if grant and error.code == "fenced":
+        if grant and error.code in ("fenced", OTHER_CLUSTER):
             grant._tenure.lose(str(error), error.code)
             raise grant._tenure.error() from error
         raise
@@ -96,12 +100,14 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
             for reply in replies:
                 first.renewed(replies[0].sent, reply.value)
             return
-        reply = yield from nodes.send(Request("lease.renew_many", {"ids": [tenure.lease for tenure in tenures]}), 0, limit)
+        ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
+        reply = yield from nodes.send(Request("lease.renew_many", {"ids": ids}, pin=pin), 0, limit)
     except Error as error:
         for tenure in tenures:
             if len(tenures) == 1 and isinstance(error, Refused) and error.status in ENDED:
                 tenure.lose(str(error), error.code)
-            if isinstance(error, Refused) and error.status == 413:  # A proxy limits the size of requests.
+            # A proxy limits the size of requests, or only single renewals can show which grants are from another cluster.
+            if isinstance(error, Refused) and (error.status == 413 or error.code == OTHER_CLUSTER):
                 tenure.owns_lease = False
             tenure.last_error = str(error) if isinstance(error, Refused) else str(error).partition(": ")[2]
         pause = random.uniform(0.1, 0.3) * limit
@@ -113,6 +119,7 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
         if tenure.lease not in renewed:
             tenure.lose("its lease has ended", "lease_over")
         elif renewed[tenure.lease].get("only_token") == tenure.token:
+            tenure.pin.learn(pin.cluster)
             tenure.renewed(reply.sent, renewed[tenure.lease])
         else:  # The lease may have outlived the grant, or the node is too old to report that.
             tenure.owns_lease, tenure.renew_at = False, reply.sent
@@ -146,6 +153,8 @@ def release(nodes: Nodes, tenure: Tenure, patience: float = math.inf) -> Flow[st
     except Error as error:
         if certain := isinstance(error, Refused) and error.status in ENDED:
             reason = str(error)
+            if isinstance(error, Refused) and error.code == OTHER_CLUSTER:
+                request.doubtful_waits.clear()
         else:
             log.warning("could not release %s %r, which expires by itself: %s", tenure.kind, tenure.name, error)
     tenure.on_released(certain)
@@ -157,6 +166,7 @@ class Acquisition:
 
     OPERATIONS = {"lock": "lock.acquire", "locks": "lock.acquire_many", "election": "election.campaign", "member": "group.join",
                   "session": "lease.create", "once": "once.begin"}
+    pin: Pin | None = None  # That of the session whose lease it uses.
 
     def __init__(self, nodes: Nodes, kind: str, name: str, arguments: Json, wait: Duration | None) -> None:
         self.nodes, self.kind, self.name, self.arguments = nodes, kind, name, arguments
@@ -165,7 +175,7 @@ class Acquisition:
         self.tenure: Tenure | None = None
 
     def _tenure(self, reply: Reply) -> Tenure:
-        return Tenure(self.kind, self.name, self.arguments, complete_value(reply), reply.sent)
+        return Tenure(self.kind, self.name, self.arguments, complete_value(reply), reply.sent, reply.pin)
 
     def acquire(self, patience: float | None = None) -> Flow[Tenure]:
         """Each wait at a node occupies a connection, and one client must not take all that the node accepts."""
@@ -202,7 +212,8 @@ class Acquisition:
         while True:
             wait = min(max(end - start, 0), WAIT_MAX)
             self.tenure = None
-            self.request = Request(self.OPERATIONS[self.kind], self.arguments | {"wait": wait} if wait else self.arguments)
+            self.request = Request(self.OPERATIONS[self.kind], self.arguments | {"wait": wait} if wait else self.arguments,
+                                   pin=self.pin or Pin())
             try:
                 reply = yield from send_acquire(self.nodes, self.request, patience, part_of_wait=self.wait > 0)
                 tenure = self.tenure = self._tenure(reply)
@@ -230,7 +241,7 @@ class Acquisition:
     def _undo(self) -> Flow[None]:
         if self.tenure is None and self.request and (reply := (yield from recover(self.nodes, self.request))):
             if ("lease" if self.kind == "session" else "token") in reply.value:  # A truncated response may lack it.
-                self.tenure = Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent)
+                self.tenure = Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent, reply.pin)
         if self.tenure:
             yield from release(self.nodes, self.tenure)
 
@@ -289,8 +300,30 @@ def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -
     return Acquisition(nodes, "election", name, arguments | {"name": name}, wait)
 
 
-def join(nodes: Nodes, arguments: Json) -> Acquisition:
-    return Acquisition(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
+class _Postponed(Acquisition):
+    """Returns a membership with the token 0 that has already ended, so that the member joins in the background."""
+
+    def acquire(self, patience: float | None = None) -> Flow[Tenure]:
+        Request("group.join", self.arguments).encode(self.nodes.current, "", 0)  # Invalid arguments must fail here.
+        data = {"id": self.arguments["id"], "token": 0, "lease": "", "expires_in_ms": 0, "heartbeat_in_ms": 0}
+        self.tenure = Tenure(self.kind, self.name, self.arguments, data, now() - 1)
+        self.tenure.lose("it has not joined yet", "member_unknown")
+        yield from ()
+        return self.tenure
+
+
+def join(nodes: Nodes, arguments: Json, later: bool = False) -> Acquisition:
+    return (_Postponed if later else Acquisition)(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
+
+
+def drain(nodes: Nodes, tenure: Tenure) -> Flow[None]:
+    """Never fails, because a shutdown must continue."""
+    try:
+        if tenure.token:
+            yield from nodes.send(tenure._request("group.drain", tenure.name), min(DRAIN_LIMIT, nodes.config.timeout))
+    except Error as error:
+        if not (isinstance(error, Refused) and error.status in ENDED):
+            log.warning("could not drain member %r: %s", tenure.name, error)
 
 
 def initial_health(health: str | None) -> str | None:
@@ -321,10 +354,10 @@ def rejoin(nodes: Nodes, previous: Tenure) -> Flow[Tenure | None]:
     try:
         reply = yield from nodes.send(previous.renewals()[0], limit=renewal_limit([previous]))
     except Refused as error:
-        if error.status in (404, 410):
+        if error.status in (404, 410) or error.code == OTHER_CLUSTER:
             return None
         raise
-    return Tenure("member", previous.name, previous.arguments, previous.data | reply.value, reply.sent)
+    return Tenure("member", previous.name, previous.arguments, previous.data | reply.value, reply.sent, reply.pin)
 
 
 @contextmanager
@@ -333,7 +366,7 @@ def ending(tenure: Tenure) -> Iterator[None]:
     try:
         yield
     except Refused as error:
-        if error.code not in ("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost"):
+        if error.code not in ("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost", OTHER_CLUSTER):
             raise
         tenure.lose(str(error), error.code)
         raise tenure.error() from error
@@ -343,7 +376,7 @@ def use(nodes: Nodes, tenure: Tenure, operation: str, arguments: Json, discard: 
     """Calls an operation that needs the grant."""
     tenure.check()
     with ending(tenure):
-        return (yield from call(nodes, operation, arguments, discard=discard))
+        return (yield from call(nodes, operation, arguments, discard=discard, pin=tenure.pin))
 
 
 def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, wait: Duration | None) -> Flow[None]:
@@ -358,7 +391,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     yield from renew(nodes, [tenure])
     while True:
         left = max(end - now(), 0)
-        request = Request("lock.acquire", arguments | {"wait": min(left, WAIT_MAX)})
+        request = Request("lock.acquire", arguments | {"wait": min(left, WAIT_MAX)}, pin=tenure.pin)
         try:
             tenure.check()
             with ending(tenure):

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 from urllib.parse import quote
 
+from ._pin import Pin
 from ._signals import guarded
 from ._standby import Slot, standby
 from ._switching import switching
@@ -38,6 +39,7 @@ class Tenure:
     no_standby = ""  # Why the client does not use the standby.
     heartbeat: Json = {}  # What a member reports with its next heartbeat. It is replaced, never changed.
     limit_reason = last_error = ""
+    code = ""  # The error code with which a node reported the loss.
     lag = 0.0  # The longest delay of the renewing thread since the last renewal.
     limit = math.inf  # An end that no renewal postpones.
     session: "Tenure | None" = None
@@ -47,8 +49,8 @@ class Tenure:
     ran_at = math.inf  # When the holder was last known to be running. The engine sets it when the work starts.
     max_stall = math.inf
 
-    def __init__(self, kind: str, name: str, arguments: Json, data: Json, sent: float) -> None:
-        self.kind, self.name = kind, name
+    def __init__(self, kind: str, name: str, arguments: Json, data: Json, sent: float, pin: Pin | None = None) -> None:
+        self.kind, self.name, self.pin = kind, name, pin or Pin()
         self.arguments = arguments  # Of the request that acquired it.
         self.data = data  # The response that granted it.
         self.token: int = 0 if kind == "session" else data["token"]
@@ -59,7 +61,6 @@ class Tenure:
         self.process = Tenure._process
         self.ttl = 0.0
         self.reason: str | None = None  # Why the grant was lost.
-        self.code = ""  # The error code with which a node reported the loss.
         self.interruption: str | None = None  # Why the work must stop, even if the grant is still valid.
         self.on_released: Callable[[bool], object] = _ignore
         self.on_lost: list[Callable[[], object]] = []
@@ -121,7 +122,7 @@ class Tenure:
         if self.kind in ("task", "member"):
             more = self.arguments["queue" if self.kind == "task" else "group"], self.data["id"], self.heartbeat
         return (self.client, self.kind, self.names, self.token, self.lease, self.owns_lease, self.ttl, self.renewed_at,
-                self.expires_at, self.limit, self.ran_at, self.max_stall, more)
+                self.expires_at, self.limit, self.ran_at, self.max_stall, more, self.pin.cluster)
 
     def enlist(self, client: int) -> None:
         """Lets the standby renew the grant until `lose` is called."""
@@ -258,7 +259,7 @@ class Tenure:
             more |= {parent: self.arguments[parent], "id": self.data["id"]}
         else:
             more["name"] = name
-        return Request(operation, more | {"token": self.token}, repeatable=True)
+        return Request(operation, more | {"token": self.token}, repeatable=True, pin=self.pin)
 
     def member_flag(self) -> bool | None:
         """Returns the value for `stalled`, `failed` and `resume`, which only a cluster that reports its level accepts."""
@@ -267,7 +268,7 @@ class Tenure:
     def renewals(self) -> list[Request]:
         """Each lock of a set can be broken separately, so each one is renewed."""
         if self.kind in ("session", "once"):
-            return [Request("lease.renew", {"id": self.lease}, repeatable=True)]
+            return [Request("lease.renew", {"id": self.lease}, repeatable=True, pin=self.pin)]
         operation = {"election": "election.renew", "task": "queue.extend", "member": "group.heartbeat"}
         failing = self.kind == "member" and now() - self.ran_at > self.ttl * FAIL_AGE
         values = self.heartbeat | {"health": "fail", "stalled": self.member_flag()} if failing else self.heartbeat
@@ -276,11 +277,11 @@ class Tenure:
     def release(self) -> Request:
         # once.fail would let another host repeat work that has started.
         if self.kind == "session" or self.arguments.get("at_most_once") and self.ran_at < math.inf:
-            return Request("lease.revoke", {"id": self.lease}, repeatable=True)
+            return Request("lease.revoke", {"id": self.lease}, repeatable=True, pin=self.pin)
         if self.crashed:
             return self._request("group.leave", self.name, failed=self.member_flag())
         if self.kind == "locks":
-            return Request("lock.release_many", {"lease": self.lease, "token": self.token}, repeatable=True)
+            return Request("lock.release_many", {"lease": self.lease, "token": self.token}, repeatable=True, pin=self.pin)
         operation = {"lock": "lock.release", "election": "election.resign", "task": "queue.release", "member": "group.leave",
                      "once": "once.fail"}
         return self._request(operation[self.kind], self.name)
@@ -393,7 +394,7 @@ class BaseMember(Generic[S]):
         self.lost = signal()
         """Set when another process has taken the place. With rejoin=False, it is set when the membership may end."""
         self.yield_requested = signal()
-        """Set when an operator drains the member."""
+        """Set when the member is drained."""
         self._adopt(tenure)
 
     def _adopt(self, tenure: Tenure) -> None:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from ._flows import call, ending
 from ._grants import Fence, Tenure
+from ._pin import Pin
 from ._retry import Flow, Nodes
 from ._wire import Json, from_bytes_field, text_of
 from .errors import Refused
@@ -41,8 +42,9 @@ def get(nodes: Nodes, key: str | bytes) -> Flow[Entry | None]:
 def entries(nodes: Nodes, prefix: str | bytes, reverse: bool) -> Flow[list[Entry]]:
     arguments: Json = {"prefix": prefix or None, "reverse": reverse or None, "limit": 1000}
     found: list[Entry] = []
+    pin = Pin()
     while True:
-        page = yield from call(nodes, "kv.list", arguments)
+        page = yield from call(nodes, "kv.list", arguments, pin=pin)
         found += map(_entry, page["keys"])
         if not page["more"]:
             return found
@@ -56,7 +58,7 @@ def put(nodes: Nodes, arguments: Json, idempotency_key: str | None, fence: Fence
         session.check()
         arguments = arguments | {"lease": session.lease}
     with ending(session) if session else nullcontext():
-        result = yield from call(nodes, "kv.put", arguments, None, idempotency_key, fence)
+        result = yield from call(nodes, "kv.put", arguments, None, idempotency_key, fence, pin=session.pin if session else None)
     return int(result["revision"])
 
 

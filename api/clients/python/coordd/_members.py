@@ -11,7 +11,7 @@ from ._grants import ABANDONED, RENEW_AT, BaseMember, S, Tenure
 from ._retry import KEY_RETENTION, Flow
 from ._scopes import Scoped
 from ._threads import LoopEvent, log
-from ._time import now
+from ._time import Duration, now, seconds
 from ._wire import Json
 from .errors import Error, Refused, Stopped
 
@@ -27,8 +27,12 @@ def _is_crash(error: BaseException | None) -> bool:
 class Membership(BaseMember[S], Scoped):
     """Its `_tenure` represents the place, which is never renewed and ends with the last membership."""
 
-    def __init__(self, first: Tenure, signal: Callable[[], S], sample: Callable[[], Awaitable[Json]], rejoin: bool) -> None:
+    def __init__(self, first: Tenure, signal: Callable[[], S], sample: Callable[[], Awaitable[Json]], rejoin: bool,
+                 max_stall: float | None) -> None:
+        if not (rejoin or first.token):
+            raise ValueError("join_later cannot be combined with rejoin=False")
         super().__init__(first, signal)
+        self._max_stall, self._draining = max_stall, False
         self._sample, self._may_rejoin = sample, rejoin
         self._health, self._has_stalled = first.arguments["initial_health"] or "pass", False
         self._tenure = Tenure("member", first.name, first.arguments, first.data, math.inf)
@@ -51,6 +55,13 @@ class Membership(BaseMember[S], Scoped):
             if lost and error is None and (ended or not self._may_rejoin):
                 raise lost
 
+    def _drain(self, wait: Duration) -> Flow[None]:
+        pause, self._draining = float(seconds(wait)), True
+        if engine := self._engine:
+            yield from flows.drain(engine.nodes, self.current._tenure)
+            yield pause
+        self.yield_requested.set()
+
     def _check_place(self) -> None:
         """Runs when a membership has ended."""
         tenure, engine = self.current._tenure, self._engine
@@ -72,9 +83,11 @@ class Membership(BaseMember[S], Scoped):
                 return
             self._adopt(successor)
             engine.drop(tenure)
-            engine.keep(successor, tenure.max_stall, tenure.home, tenure.block)
+            engine.keep(successor, self._max_stall, tenure.home, tenure.block)
             if not self._tenure.valid():  # Another thread has left the block, and may have missed the successor.
                 engine.abandon(successor)
+            elif self._draining:
+                engine.later(flows.drain(engine.nodes, successor))
 
     async def _refresh(self, tenure: Tenure) -> None:
         """A member counts as running only if its event loop runs and its functions return."""
@@ -88,7 +101,7 @@ class Membership(BaseMember[S], Scoped):
             values = flows.checked_heartbeat(sampled)
         except Exception:
             log.exception("the load or health function of member %r failed", tenure.name)
-        self._has_stalled |= now() - tenure.ran_at > tenure.ttl * RENEW_AT
+        self._has_stalled |= bool(tenure.token) and now() - tenure.ran_at > tenure.ttl * RENEW_AT
         # Without a newer value, the node would keep the "fail" that was reported during the stall.
         tenure.heartbeat = values | {"health": self._health} if self._has_stalled else values
         tenure.note_progress()
@@ -100,11 +113,16 @@ class Membership(BaseMember[S], Scoped):
             await asyncio.sleep(min(tenure.data["heartbeat_in_ms"] / 1000, tenure.ttl * RENEW_AT) / 2)
 
     async def _rejoin(self, engine: Engine, previous: Tenure) -> Tenure | None:
-        log.warning("%s; joining again", previous.error())
+        if previous.token and not self._draining:
+            log.warning("%s; joining again", previous.error())
         while not engine.closed:
+            if self._draining:
+                await asyncio.sleep(1)
+                continue
             await self._refresh(previous)
             # With a takeover, two processes that use the same ID would keep displacing each other.
-            arguments = previous.arguments | {"on_conflict": "reject", "initial_health": flows.initial_health(self._health)}
+            policy = "reject" if previous.token else previous.arguments["on_conflict"]
+            arguments = previous.arguments | {"on_conflict": policy, "initial_health": flows.initial_health(self._health)}
             acquisition = flows.join(engine.nodes, arguments | {"resume": previous.member_flag()})
             try:
                 return (await engine.streams.run(flows.rejoin(engine.nodes, previous))
@@ -113,7 +131,7 @@ class Membership(BaseMember[S], Scoped):
                 engine.undo(acquisition)
                 if not isinstance(error, Error):
                     raise
-                if isinstance(error, Refused) and error.code in ("member_fenced", "member_alive"):
+                if isinstance(error, Refused) and (error.code in ("member_fenced", "member_alive") or not previous.token):
                     previous.reason = str(error)
                     break
                 log.warning("member %r could not join again and keeps trying: %s", previous.name, error)

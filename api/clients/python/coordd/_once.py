@@ -8,6 +8,7 @@ from typing import Any, ParamSpec, Protocol, overload
 from . import _flows as flows
 from . import _scopes as scopes
 from ._grants import BaseGrant, S
+from ._pin import OTHER_CLUSTER
 from ._retry import Flow, Nodes
 from ._time import Duration
 from .errors import Error, Lost, Refused
@@ -49,7 +50,7 @@ class Run(BaseGrant[S], scopes.Scoped):
             engine.drop(tenure)
             if not isinstance(failure, Error):  # The caller was interrupted, but another host must not repeat the work.
                 engine.later(engine.nodes.send(request))
-            elif isinstance(failure, Refused) and failure.code == "stale_token":
+            elif isinstance(failure, Refused) and failure.code in ("stale_token", OTHER_CLUSTER):
                 raise Lost(tenure.error().name, str(failure)) from failure
             raise
 

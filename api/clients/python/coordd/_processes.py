@@ -41,7 +41,7 @@ class Child:
 
     def run(self, tenure: Tenure) -> Any:
         """Returns the handler's result or exception."""
-        claim: Any = tenure.name, tenure.arguments, tenure.data, tenure.renewed_at
+        claim: Any = tenure.name, tenure.arguments, tenure.data, tenure.renewed_at, tenure.pin
         sent, kill_at, reaction = None, math.inf, reaction_time(tenure)
         with suppress(EOFError, OSError):
             while self.process.poll() is None and now() < kill_at:

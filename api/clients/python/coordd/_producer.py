@@ -11,6 +11,7 @@ from typing import Any
 
 from . import _flows as flows
 from ._grants import BaseTask, Fence
+from ._pin import Pin
 from ._retry import Flow, Nodes
 from ._time import Duration, now, seconds
 from ._wire import Json, batch_item
@@ -149,12 +150,14 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
 
 def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any]:
     end, me, closings = math.inf if wait is None else now() + seconds(wait), object(), nodes.closings
+    pin, first = Pin(), True  # The first read does not wait, so that it learns the cluster.
     try:
         nodes.result_waiters.add(me)
         while closings == nodes.closings:
             polling = len(nodes.result_waiters) > RESULT_CONNECTIONS
-            left = 0 if polling else min(max(end - now(), 0), flows.WAIT_MAX)
-            task = yield from flows.call(nodes, "queue.get_task", {"queue": queue, "id": id, "wait": left or None})
+            left = 0 if polling or first else min(max(end - now(), 0), flows.WAIT_MAX)
+            task = yield from flows.call(nodes, "queue.get_task", {"queue": queue, "id": id, "wait": left or None}, pin=pin)
+            first = False
             if task and task["state"] == "done":
                 return task["result"]
             if task and task["state"] in ("dead", "cancelled", "expired"):

@@ -15,6 +15,7 @@ from . import _enqueue_groups as enqueue_groups
 from ._batches import GROUP_PAUSE, Call, Lane
 from ._config import Config, Endpoint
 from ._names import Host
+from ._pin import Pin, joint
 from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Json, Request, Response, encode_batch, probe, with_lowest_priority
@@ -67,6 +68,7 @@ class Failure:
 class Reply:
     value: Any
     sent: float  # When the attempt that succeeded was sent.
+    pin: Pin | None = None  # That of the request.
 
 
 T = TypeVar("T")
@@ -265,6 +267,8 @@ class Nodes:
                 self.waits.discard(request)
             if isinstance(outcome, Response) and outcome.status < 300:
                 request.successful_wait = asked
+                if request.pin and not request.pin.cluster:
+                    request.pin.learn(outcome.cluster)
             result = None
             try:
                 result = interpret(outcome, request.returns_text, request.operation == "queue.claim_any")
@@ -309,15 +313,17 @@ class Nodes:
     def _send_batch(self, lane: Lane, calls: list[Call]) -> Flow[bool]:
         limit = min([call.limit for call in calls])
         yield from self.resolve(limit)
-        node, sent = self.current, now()
+        node, sent, cluster = self.current, now(), ""
         result: list[Json] | Setback | None = Setback("the batch was interrupted", True)
         groups = enqueue_groups.form(calls) if sent >= lane.ungrouped_until else [[call] for call in calls]
         try:
-            data = encode_batch(node, self.token(), [enqueue_groups.encode(group) for group in groups])
-            result = interpret_batch((yield Exchange(node, data, 0, limit)), len(groups))
+            items, pin = [enqueue_groups.encode(group) for group in groups], joint([call.pin for call in calls])
+            outcome = yield Exchange(node, encode_batch(node, self.token(), items, pin), 0, limit)
+            cluster = outcome.cluster if isinstance(outcome, Response) else ""
+            result = interpret_batch(outcome, len(groups))
         finally:
             for call in calls:
-                call.node, call.sent, call.outcome = node, sent, result
+                call.node, call.sent, call.outcome, call.cluster = node, sent, result, cluster
             if isinstance(result, list) and not all(list(map(enqueue_groups.distribute, groups, result))):
                 lane.ungrouped_until = now() + GROUP_PAUSE
         if result is None:
@@ -359,7 +365,9 @@ class Nodes:
                 yield call
                 if type(part := call.outcome) is dict and part["status"] < 300:
                     request.successful_wait = 0
-                    return Reply(part.get("body"), call.sent)
+                    if request.pin:
+                        request.pin.learn(call.cluster)
+                    return Reply(part.get("body"), call.sent, request.pin)
                 start = max(start, self._last_progress)
             except BaseException:
                 call.withdrawn = True
@@ -413,7 +421,7 @@ class Nodes:
                 raise
             if not isinstance(result, Setback):
                 self._decided(request)
-                return Reply(result, sent)
+                return Reply(result, sent, request.pin)
             if self.closings > closings:
                 raise Closed
             failures += 1

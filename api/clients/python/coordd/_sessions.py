@@ -26,6 +26,7 @@ class _Attached(flows.Acquisition):
     def __init__(self, plain: flows.Acquisition, session: BaseSession[Any]) -> None:
         super().__init__(plain.nodes, plain.kind, plain.name, plain.arguments | {"lease": session.lease, "ttl": None}, None)
         self.wait, self.session, self.taken = plain.wait, session._tenure, session._taken
+        self.pin = self.session.pin
         self.mine: set[str] = set()
 
     @guarded

@@ -16,7 +16,7 @@ from ._time import now
 SILENCE_LIMIT = 1.0
 RESTART_PAUSE = 60.0
 MARSHAL_VERSION = 2  # It has no back references, so the size of a record depends only on its values.
-SPARE_BYTES = 80  # For the checksum, and for the longer token or the heartbeat values that an update may add.
+SPARE_BYTES = 96  # For the checksum, and for the longer token, the cluster or the heartbeat values that an update may add.
 Slot = int  # The serial number of a slot.
 Place = tuple[int, int]  # The first cell and the number of cells.
 

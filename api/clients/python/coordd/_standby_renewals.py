@@ -7,6 +7,7 @@ from typing import Any
 from ._config import Config
 from ._engine import Engine
 from ._grants import Tenure
+from ._pin import Pin
 from ._retry import Nodes
 from ._standby_table import CELLS, PROBLEM, Table
 from ._time import now
@@ -18,11 +19,11 @@ class Copy(Tenure):
 
     def __init__(self, table: Table, slot: int, record: Any, running: Callable[[], bool]) -> None:
         self._table, self._first, self._record, self._running = table, slot, record, running
-        self._serial, self._cells, fields = record
+        self._serial, self._cells, (*fields, cluster) = record
         self.settings, kind, names, token, lease, owns_lease, ttl, renewed_at, expires_at, limit, ran_at, max_stall, more = fields
         parent, id, heartbeat = more or ("", "", self.heartbeat)
         data = {"token": token, "lease": lease, "id": id, "expires_in_ms": (expires_at - renewed_at) * 1000}
-        super().__init__(kind, names[0], {"queue": parent, "group": parent}, data, renewed_at)
+        super().__init__(kind, names[0], {"queue": parent, "group": parent}, data, renewed_at, Pin(cluster))
         self.names, self.owns_lease, self.ttl, self.limit, self.heartbeat = names, owns_lease, ttl, limit, heartbeat
         self.ran_at, self.max_stall = ran_at, max_stall
         if (report := table.report(slot)) and report[0] == self._serial:

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
+from ._pin import OTHER_CLUSTER
 from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes,
                      Setback, T, Turn, interpret, responds, stagger)
 from ._signals import reraise_signal, suppress
@@ -187,6 +188,7 @@ class Streams:
 
         It first yields STARTED, as soon as its starting revision is fixed or each node has failed."""
         failures, started = 0, False
+        unsteady = 0  # The streams in a row that have failed or ended within a second.
         while not self._ended:
             if not started and (started := position.fixed or failures >= nodes.count):
                 yield STARTED
@@ -199,9 +201,11 @@ class Streams:
                 self._add_wait(connection)
                 connection.transport.write(data)
                 while not (response.complete or position.stream_ended):
-                    async with asyncio.timeout(SILENCE_LIMIT if response.status else RESPONSE_LIMIT):
+                    async with asyncio.timeout((position.silence_limit or SILENCE_LIMIT) if response.status else RESPONSE_LIMIT):
                         response.feed(await connection.read())
                     if response.status == 200 and response.from_node:
+                        if request.pin:
+                            request.pin.learn(response.cluster)
                         *lines, response.body = response.body.split(b"\n")
                         for line in lines:
                             failures = 0
@@ -214,7 +218,7 @@ class Streams:
                 if response.status != 200 or not response.from_node:
                     setback = interpret(response) or setback
             except Refused as error:
-                if error.code != "revision_gone":
+                if error.code not in ("revision_gone", OTHER_CLUSTER):
                     if not started:
                         yield STARTED
                     raise
@@ -230,7 +234,9 @@ class Streams:
                     connection.abort()
             if not setback.stay:
                 nodes.leave(endpoint, setback.full)
+            unsteady = 1 if not failures and now() - opened >= 1 else unsteady + 1
             failures += 1
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)
-            await asyncio.sleep(max(position.pause_after(setback), nodes.backoff(failures)) + stagger(now() - opened))
+            backoff = nodes.backoff(unsteady) * min(1 + unsteady // 8, 4)
+            await asyncio.sleep(max(position.pause_after(setback), backoff) + stagger(now() - opened))

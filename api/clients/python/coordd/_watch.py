@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Protocol
 
+from ._pin import Pin
 from ._retry import Setback
 from ._wire import Json, Request, from_bytes_field, text_of
 
@@ -42,6 +43,7 @@ class Reader(Protocol):
     """What Streams.watch needs to follow a stream. `pause_after` may raise an error to give up."""
 
     stream_ended: bool
+    silence_limit: float  # 0 selects SILENCE_LIMIT.
 
     @property
     def fixed(self) -> bool: ...
@@ -59,7 +61,7 @@ class Position:
         self._time = since_time.isoformat() if isinstance(since_time, datetime) else since_time
         self._reset = initial and since is None and since_time is None
         self._events: list[Event] = []
-        self.stream_ended = False
+        self.stream_ended, self.silence_limit, self._pin = False, 0.0, Pin()
 
     @property
     def fixed(self) -> bool:
@@ -70,13 +72,14 @@ class Position:
         """Starts a new stream. The events of an incomplete revision are dropped, because the stream repeats them."""
         self._events, self.stream_ended = [], False
         initial = self._initial and self._revision is None and self._time is None
-        return Request("watch", self._selection | {"since": self._revision, "since_time": self._time, "initial": initial or None})
+        return Request("watch", self._selection | {"since": self._revision, "since_time": self._time, "initial": initial or None},
+                       pin=self._pin)
 
     def pause_after(self, setback: Setback) -> float:
         return setback.pause
 
     def history_gone(self) -> None:
-        self._revision, self._time, self._reset, self.stream_ended = None, None, True, True
+        self._revision, self._time, self._reset, self.stream_ended, self._pin = None, None, True, True, Pin()
 
     def feed(self, line: bytes | bytearray) -> Batch | None:
         event = json.loads(line)

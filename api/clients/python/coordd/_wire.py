@@ -12,6 +12,7 @@ from ._batches import Call
 from ._config import Endpoint
 from ._idempotency import new_key
 from ._operations import OPERATIONS
+from ._pin import Pin
 from ._signals import reraise_signal
 from ._time import milliseconds, seconds
 
@@ -85,7 +86,7 @@ class Request:
     successful_wait: float | None = None  # The `wait` of the attempt that succeeded.
 
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
-                 repeatable: bool = False, items: list[bytes] | None = None) -> None:
+                 repeatable: bool = False, items: list[bytes] | None = None, pin: Pin | None = None) -> None:
         """A `repeatable` write, such as a release, is harmless to execute twice and gets no key. `items` form an array body."""
         row = OPERATIONS.get(operation) or STREAMS.get(operation)
         if not row or not row[0]:
@@ -93,7 +94,7 @@ class Request:
         self.method, self._path, keyed, self._raw_body, self.returns_text, default_wait_ms, self._conversions = row
         if not keyed and (key is not None or fence is not None):
             raise ValueError(f"{operation} accepts neither an idempotency key nor a fence")
-        self.operation, self._items = operation, items
+        self.operation, self._items, self.pin = operation, items, pin
         self.urgent = repeatable  # A grant depends on it, so it must not queue behind the application's requests.
         self.arguments = {name: value for name, value in arguments.items() if value is not None}
         self.key = new_key() if key is None and keyed and not repeatable else key
@@ -120,6 +121,7 @@ class Request:
     def _encode_item(self, call: Call) -> bytes:
         """Returns nothing if the request must be sent singly."""
         item, conversions = f'{{"op":"{self.operation}"', self._conversions
+        call.pin = self.pin
         if self.key:
             item += f',"idempotency_key":{json_string(self.key)}'
         if self._fence:
@@ -166,6 +168,8 @@ class Request:
             headers += f"Idempotency-Key: {self.key}\r\n"
         if self._fence:
             headers += f"Coord-Fence: {self._fence}\r\n"
+        if self.pin:
+            headers += self.pin.header()
         if self._items:
             body, content_type = b"[%b]" % b",".join(self._items), "application/json"
         elif self._raw_body:
@@ -192,10 +196,10 @@ def _head(endpoint: Endpoint, token: str, method: str, target: str, headers: str
     return f"{method} {endpoint.prefix}{target} HTTP/1.1\r\nHost: {endpoint.authority}\r\n{headers}\r\n".encode()
 
 
-def encode_batch(endpoint: Endpoint, token: str, items: list[bytes]) -> bytes:
+def encode_batch(endpoint: Endpoint, token: str, items: list[bytes], pin: Pin) -> bytes:
     body = b'{"requests":[%b]}' % b",".join(items)
     headers = f"Accept: application/json\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
-    return _head(endpoint, token, "POST", "/v1/batch", headers) + body
+    return _head(endpoint, token, "POST", "/v1/batch", headers + pin.header()) + body
 
 
 def with_lowest_priority(request: bytes) -> bytes:
@@ -272,6 +276,10 @@ class Response:
                 return
             self.body += self._pending[line_end + 2:end]
             del self._pending[:end + 2]
+
+    @property
+    def cluster(self) -> str:
+        return self.header("coord-cluster")
 
     @property
     def from_node(self) -> bool:

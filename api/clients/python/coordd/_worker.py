@@ -11,6 +11,7 @@ from typing import Any, Literal, get_args
 from . import _flows as flows
 from ._engine import Engine
 from ._grants import Tenure
+from ._pin import OTHER_CLUSTER, Pin
 from ._retry import NO_ROUTE, Flow, Nodes
 from ._standby import Slot, standby
 from ._threads import Post, log
@@ -106,7 +107,7 @@ def undo_claim(nodes: Nodes, request: Request, lease: str | None) -> Flow[None]:
     if lease is None and (reply := (yield from flows.recover(nodes, request))):
         lease = (reply.value or {}).get("lease")
     if lease:
-        yield from flows.recover(nodes, Request("lease.revoke", {"id": lease}, repeatable=True))
+        yield from flows.recover(nodes, Request("lease.revoke", {"id": lease}, repeatable=True, pin=request.pin))
 
 
 def claim_time(nodes: Nodes, tenures: list[Tenure], start: float) -> Flow[float | None]:
@@ -286,7 +287,7 @@ class Worker:
         try:
             if slots := self._free_slots():
                 operation, arguments = self._next_claim()
-                await self._exchange(operation, self.claim | arguments | {"max": slots}, slots)
+                await self._exchange(operation, self.claim | arguments | {"max": slots}, slots, Pin())
         finally:
             self.poll = None
             self.changed.set()
@@ -294,8 +295,10 @@ class Worker:
     async def _report(self) -> None:
         batch, others, self.reports = self.reports[:1], self.reports[1:], []
         size, alone, queue = batch[0].size, batch[0].alone, batch[0].tenure.arguments["queue"]
+        pin = batch[0].tenure.pin
         for each in others:
-            if alone or each.alone or each.tenure.arguments["queue"] != queue or len(batch) == BATCH_ITEMS or size >= BATCH_BYTES:
+            elsewhere = each.tenure.arguments["queue"] != queue or each.tenure.pin.cluster != pin.cluster
+            if alone or each.alone or elsewhere or len(batch) == BATCH_ITEMS or size >= BATCH_BYTES:
                 self.reports.append(each)
             else:
                 batch.append(each)
@@ -304,7 +307,7 @@ class Worker:
         arguments: Json = {field: [each.item for each in batch if each.field == field] or None for field in ("done", "failed")}
         arguments["claim"] = self.claim | {"max": slots} | (self._all_queues() if self.claims_any else {}) if slots else None
         try:
-            if not await self._exchange("queue.next", arguments | {"queue": queue}, slots):
+            if not await self._exchange("queue.next", arguments | {"queue": queue}, slots, pin):
                 self.reports += [each for each in batch if self._worth_reporting(each.tenure)]
         except Refused as error:
             self._isolate(batch, error)
@@ -321,7 +324,7 @@ class Worker:
         while True:
             try:
                 arguments = tenure.release().arguments | {"delay": delay}
-                await self.engine.streams.run(flows.call(self.nodes, "queue.release", arguments))
+                await self.engine.streams.run(flows.call(self.nodes, "queue.release", arguments, pin=tenure.pin))
                 return
             except (Unavailable, Unknown):  # Other tasks can keep the lease alive, so this one would not return by itself.
                 if not (tenure.persistent and self._worth_reporting(tenure)):
@@ -340,11 +343,11 @@ class Worker:
             else:
                 log.warning(UNREPORTED, report.tenure.name, error)
 
-    async def _exchange(self, operation: str, arguments: Json, slots: int) -> bool:
+    async def _exchange(self, operation: str, arguments: Json, slots: int, pin: Pin) -> bool:
         """Sends a request that may claim tasks, and starts their handlers. Returns False if it should be repeated.
 
         It raises Refused if the node finds a report invalid."""
-        request, lease, started = Request(operation, arguments), None, False
+        request, lease, started = Request(operation, arguments, pin=pin), None, False
         request.urgent = True
         queue = arguments.get("queue") or ", ".join(self.queues)
         self.reserved += slots
@@ -356,7 +359,7 @@ class Worker:
                 if each["code"] == "claim_lost":
                     log.warning("the result of task %s/%s was discarded, because its claim had ended", queue, each["id"])
             lease, source = result.get("lease"), result.get("queue") or queue
-            tenures = [Tenure("task", f"{source}/{task['id']}", {"queue": source}, task, reply.sent)
+            tenures = [Tenure("task", f"{source}/{task['id']}", {"queue": source}, task, reply.sent, pin)
                        for task in result.get("tasks", [])]
             if self.engine.closed:
                 self.stopping.set()
@@ -383,6 +386,9 @@ class Worker:
             if isinstance(error, Refused) and error.status == 410:
                 return True  # An attempt whose response was lost was executed, and its claim has ended since.
             if isinstance(error, Refused):
+                if error.code == OTHER_CLUSTER:
+                    log.warning("the results of tasks of queue %r were discarded, because the cluster has been replaced", queue)
+                    return True
                 too_new = error.code == "cluster_level"
                 if operation == "queue.next" and (too_new or error.status in (400, 413, 422)):
                     raise

@@ -20,7 +20,7 @@ from ._calls import AsyncCalls
 from ._config import Config, FilePath
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import ABANDONED, BaseGrant, BaseLock, BaseMember, BaseSession, BaseTask, Block, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Tenure
 from ._members import Membership
 from ._retry import RESPONSE_LIMIT, Flow, Nodes, T
 from ._signals import reraise_signal, tracked_exit
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Client", "Grant", "Lock", "Member", "Session", "Task", "Term", "to_thread"]
 Grant = BaseGrant[asyncio.Event]
-Member = BaseMember[asyncio.Event]
 
 
 class _Bound(BaseGrant[asyncio.Event]):
@@ -79,6 +78,16 @@ class Term(_Releasable):
     async def proclaim(self, value: Any) -> None:
         """Replaces the value that observers of the election see."""
         await self._client._run(flows.proclaim(self._client._nodes, self._tenure, value))
+
+
+class Member(Membership[asyncio.Event]):
+    _client: "Client"
+
+    async def drain(self, wait: Duration = 2) -> None:
+        """Stops new traffic before a shutdown, and gives callers `wait` to notice. Keep accepting requests until it returns.
+
+        The member never joins again. If the cluster is unreachable, this logs a warning."""
+        await self._client._run(self._drain(wait))
 
 
 class Task(_Bound, BaseTask[asyncio.Event]):
@@ -338,26 +347,31 @@ class Client(AsyncCalls):
     def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None, version: str | None = None,
                tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None, ttl: Duration | None = None,
                on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
-               health: Callable[[], str] | None = None, rejoin: bool = True,
-               max_stall: Duration | None = None) -> _Holding[Membership[asyncio.Event]]:
-        """Is a member of the group for the block. `load` and `health` are called on the event loop, and must not block."""
+               health: Callable[[], str] | None = None, rejoin: bool = True, join_later: bool = False,
+               max_stall: Duration | None = None) -> _Holding[Member]:
+        """Is a member of the group for the block. `load` and `health` are called on the event loop, and must not block.
+
+        With `join_later`, the block starts immediately, and the member joins in the background."""
         async def sample() -> Json:
             return {"load": load() if load else None, "health": health() if health else None}
 
-        def create(_: Client, tenure: Tenure) -> Membership[asyncio.Event]:
-            return Membership(tenure, LoopEvent, sample, rejoin)
+        def create(_: Client, tenure: Tenure) -> Member:
+            member = Member(tenure, LoopEvent, sample, rejoin, stall_limit(max_stall))
+            member._client = self
+            return member
 
         return _Holding(self, create, lambda: flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), max_stall)
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health)), join_later), max_stall)
 
     async def discover(self, group: str, *, tag: str | None = None, version: str | None = None,
-                       skip_load: bool = False) -> discovery.Discovery:
+                       read_later: bool = False) -> discovery.Discovery:
         """Returns a watched list of the members that should receive traffic. Create it once, and share it.
 
-        `skip_load` saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date."""
+        With `read_later`, the list starts empty instead of failing if the cluster does not respond within 2 s."""
         query = {"group": group, "tag": tag, "version": version}
-        return discovery.Discovery(lambda: self._engine, query, await self._run(discovery.read(self._nodes, query)), skip_load)
+        first = await self._run(discovery.read_first(self._nodes, query, read_later))
+        return discovery.Discovery(lambda: self._engine, query, first)
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None,

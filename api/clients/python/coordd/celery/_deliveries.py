@@ -43,6 +43,7 @@ class Worker(Protocol):
 class Delivery:
     task: coordd.Task
     fields: Json
+    cluster: str  # A different cluster repeats IDs and tokens, so the tag includes it.
     fetched: bool = False
     revoked: bool = False
     error: Exception | None = None  # Why it could not be loaded.
@@ -50,7 +51,7 @@ class Delivery:
 
     @property
     def tag(self) -> str:
-        return f"{self.task.id}/{self.task.token}"
+        return f"{self.task.id}/{self.task.token}/{self.cluster}"
 
 
 class Deliveries:
@@ -98,7 +99,7 @@ class Deliveries:
         """Most tasks need no further request. The others are loaded in a thread, and later tasks wait behind them."""
         if not (self.worker and self.worker.cancels_tasks):
             tenure.persist()
-        delivery = Delivery(task := coordd.Task(self._cluster.background, tenure), {})
+        delivery = Delivery(task := coordd.Task(self._cluster.background, tenure), {}, tenure.pin.cluster)
         with suppress(*messages.MALFORMED):
             if not self._loading.weight and "format" not in task.payload:
                 delivery.fields = messages.decode(self._cluster, task.payload, delivery.tag, task.attempt > 1)
@@ -160,7 +161,7 @@ class Deliveries:
                 self._arrived.remove(delivery)
                 return delivery
         task = self._fetcher.claim(queue)
-        return self._load([Delivery(task, {}, fetched=True)])[0] if task else None
+        return self._load([Delivery(task, {}, task._tenure.pin.cluster, fetched=True)])[0] if task else None
 
     def _holder(self, delivery: Delivery) -> coordd.Consumer | Fetcher:
         return self._consumer if self._consumer and not delivery.fetched else self._fetcher

@@ -2,10 +2,13 @@
 
 import socket
 from contextlib import suppress
+from typing import Any
 
 import coordd
 
+from .. import _flows as flows
 from .._grants import Tenure
+from .._pin import Pin
 from .._time import Duration, now
 from ._cluster import Cluster
 from ._deadlines import FAILOVER, within
@@ -18,11 +21,14 @@ class Fetcher:
         self._cluster, self._ttl = cluster, ttl
         self._tasks: set[coordd.Task] = set()
 
+    def _call(self, pin: Pin, operation: str, arguments: dict[str, Any]) -> Any:
+        return self._cluster._run(flows.call(self._cluster._nodes, operation, arguments, pin=pin))
+
     def claim(self, queue: str) -> coordd.Task | None:
-        client, sent = self._cluster.background, now()
-        claimed = self._cluster._call("queue.claim", {"queue": queue, "ttl": self._ttl, "worker": socket.gethostname()})
+        client, sent, pin = self._cluster.background, now(), Pin()
+        claimed = self._call(pin, "queue.claim", {"queue": queue, "ttl": self._ttl, "worker": socket.gethostname()})
         for data in claimed["tasks"]:
-            tenure = Tenure("task", f"{queue}/{data['id']}", {"queue": queue}, data, sent)
+            tenure = Tenure("task", f"{queue}/{data['id']}", {"queue": queue}, data, sent, pin)
             tenure.persist()
             client._engine.keep(tenure, None, None)
             self._tasks.add(task := coordd.Task(client, tenure))
@@ -43,7 +49,7 @@ class Fetcher:
         self._cluster.background._engine.drop(task._tenure)
         task._tenure.lose("the attempt has ended")
         if not task._tenure.inherited:
-            self._cluster._call(operation, {"queue": task.queue, "id": task.id, "token": task.token, **arguments})
+            self._call(task._tenure.pin, operation, {"queue": task.queue, "id": task.id, "token": task.token, **arguments})
 
     def close(self) -> None:
         with within(FAILOVER):
