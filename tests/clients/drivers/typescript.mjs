@@ -196,6 +196,7 @@ const COMMANDS = {
   },
   upgrade: (_, { grant }, options) => grant.upgrade(options).then(() => grant.token),
   downgrade: (_, { grant }, options) => grant.downgrade(options).then(() => grant.token),
+  drain: (_, { grant }, { wait }) => grant.drain(wait),
   proclaim: (_, { grant }, { value }) => grant.proclaim(value),
 };
 

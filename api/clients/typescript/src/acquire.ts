@@ -6,6 +6,7 @@ import { Held, Refused, requireComplete } from "./errors.js";
 import { Gate, Gates } from "./gate.js";
 import type { Keeper } from "./keeper.js";
 import { POOL_SIZE, type Reply, type SendOptions } from "./nodes.js";
+import type { Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
 import { either } from "./signals.js";
 import { Tenure, type Granted } from "./tenure.js";
@@ -25,6 +26,8 @@ export interface Goal {
   name: string;
   args: Fields;
   wait: number;
+  /** That of the session whose lease it uses. */
+  pin?: Pin;
   /** Called when an interrupted attempt is being undone. The promise reports whether it certainly left nothing held. */
   onUndo?: (undone: Promise<boolean>) => void;
 }
@@ -123,7 +126,7 @@ export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions, 
       const left = Math.max(Math.round(end - start), 0);
       // In Node 20, a spread that is followed by more properties is much slower than Object.assign.
       const args = Object.assign({}, goal.args, { wait: Math.min(left, WAIT_MAX) || undefined, max_stall: undefined });
-      const request = new Request(OPERATIONS[goal.kind], args);
+      const request = new Request(OPERATIONS[goal.kind], args, { pin: goal.pin });
       try {
         const tenure = await attempt(keeper, goal, request, { patience, background, signal });
         if (tenure) return tenure;
@@ -140,7 +143,7 @@ export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions, 
 
 /** Returns nothing if the grant ended before it could be confirmed. */
 async function attempt(keeper: Keeper, goal: Goal, request: Request, options: SendOptions): Promise<Tenure | undefined> {
-  const tenureOf = ({ value, sent }: Reply<Granted>) => new Tenure(goal.kind, goal.name, goal.args, value, sent);
+  const tenureOf = ({ value, sent }: Reply<Granted>) => new Tenure(goal.kind, goal.name, goal.args, value, sent, request.pin);
   let tenure: Tenure | undefined;
   try {
     const reply = await sendAcquire<Granted>(keeper, request, options);

@@ -158,6 +158,8 @@ export type MemberOptions = StallOptions & OptionsOf<t.GroupJoinArgs, "group" | 
   health: () => Health;
   /** Whether to join again after the membership has expired (default: true). */
   rejoin: boolean;
+  /** Returns immediately and joins in the background, however long the cluster is down. */
+  joinLater: boolean;
   /** Cancels the join. In `withMember`, it also aborts the member's `signal`. */
   signal: AbortSignal;
 }>;
@@ -271,10 +273,15 @@ export interface Member extends AsyncDisposable {
   readonly token: number;
   /** Aborted when another process has taken the place. With `rejoin: false`, it is aborted when the membership may end. */
   readonly signal: AbortSignal;
-  /** Aborted when an operator drains the member. */
+  /** Aborted when the member is drained. */
   readonly yieldSignal: AbortSignal;
   /** Throws while this process is not certain to be a member. */
   check(): void;
+  /**
+   * Stops new traffic before a shutdown, and gives callers `wait` to notice (default: 2 s). Keep accepting requests until
+   * it has finished. The member never joins again. If the cluster is unreachable, this logs a warning.
+   */
+  drain(wait?: t.Duration): Promise<void>;
   /** Leaves the group. It throws `Lost` if the place had been lost before. Further calls do nothing. */
   leave(): Promise<void>;
   /** Like `leave`, but records a failure. `withMember` does this when its function throws. */
@@ -286,8 +293,8 @@ export type DiscoverOptions = Options<{
   tag: string;
   /** Selects the members that have exactly this version. */
   version: string;
-  /** Saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date. */
-  skipLoad: boolean;
+  /** Starts with an empty list instead of failing if the cluster does not respond within 2 s. */
+  readLater: boolean;
   /** Cancels the first read, or closes the list. */
   signal: AbortSignal;
 }>;

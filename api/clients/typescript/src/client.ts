@@ -12,6 +12,7 @@ import { join } from "./member.js";
 import { dispatcher, queuesOf, type NamedTask } from "./named.js";
 import { Nodes } from "./nodes.js";
 import { once } from "./once.js";
+import { isOtherCluster, Pin } from "./pin.js";
 import { Producer, type Target } from "./producer.js";
 import { fromBytesField, Request, snakeCase } from "./request.js";
 import { SessionHandle } from "./session.js";
@@ -214,8 +215,9 @@ export class Coordd implements AsyncDisposable {
   async entries(prefix: api.Bytes = "", { reverse, ...options }: api.EntriesOptions = {}): Promise<api.Entry[]> {
     const args = { prefix: prefix.length ? prefix : undefined, reverse: reverse || undefined, limit: PAGE_SIZE };
     const found: api.Entry[] = [];
+    const pin = new Pin();
     for (let at: number | undefined, cursor: Uint8Array | undefined; ; ) {
-      const page: KvEntries = await this.#call("kv.list", { ...args, at, cursor }, options);
+      const page: KvEntries = await this.#call("kv.list", { ...args, at, cursor }, options, pin);
       found.push(...page.keys.map(entryOf));
       if (!page.more) return found;
       at ??= page.revision;
@@ -224,8 +226,8 @@ export class Coordd implements AsyncDisposable {
   }
 
   /** Sets a key and returns its new revision. */
-  async put(key: api.Bytes, value: api.Bytes, options: api.PutOptions = {}): Promise<number> {
-    return (await this.#write<Results["kv.put"]>("kv.put", { key, value }, options)).revision;
+  put(key: api.Bytes, value: api.Bytes, options: api.PutOptions = {}): Promise<number> {
+    return this.#put(key, value, options);
   }
 
   /** Returns whether the key existed. */
@@ -244,12 +246,16 @@ export class Coordd implements AsyncDisposable {
     return this.#call(operation, { ...args }, options);
   }
 
-  #write<T>(operation: string, args: object, options: api.WriteOptions): Promise<T> {
-    const { signal, timeout, fence, idempotencyKey, ...more } = options;
-    return this.#call(operation, { ...snakeCase(more), ...args }, { signal, timeout, fence, idempotencyKey });
+  async #put(key: api.Bytes, value: api.Bytes, options: api.PutOptions, pin?: Pin): Promise<number> {
+    return (await this.#write<Results["kv.put"]>("kv.put", { key, value }, options, pin)).revision;
   }
 
-  async #call<T>(operation: string, args: object, options: api.WriteOptions): Promise<T> {
+  #write<T>(operation: string, args: object, options: api.WriteOptions, pin?: Pin): Promise<T> {
+    const { signal, timeout, fence, idempotencyKey, ...more } = options;
+    return this.#call(operation, { ...snakeCase(more), ...args }, { signal, timeout, fence, idempotencyKey }, pin);
+  }
+
+  async #call<T>(operation: string, args: object, options: api.WriteOptions, given?: Pin): Promise<T> {
     const { signal, timeout, fence, idempotencyKey: key, ...others } = options;
     // A misspelled `fence` or `idempotencyKey` must not silently remove the protection.
     for (const name of Object.keys(others)) throw new TypeError(`${JSON.stringify(name)} is not an option of ${operation}`);
@@ -259,7 +265,8 @@ export class Coordd implements AsyncDisposable {
     }
     tenure?.check();
     this.#keeper.closing.throwIfAborted();
-    const request = new Request(operation, args, { key, fence: typeof fence === "string" ? fence : fence?.fence });
+    const pin = given && tenure ? Pin.joint([tenure, { pin: given }]) : (given ?? tenure?.pin);
+    const request = new Request(operation, args, { key, pin, fence: typeof fence === "string" ? fence : fence?.fence });
     const patience = timeout === undefined ? undefined : milliseconds(timeout, "timeout");
     const { closing } = this.#keeper;
     const [stop, detach] = request.wait ? either(closing, signal) : [signal];
@@ -269,7 +276,7 @@ export class Coordd implements AsyncDisposable {
       if (closing.aborted && error === closing.reason && request.mayHaveRun) {
         throw new Unknown(`${operation} may have been executed: the client was closed`, request.key);
       }
-      if (!(tenure && error instanceof Refused && error.code === "fenced")) throw error;
+      if (!(tenure && error instanceof Refused && (error.code === "fenced" || isOtherCluster(error)))) throw error;
       tenure.lose(error.message, error.code);
       throw tenure.error;
     } finally {
@@ -286,7 +293,8 @@ export class Coordd implements AsyncDisposable {
 
   async #session({ signal, ttl = DEFAULT_TTL, owner = this.#processName, ...others }: api.SessionOptions): Promise<SessionHandle> {
     const goal: Goal = { kind: "session", name: owner, args: { ...snakeCase(others), ttl, owner }, wait: 0 };
-    return new SessionHandle(this.#keeper, await acquire(this.#keeper, goal, { signal }), this, this.#locks);
+    const tenure = await acquire(this.#keeper, goal, { signal });
+    return new SessionHandle(this.#keeper, tenure, (...args) => this.#put(...args, tenure.pin), this.#locks);
   }
 
   async #campaign(name: string, options: api.CampaignOptions): Promise<TermHandle> {

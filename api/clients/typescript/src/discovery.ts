@@ -2,9 +2,10 @@
 
 import type { DiscoverOptions, Discovery } from "./api.js";
 import { messageOf } from "./config.js";
-import { DiscoveryStream, Subscription, type MemberEvent, type Selection } from "./discovery_stream.js";
-import { Refused } from "./errors.js";
+import { DiscoveryStream, Subscription, type Loads, type MemberEvent, type Selection } from "./discovery_stream.js";
+import { Refused, Unavailable } from "./errors.js";
 import type { Keeper } from "./keeper.js";
+import { Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
 import { either, onAbort } from "./signals.js";
 import { now, sleep } from "./time.js";
@@ -17,9 +18,10 @@ const PAUSE = 20; // A burst of changes causes few reads.
 const PAUSE_PER_MEMBER = 1;
 const POLL_PERIOD = 300_000; // How long a list is polled after no node has provided the stream.
 const LATE = 2500; // A list is read while a new stream takes longer than this.
-const CHECKS_PER_LOAD = 10; // Of this many checks for a late stream, one reads the load.
+const READ_LATER_LIMIT = 2000;
+const UNMEASURED = { load: 0, inflight: 0, capacity: 0, metrics: null, calls: { picked: 0, ok: 0, failed: 0, slow: 0 } };
 
-type Snapshot = Pick<GroupMembers, "members" | "revision">;
+type Snapshot = Pick<GroupMembers, "members" | "revision"> & { pin?: Pin };
 
 /** Returns where the ID is or belongs. A node orders IDs by their UTF-8 bytes. */
 function placeOf(members: GroupMember[], id: string): number {
@@ -41,10 +43,19 @@ function withLoad(member: GroupMember, reported: GroupMember[]): GroupMember {
   return { ...member, load, inflight, capacity, metrics, as_of, expires_in_ms, calls };
 }
 
+function applyLoads(members: GroupMember[], loads: Loads): void {
+  if (loads.reset) members.forEach((member, at) => (members[at] = { ...member, ...UNMEASURED }));
+  for (const load of loads.members) {
+    const at = placeOf(members, load.id);
+    const known = members[at];
+    if (known?.id === load.id && known.token === load.token) members[at] = { ...known, ...load };
+  }
+}
+
 export async function discover(keeper: Keeper, group: string, options: DiscoverOptions): Promise<Discovery> {
-  const { tag, version, skipLoad = false, signal, ...others } = options;
+  const { tag, version, readLater = false, signal, ...others } = options;
   for (const name of Object.keys(others)) throw new TypeError(`${JSON.stringify(name)} is not an option of discover`);
-  return new WatchedGroup(keeper, { group, tag, version, limit: PAGE_SIZE }, signal).start(skipLoad);
+  return new WatchedGroup(keeper, { group, tag, version, limit: PAGE_SIZE }, signal).start(readLater);
 }
 
 class WatchedGroup implements Discovery {
@@ -61,14 +72,18 @@ class WatchedGroup implements Discovery {
     onAbort(this.#closed.signal, detach);
   }
 
-  async start(skipLoad: boolean): Promise<this> {
+  async start(readLater: boolean): Promise<this> {
     try {
-      this.#snapshot = await this.#read(0);
+      this.#snapshot = await this.#read(0, readLater ? READ_LATER_LIMIT : undefined);
+      void this.#follow(false);
     } catch (error) {
-      this.close();
-      throw error;
+      if (!readLater || !(error instanceof Unavailable) || this.#closed.signal.aborted) {
+        this.close();
+        throw error;
+      }
+      this.#keeper.warn(`starting without members of ${JSON.stringify(this.#query.group)}: ${error.message}`);
+      void this.#follow(true);
     }
-    void this.#follow(skipLoad);
     return this;
   }
 
@@ -89,11 +104,11 @@ class WatchedGroup implements Discovery {
     this.close();
   }
 
-  async #follow(skipLoad: boolean): Promise<void> {
+  async #follow(unread: boolean): Promise<void> {
     const { signal } = this.#closed;
-    for (let failing = false, pollUntil = now(); ; ) {
+    for (let failing = unread, pollUntil = now(); ; ) {
       const streams = !failing && now() >= pollUntil;
-      if (streams && !(await this.#followStream(skipLoad))) pollUntil = now() + POLL_PERIOD;
+      if (streams && !(await this.#followStream())) pollUntil = now() + POLL_PERIOD;
       const since = failing ? 0 : this.#snapshot.revision;
       await sleep(since ? PAUSE + PAUSE_PER_MEMBER * this.members.length : RETRY_PAUSE, signal);
       try {
@@ -104,31 +119,30 @@ class WatchedGroup implements Discovery {
         const group = JSON.stringify(this.#query.group);
         if (!failing) this.#keeper.warn(`keeping the last known members of ${group}: ${messageOf(error)}`);
         failing = true;
+        pollUntil = now(); // The stream may have failed for the same reason.
       }
     }
   }
 
-  #followStream(skipLoad: boolean): Promise<boolean> {
+  #followStream(): Promise<boolean> {
     const ended = new AbortController();
-    const subscription = new Subscription(this.#query, this.#snapshot.revision, (events) => this.#apply(events));
-    void this.#supplement(subscription, skipLoad, ended.signal);
+    const { revision, pin } = this.#snapshot;
+    const subscription = new Subscription(this.#query, revision, pin, (events) => this.#apply(events));
+    void this.#readWhileLate(subscription, ended.signal);
     return DiscoveryStream.of(this.#keeper.nodes)
       .serve(subscription, this.#closed.signal)
       .finally(() => ended.abort());
   }
 
-  /** Reads what the stream does not provide: the load, and the members while the stream is late. */
-  async #supplement(subscription: Subscription, skipLoad: boolean, ended: AbortSignal): Promise<void> {
-    const interval = LATE + Math.random() * (POLL_WAIT / CHECKS_PER_LOAD - LATE);
-    for (let check = 1; ; check++) {
-      await sleep(interval, ended);
+  async #readWhileLate(subscription: Subscription, ended: AbortSignal): Promise<void> {
+    for (let pause = LATE; ; ) {
+      await sleep(pause * (1 + Math.random() / 5), ended);
       if (ended.aborted) return;
       const began = now();
-      if (subscription.waitingSince > began - LATE && (skipLoad || check % CHECKS_PER_LOAD)) continue;
-      const found = await this.#read(0).catch(() => undefined);
-      if (!found || ended.aborted) continue;
-      if (subscription.waitingSince < began) this.#snapshot = found;
-      else this.#snapshot.members = this.members.map((member) => withLoad(member, found.members));
+      const late = subscription.waitingSince <= began - LATE;
+      pause = late ? Math.min(2 * pause, POLL_WAIT) : LATE;
+      const found = late && (await this.#read(0).catch(() => undefined));
+      if (found && !ended.aborted && subscription.waitingSince < began) this.#snapshot = found;
     }
   }
 
@@ -136,44 +150,45 @@ class WatchedGroup implements Discovery {
     const members = [...this.members];
     for (const { type, data } of events) {
       if (type === "list") members.length = 0;
+      if (data && type === "load") applyLoads(members, data);
       if (!data || (type !== "serving" && type !== "withdrawn")) continue;
       const at = placeOf(members, data.id);
-      if (members[at]?.id === data.id) members.splice(at, 1);
-      if (type === "serving") members.splice(at, 0, withLoad(data.member, this.#snapshot.members));
+      const known = members[at]?.id === data.id ? members.splice(at, 1) : this.#snapshot.members;
+      if (type === "serving") members.splice(at, 0, withLoad(data.member, known));
     }
     this.#snapshot.members = members;
   }
 
   /** With `since`, it first waits for a change. Below cluster level 7, it returns the eligible members. */
-  async #read(since: number): Promise<Snapshot> {
+  async #read(since: number, patience?: number): Promise<Snapshot> {
     try {
-      return await this.#readPages({ ...this.#query, serving: true }, since);
+      return await this.#readPages({ ...this.#query, serving: true }, since, patience);
     } catch (error) {
       if (!(error instanceof Refused && (error.status === 400 || error.code === "cluster_level"))) throw error;
     }
     const { version, ...query } = this.#query;
-    const { members, revision } = await this.#readPages({ ...query, eligible: true }, since);
-    return { members: members.filter((member) => !version || member.version === version), revision };
+    const found = await this.#readPages({ ...query, eligible: true }, since, patience);
+    return { ...found, members: found.members.filter((member) => !version || member.version === version) };
   }
 
-  async #readPages(query: Fields, since: number): Promise<Snapshot> {
+  async #readPages(query: Fields, since: number, patience: number | undefined): Promise<Snapshot> {
+    const [{ signal }, pin] = [this.#closed, new Pin()];
+    const read = async (args: Fields) => {
+      signal.throwIfAborted();
+      const request = new Request("group.members", args, { pin });
+      return (await this.#keeper.nodes.send<GroupMembers>(request, { signal, patience })).value;
+    };
     try {
-      let page = (since && (await this.#page({ ...query, since, wait: POLL_WAIT }))) || (await this.#page(query));
+      let page = (since && (await read({ ...query, since, wait: POLL_WAIT }))) || (await read(query));
       const { members, revision } = page;
       while (page.cursor) {
-        page = await this.#page({ ...query, cursor: page.cursor });
+        page = await read({ ...query, cursor: page.cursor });
         members.push(...page.members);
       }
-      return { members, revision };
+      return { members, revision, pin };
     } catch (error) {
       if (error instanceof Refused && error.code === "group_not_found") return { members: [], revision: 0 };
       throw error;
     }
-  }
-
-  async #page(args: Fields): Promise<GroupMembers> {
-    const { signal } = this.#closed;
-    signal.throwIfAborted();
-    return (await this.#keeper.nodes.send<GroupMembers>(new Request("group.members", args), { signal })).value;
   }
 }

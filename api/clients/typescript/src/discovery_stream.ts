@@ -1,13 +1,16 @@
 // Updates all discovered lists of a client over one connection.
 
-import { stagger, type Nodes } from "./nodes.js";
+import type { Nodes } from "./nodes.js";
+import { Pin } from "./pin.js";
 import { Request } from "./request.js";
 import { onAbort } from "./signals.js";
 import { now, sleep } from "./time.js";
 import type { GroupMember } from "./types.js";
-import { stream, type Reader } from "./watch.js";
+import { Reconnects, stream, type Reader } from "./watch.js";
 
 const PAUSE = 20; // Lists that are created together cause few streams.
+// Where streams are known to work, this many further ones may fail. Reading the lists would prolong an overload.
+const RETRIES = 30;
 
 export interface Selection {
   group: string;
@@ -15,10 +18,15 @@ export interface Selection {
   version: string | undefined;
 }
 
+export interface Loads {
+  reset: boolean;
+  members: Pick<GroupMember, "id" | "token" | "load" | "inflight" | "capacity" | "metrics" | "as_of" | "calls">[];
+}
+
 export interface MemberEvent {
   type: string;
   revision: number;
-  data?: Selection & { id: string; member: GroupMember };
+  data?: Selection & Loads & { id: string; member: GroupMember };
 }
 
 export class Subscription {
@@ -31,6 +39,7 @@ export class Subscription {
   constructor(
     selection: Selection,
     public revision: number,
+    public pin: Pin | undefined,
     readonly apply: (events: MemberEvent[]) => void,
   ) {
     this.selection = textOf(selection);
@@ -46,13 +55,24 @@ function textOf({ group, tag, version }: Selection): string {
 class MemberReader implements Reader<MemberEvent> {
   streamEnded = false;
   served = false;
+  startsOver = false;
+  readonly silenceLimit = 8000; // A node sends a bookmark every 5 s.
+  readonly #pin: Pin;
   readonly #events = new Map<string, MemberEvent[]>();
 
-  constructor(private readonly subscriptions: Subscription[]) {}
+  constructor(private readonly subscriptions: Subscription[]) {
+    this.#pin = Pin.joint(subscriptions);
+  }
+
+  historyGone(): void {
+    for (const each of this.subscriptions) [each.revision, each.pin] = [0, undefined];
+    this.startsOver = true;
+  }
 
   request(): Request {
-    const groups = this.subscriptions.map(({ selection, revision }) => `${selection};since=${revision}`).join();
-    return new Request("group.discover", { groups, since: Math.max(...this.subscriptions.map(({ revision }) => revision)) });
+    const groups = this.subscriptions.map(({ selection, revision }) => `${selection};load;since=${revision}`).join();
+    const since = Math.max(...this.subscriptions.map(({ revision }) => revision));
+    return new Request("group.discover", { groups, since }, { pin: this.#pin });
   }
 
   feed(event: MemberEvent): undefined {
@@ -62,6 +82,7 @@ class MemberReader implements Reader<MemberEvent> {
         const events = this.#events.get(each.selection);
         if (events) each.apply(events);
         each.revision = event.revision;
+        each.pin = this.#pin;
         each.served = this.served = true;
         each.waitingSince = Infinity;
       }
@@ -80,6 +101,8 @@ export class DiscoveryStream {
   static readonly #ofClient = new WeakMap<Nodes, DiscoveryStream>();
   readonly #subscriptions = new Set<Subscription>();
   #replaced = new AbortController();
+  /** A stream has delivered a bookmark, or a node had no room for one. */
+  #proven = false;
 
   private constructor(private readonly nodes: Nodes) {}
 
@@ -110,17 +133,23 @@ export class DiscoveryStream {
     this.#subscriptions.clear();
   }
 
-  /** Resumes the stream until a node rejects it or each node has failed. */
+  /** Resumes the stream until a node rejects it or the nodes keep failing. */
   async #follow(signal: AbortSignal): Promise<void> {
-    for (let failures = 0, pause = PAUSE; failures < this.nodes.all.length; ) {
+    const again = new Reconnects();
+    for (let failures = 0, pause = PAUSE; failures < this.nodes.all.length + (this.#proven ? RETRIES : 0); ) {
       await sleep(pause, signal);
       signal.throwIfAborted();
       const [node, opened, reader] = [this.nodes.current, now(), new MemberReader([...this.#subscriptions])];
       const end = await stream(node, reader, signal).next();
-      if (signal.aborted || (end.done && end.value.stay)) return;
-      this.nodes.leave(node, end.done && end.value.full);
+      this.#proven ||= reader.served || !!(end.done && end.value.full);
+      pause = PAUSE + again.pause(this.nodes, reader.served, now() - opened);
+      if (reader.startsOver) continue;
+      if (signal.aborted || !end.done || end.value.stay) return;
+      this.nodes.leave(node, end.value.full);
       failures = reader.served ? 0 : failures + 1;
-      pause = PAUSE + stagger(now() - opened);
+      if (this.#proven && failures === this.nodes.all.length) {
+        this.nodes.config.warn(`keeping the last known members: ${end.value.cause}`);
+      }
     }
   }
 }

@@ -10,11 +10,13 @@ import type { Granted, Tenure } from "./tenure.js";
 import { now, waitOf } from "./time.js";
 import type { ClaimedTask, Duration } from "./types.js";
 
-const ENDED_CODES = ["lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost"];
+const ENDED_CODES = ["lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost", "other_cluster"];
 
 /** What a scope needs from the object that it passes to its callback. */
 export interface Scoped {
   readonly stop: LazyAbort;
+  /** The work may start without a valid grant. */
+  readonly joinsLater?: boolean;
   check(): void;
   /** Releases the grant once. Returns the error to throw if the grant ended before the work did. */
   end(): Promise<Lost | undefined>;
@@ -29,7 +31,8 @@ export async function hold<H extends Scoped, T>(
   const forget = onAbort(signal, () => handle.stop.abort(() => signal?.reason));
   let result: T;
   try {
-    handle.check();
+    if (handle.joinsLater) handle.stop.throwIfAborted();
+    else handle.check();
     result = await keeper.scope(() => requireStarted(work(handle)));
   } catch (error) {
     if (!signal?.aborted) handle.crashed?.();
@@ -104,7 +107,7 @@ export class GrantHandle<Data> implements Grant<Data>, Scoped {
   /** Calls an operation that needs the grant, and throws Lost if the node reports that the grant has ended. */
   protected async use<T>(operation: string, args: Fields, signal?: AbortSignal): Promise<T> {
     this.#tenure.check();
-    const request = new Request(operation, args);
+    const request = new Request(operation, args, { pin: this.#tenure.pin });
     const acquires = operation === "lock.acquire";
     try {
       const reply = acquires ? sendAcquire<T>(this.#keeper, request, { signal }) : this.#keeper.nodes.send<T>(request, { signal });

@@ -5,6 +5,7 @@ import { halves } from "./batch.js";
 import { messageOf } from "./config.js";
 import { isTooLarge, Lost, Refused, Unavailable } from "./errors.js";
 import { RESPONSE_LIMIT, type Nodes, type SendOptions } from "./nodes.js";
+import { isOtherCluster, Pin } from "./pin.js";
 import { Request } from "./request.js";
 import type { Standby } from "./standby.js";
 import type { Renewal, Tenure } from "./tenure.js";
@@ -87,7 +88,7 @@ export class Keeper {
     tenure.tickAt = this.#tickAt;
   }
 
-  /** Lists the grant for the standby again, because its token may have changed. */
+  /** Lists the grant for the standby again, because its token or pin may have changed. */
   refresh(tenure: Tenure): void {
     tenure.takeCover()?.end();
     this.standby?.cover(tenure);
@@ -151,7 +152,9 @@ export class Keeper {
   async #renewInBackground(group: Tenure[]): Promise<void> {
     this.#renewals++;
     for (const tenure of group) tenure.renewing = true;
+    const unpinned = group.filter(({ pin }) => !pin.cluster);
     await this.renew(group);
+    for (const tenure of unpinned) if (tenure.pin.cluster && this.#tenures.has(tenure)) this.refresh(tenure);
     for (const tenure of group) {
       tenure.renewing = false;
       if (this.#tenures.has(tenure)) this.keep(tenure);
@@ -172,6 +175,8 @@ export class Keeper {
       await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
     } catch (error) {
       if (!single && isTooLarge(error)) return void (await Promise.all(halves(group).map((half) => this.renew(half))));
+      // Single renewals show which of the grants are lost.
+      if (isOtherCluster(error)) for (const tenure of group) tenure.ownsLease = false;
       if (single && hasEnded(error) && !single.changes && single.data.token === token) single.lose(error.message, error.code);
       const retryAt = now() + (0.1 + Math.random() / 5) * limit;
       for (const tenure of group) tenure.failed(messageOf(error), retryAt);
@@ -188,7 +193,8 @@ export class Keeper {
   }
 
   async #renewBatch(group: Tenure[], options: SendOptions): Promise<void> {
-    const request = new Request("lease.renew_many", { ids: group.map((each) => each.data.lease) }, { lane: "renewal" });
+    const pin = Pin.joint(group);
+    const request = new Request("lease.renew_many", { ids: group.map((each) => each.data.lease) }, { lane: "renewal", pin });
     const { value, sent } = await this.nodes.send<{ renewed: RenewedLease[] }>(request, options);
     const renewed = new Map(value.renewed.map((each) => [each.lease, each]));
     for (const tenure of group) {
@@ -196,6 +202,7 @@ export class Keeper {
       if (!response) {
         tenure.lose("its lease has ended", "lease_over");
       } else if (response.only_token === tenure.data.token) {
+        tenure.pin.learn(pin.cluster);
         tenure.renewed(sent, response);
       } else {
         // The lease may have outlived the grant, or the node is too old to report that.
@@ -234,7 +241,7 @@ export class Keeper {
       const incomplete = tenure.kind === "locks" && value.names.length < tenure.names.length;
       if (incomplete && !request.mayHaveRun) return "one of the locks was no longer held";
     } catch (error) {
-      if (hasEnded(error)) return request.mayHaveRun ? undefined : error.message;
+      if (hasEnded(error)) return request.mayHaveRun && !isOtherCluster(error) ? undefined : error.message;
       released = false;
       this.warn(`could not release ${tenure.label}, which expires by itself: ${messageOf(error)}`);
     } finally {

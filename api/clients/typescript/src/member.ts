@@ -4,22 +4,25 @@ import { AsyncResource } from "node:async_hooks";
 import { acquire, type Goal } from "./acquire.js";
 import type { Member, MemberOptions, Membership } from "./api.js";
 import { messageOf } from "./config.js";
-import { Lost, Refused } from "./errors.js";
+import { Lost, Refused, Unavailable, Unknown } from "./errors.js";
 import { GrantHandle, type Scoped } from "./grants.js";
-import { responseLimit, type Keeper } from "./keeper.js";
+import { hasEnded, responseLimit, type Keeper } from "./keeper.js";
 import { KEY_RETENTION, type SendOptions } from "./nodes.js";
-import { snakeCase, type Fields } from "./request.js";
+import { isOtherCluster, Pin } from "./pin.js";
+import { Request, snakeCase, type Fields } from "./request.js";
 import { either, LazyAbort, onAbort } from "./signals.js";
 import { Tenure, type Renewal } from "./tenure.js";
-import { now, sleep } from "./time.js";
+import { milliseconds, now, sleep } from "./time.js";
+import type { Duration } from "./types.js";
 
+const DRAIN_LIMIT = 5000;
 const LOAD_MAX = 1_000_000_000;
 const HEALTH = ["pass", "warn", "fail"];
 const GONE_CODES = ["member_gone", "member_unknown", "group_not_found"];
 const REPLACED_CODES = ["member_fenced", "member_alive"];
 
 export async function join(keeper: Keeper, group: string, id: string, options: MemberOptions): Promise<MemberHandle> {
-  const { load, health, rejoin = true, signal, ...others } = options;
+  const { load, health, rejoin = true, joinLater, signal, ...others } = options;
   const goal: Goal = { kind: "member", name: `${group}/${id}`, args: { ...snakeCase(others), group, id }, wait: 0 };
   // All grants share one timer, whose AsyncLocalStorage context may be that of another caller.
   const heartbeat = AsyncResource.bind((): Fields => {
@@ -36,6 +39,16 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
       return {};
     }
   });
+  if (joinLater) {
+    if (!rejoin) throw new TypeError("joinLater cannot be combined with rejoin: false");
+    // The end of this placeholder makes the member join in the background.
+    const data = { id, token: 0, lease: "", expires_in_ms: 0 };
+    const absent = new Tenure("member", goal.name, goal.args, data, now() - 1, new Pin());
+    absent.lose("it has not joined yet", "member_unknown");
+    const member = new MemberHandle(keeper, absent, goal, heartbeat, rejoin);
+    absent.onLost?.();
+    return member;
+  }
   return new MemberHandle(keeper, await begin(keeper, goal, health ? heartbeat() : {}, { signal }), goal, heartbeat, rejoin);
 }
 
@@ -66,11 +79,11 @@ export class MemberHandle implements Member, Scoped {
   #lost: Lost | undefined;
   #health: unknown;
   #mayHaveStalled = false;
+  #draining = false;
 
   constructor(keeper: Keeper, tenure: Tenure, goal: Goal, heartbeat: () => Fields, rejoin: boolean) {
     this.#keeper = keeper;
-    // With a takeover, two processes that use the same ID would keep displacing each other.
-    this.#goal = { ...goal, args: { ...goal.args, on_conflict: "reject" } };
+    this.#goal = goal;
     this.#heartbeat = heartbeat;
     this.#rejoin = rejoin;
     this.#current = this.#adopt(tenure);
@@ -84,6 +97,10 @@ export class MemberHandle implements Member, Scoped {
     return this.#current.token;
   }
 
+  get joinsLater(): boolean {
+    return !this.token;
+  }
+
   get signal(): AbortSignal {
     return this.stop.signal;
   }
@@ -95,6 +112,23 @@ export class MemberHandle implements Member, Scoped {
   check(): void {
     this.stop.throwIfAborted();
     this.#current.check();
+  }
+
+  async drain(wait: Duration = "2s"): Promise<void> {
+    const pause = milliseconds(wait, "wait");
+    this.#draining = true;
+    await this.#sendDrain();
+    await sleep(pause, this.#keeper.closing);
+    this.#current.tenure.askToYield("the member is being drained");
+  }
+
+  async #sendDrain(): Promise<void> {
+    const [{ tenure }, { nodes, closing }] = [this.#current, this.#keeper];
+    if (!tenure.data.token) return;
+    const request = new Request("group.drain", tenure.identity(), { repeatable: true, lane: "ending", pin: tenure.pin });
+    await nodes.send(request, { patience: Math.min(DRAIN_LIMIT, nodes.config.timeout), signal: closing }).catch((error) => {
+      if (!hasEnded(error)) this.#keeper.warn(`could not drain ${tenure.label}: ${messageOf(error)}`);
+    });
   }
 
   async end(): Promise<Lost | undefined> {
@@ -151,18 +185,23 @@ export class MemberHandle implements Member, Scoped {
   async #joinAgain(previous: Tenure): Promise<void> {
     const keeper = this.#keeper;
     const [signal, detach] = either(keeper.closing, this.#leaving.signal);
-    keeper.warn(`${previous.error.message}; joining again`);
+    const first = !previous.data.token;
+    if (!first && !this.#draining) keeper.warn(`${previous.error.message}; joining again`);
+    // With a takeover, two processes that use the same ID would keep displacing each other.
+    const goal = first ? this.#goal : { ...this.#goal, args: { ...this.#goal.args, on_conflict: "reject" } };
     const options = { patience: KEY_RETENTION, signal, background: true };
-    while (!this.#lost && !this.#leaving.signal.aborted) {
+    while (!this.#lost && !this.#draining && !this.#leaving.signal.aborted) {
       try {
         const next = (await this.#resume(previous, signal))
-          ?? (await begin(keeper, this.#goal, { ...this.#heartbeat(), resume: previous.memberFlag }, options));
+          ?? (await begin(keeper, goal, { ...this.#heartbeat(), resume: previous.memberFlag }, options));
         if (this.#leaving.signal.aborted) keeper.later(() => keeper.release(next));
         else this.#current = this.#adopt(next);
+        if (this.#draining) await this.#sendDrain();
         break;
       } catch (error) {
         if (this.#leaving.signal.aborted) break;
-        if (signal.aborted || (error instanceof Refused && REPLACED_CODES.includes(error.code))) {
+        const rejected = first && !(error instanceof Unavailable || error instanceof Unknown);
+        if (signal.aborted || rejected || (error instanceof Refused && REPLACED_CODES.includes(error.code))) {
           this.#lose(new Lost(previous.label, messageOf(error)));
         } else {
           keeper.warn(`${previous.label} could not join again and keeps trying: ${messageOf(error)}`);
@@ -179,9 +218,9 @@ export class MemberHandle implements Member, Scoped {
     try {
       const options = { limit: responseLimit(previous.ttl), signal, background: true };
       const { value, sent } = await this.#keeper.nodes.send<Renewal>(previous.renewal(), options);
-      return new Tenure("member", previous.name, previous.args, { ...previous.data, ...value }, sent);
+      return new Tenure("member", previous.name, previous.args, { ...previous.data, ...value }, sent, previous.pin);
     } catch (error) {
-      if (error instanceof Refused && (error.status === 404 || error.status === 410)) return undefined;
+      if (error instanceof Refused && (error.status === 404 || error.status === 410 || isOtherCluster(error))) return undefined;
       throw error;
     }
   }

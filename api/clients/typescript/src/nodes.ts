@@ -7,6 +7,7 @@ import { encodeGroup, EnqueueGroups, type Part } from "./enqueue_groups.js";
 import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import { Gate } from "./gate.js";
 import { Host } from "./host.js";
+import { Pin } from "./pin.js";
 import { batchMessage, type BatchItem, type Request } from "./request.js";
 import type { Response } from "./response.js";
 import { now, settle, sleep } from "./time.js";
@@ -67,7 +68,7 @@ function problemOf(status: number, body: string): Problem {
 
 /** Returns the result or a setback, or throws Held or Refused. */
 export function interpret(
-  request: Pick<Request, "operation" | "returnsText" | "parse">, outcome: Response | Failure,
+  request: Pick<Request, "operation" | "returnsText" | "parse" | "pin">, outcome: Response | Failure,
 ): { value: unknown } | Setback {
   if ("cause" in outcome) {
     return { cause: outcome.cause, doubtful: outcome.sent && !outcome.tlsRejected, tlsRejected: outcome.tlsRejected };
@@ -83,7 +84,9 @@ export function interpret(
   if (status === 304) return { value: null };
   if (status < 300) {
     try {
-      return { value: request.returnsText ? body : body ? request.parse(body) : null };
+      const value = request.returnsText ? body : body ? request.parse(body) : null;
+      request.pin.learn(outcome.cluster);
+      return { value };
     } catch {
       return { cause: "the response is not valid JSON", doubtful: true };
     }
@@ -209,17 +212,19 @@ export class Nodes {
     this.#resolve(ADDRESS_AGE);
     const [node, sent] = [this.current, now()];
     const groups = this.#groups.form(items);
+    const pin = Pin.joint(items.map(({ request }) => request));
     let result;
     try {
-      const outcome = await node.exchange(batchMessage(groups.map(encodeGroup)), 0, limit);
+      const outcome = await node.exchange(batchMessage(groups.map(encodeGroup), pin), 0, limit);
       if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
-      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse }, outcome);
+      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome);
     } catch {
       return { served: false, outcomes: [] };
     }
     const parts = "value" in result ? (result.value as { responses?: Part[] } | null)?.responses : undefined;
     if (Array.isArray(parts) && parts.length === groups.length && parts.every((part) => typeof part?.status === "number")) {
       const ofCalls = this.#groups.distribute(groups, parts);
+      ofCalls.forEach(({ status }, index) => status < 300 && items[index]?.request.pin.learn(pin.cluster));
       const served = ofCalls.some(({ status }) => status < 429); // A node without a leader fails each call separately.
       if (served) this.#progressAt = now();
       return { served, outcomes: ofCalls.map((part) => ({ node, sent, part })) };

@@ -15,7 +15,7 @@ class RunHandle extends GrantHandle<Run["data"]> {
     this.check(); // A function that returns after its stop signal may have skipped part of its work.
     this.#succeeded = true;
     try {
-      const request = new Request("once.complete", { name, token }, { lane: "ending" });
+      const request = new Request("once.complete", { name, token }, { lane: "ending", pin: tenure.pin });
       await keeper.track(keeper.nodes.send(request, { limit: responseLimit(tenure.ttl, 500) }));
     } catch (error) {
       throw hasEnded(error) ? new Lost(tenure.label, error.message) : error;

@@ -10,6 +10,7 @@ import type { Keeper } from "./keeper.js";
 import { aroundEnqueue } from "./middleware.js";
 import type { NamedTask } from "./named.js";
 import { POOL_SIZE } from "./nodes.js";
+import { Pin } from "./pin.js";
 import { ENQUEUE_BATCH, Request, snakeCase, type Fields } from "./request.js";
 import { Sequences } from "./sequence.js";
 import { either } from "./signals.js";
@@ -187,8 +188,11 @@ export class Producer {
     const end = now() + waitOf(options.wait);
     const [signal, detach] = either(this.keeper.closing, options.signal);
     try {
+      const pin = new Pin();
+      let until = 0; // The first read does not wait, so that it learns the cluster.
       do {
-        const task = await this.#read(queue, id, end, signal);
+        const task = await this.#read(queue, id, until, signal, pin);
+        until = end;
         if (task?.state === "done") return typeof target === "string" ? task.result : target.parseResult(task.result);
         if (task && FAILED_STATES.includes(task.state ?? "")) throw new TaskFailed(task);
       } while (now() < end);
@@ -203,12 +207,13 @@ export class Producer {
   }
 
   /** Only a few callers get a connection for a long poll. The others read periodically, and less often the more there are. */
-  async #read(queue: string, id: string, end: number, signal: AbortSignal): Promise<Task | null> {
+  async #read(queue: string, id: string, end: number, signal: AbortSignal, pin: Pin): Promise<Task | null> {
     const pollAt = Math.min(end, now() + 5 * this.#longPolls.demand);
-    const entered = await this.#longPolls.enter(() => pollAt, signal);
+    const entered = end > 0 && (await this.#longPolls.enter(() => pollAt, signal));
     try {
       const left = Math.min(end - now(), RESULT_WAIT);
-      const request = new Request("queue.get_task", { queue, id, wait: entered && left > 0 ? left : undefined }, { bigints: true });
+      const wait = entered && left > 0 ? left : undefined;
+      const request = new Request("queue.get_task", { queue, id, wait }, { bigints: true, pin });
       return (await this.keeper.nodes.send<Task | null>(request, { signal })).value;
     } finally {
       if (entered) this.#longPolls.leave();

@@ -4,6 +4,7 @@ import { PRINTABLE } from "./config.js";
 import { newKey } from "./idempotency.js";
 import { parseExactly, stringify } from "./json.js";
 import { OPERATIONS } from "./operations.js";
+import { Pin } from "./pin.js";
 import { milliseconds } from "./time.js";
 
 export type Fields = Record<string, unknown>;
@@ -48,6 +49,7 @@ interface RequestOptions {
   /** The write is harmless to execute twice, and gets no key. */
   repeatable?: boolean;
   lane?: Lane;
+  pin?: Pin | undefined;
   /** Large integers in the response become bigints instead of being rounded. */
   bigints?: boolean | undefined;
 }
@@ -132,10 +134,10 @@ function fitsQuery(value: unknown): boolean {
   return !Array.isArray(value) || !value.some((item) => /,|^\s|\s$/.test(String(item)));
 }
 
-export function batchMessage(items: string[]): Message {
+export function batchMessage(items: string[], pin: Pin): Message {
   const body = Buffer.from(`{"requests":[${items.join(",")}]}`);
   const headers = `Accept: application/json\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
-  return { method: "POST", target: "/v1/batch", headers, body };
+  return { method: "POST", target: "/v1/batch", headers: headers + pin.header, body };
 }
 
 /** One operation with its arguments. All attempts to send it use the same idempotency key. */
@@ -143,6 +145,7 @@ export class Request {
   readonly method: string;
   readonly returnsText: boolean;
   readonly lane: Lane;
+  readonly pin: Pin;
   readonly parse: (json: string) => unknown;
   key: string | undefined;
   /** A caller who repeats the request with its own key must find the same arguments under that key. */
@@ -169,6 +172,7 @@ export class Request {
     this.#args = args as Fields;
     this.method = row.method;
     this.lane = lane;
+    this.pin = options.pin ?? new Pin();
     this.parse = options.bigints ? parseExactly : JSON.parse;
     this.returnsText = row.returnsText ?? false;
     this.key = key ?? (row.keyed && !repeatable ? newKey() : undefined);
@@ -251,7 +255,7 @@ export class Request {
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : json ? stringify(json) : "";
     const streams = this.#row === WATCH || this.#row === DISCOVER;
     const accept = streams ? "application/x-ndjson" : this.returnsText ? "text/plain" : "application/json";
-    let headers = `Accept: ${accept}\r\n`;
+    let headers = `Accept: ${accept}\r\n${this.pin.header}`;
     if (this.key !== undefined) headers += `Idempotency-Key: ${this.key}\r\n`;
     if (this.#fence !== undefined) headers += `Coord-Fence: ${this.#fence}\r\n`;
     if (body.length || this.method !== "GET") {

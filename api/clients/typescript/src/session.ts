@@ -2,7 +2,6 @@
 
 import type { Goal, LockRequests } from "./acquire.js";
 import type * as api from "./api.js";
-import type { Coordd } from "./client.js";
 import { Held, Refused, requireCallback } from "./errors.js";
 import { Gates } from "./gate.js";
 import { hold, LockHandle, ReleasableHandle } from "./grants.js";
@@ -12,23 +11,25 @@ import { either } from "./signals.js";
 import type { Tenure } from "./tenure.js";
 import { now, waitOf } from "./time.js";
 
+type Put = (key: api.Bytes, value: api.Bytes, options: api.PutOptions) => Promise<number>;
+
 export class SessionHandle extends ReleasableHandle<unknown> implements api.Session {
-  readonly #client: Coordd;
+  readonly #put: Put;
   readonly #requests: LockRequests;
   readonly #locks = new Set<Tenure>();
   /** The nodes treat a lease as one holder, and would grant it a lock that it already holds. */
   readonly #names = new Gates(1);
 
-  constructor(keeper: Keeper, tenure: Tenure, client: Coordd, requests: LockRequests) {
+  constructor(keeper: Keeper, tenure: Tenure, put: Put, requests: LockRequests) {
     super(keeper, tenure);
-    this.#client = client;
+    this.#put = put;
     this.#requests = requests;
     tenure.onLost = () => this.#endLocks();
   }
 
   async put(key: api.Bytes, value: api.Bytes, options: api.SessionPutOptions = {}): Promise<number> {
     this.tenure.check();
-    return this.#client.put(key, value, { ...options, lease: this.lease }).catch((error) => this.#fail(error));
+    return this.#put(key, value, { ...options, lease: this.lease }).catch((error) => this.#fail(error));
   }
 
   async withLock<T>(name: string, options: api.SessionLockOptions, work: (held: api.Lock) => T | PromiseLike<T>): Promise<T> {
@@ -47,7 +48,7 @@ export class SessionHandle extends ReleasableHandle<unknown> implements api.Sess
       const leave = await this.#names.enter(name, end, signal);
       if (!leave) throw new Held({ status: 423, code: "lock_held", detail: "this session already holds or awaits the lock" });
       const args = { ...snakeCase(options), name, lease: this.lease, max_stall: this.tenure.args.max_stall };
-      return await this.#acquire({ kind: "lock", name, args, wait: end - now() }, signal, leave);
+      return await this.#acquire({ kind: "lock", name, args, wait: end - now(), pin: this.tenure.pin }, signal, leave);
     } finally {
       detach();
     }
@@ -79,7 +80,7 @@ export class SessionHandle extends ReleasableHandle<unknown> implements api.Sess
   }
 
   #fail(error: unknown): never {
-    if (!(error instanceof Refused && ["lease_over", "lease_not_found"].includes(error.code))) throw error;
+    if (!(error instanceof Refused && ["lease_over", "lease_not_found", "other_cluster"].includes(error.code))) throw error;
     this.tenure.lose(error.message, error.code);
     throw this.tenure.error;
   }

@@ -11,7 +11,7 @@ export class Deputy extends Tenure {
   #reported: { news: string; lifetime: number; repeated: BigInt64Array } | undefined;
 
   constructor(copy: Tenure, private readonly slot: Slot, readonly id: number, private readonly report: (report: Report) => void) {
-    super(copy.kind, copy.name, copy.args, copy.data, 0);
+    super(copy.kind, copy.name, copy.args, copy.data, 0, copy.pin);
     Object.assign(this, slot.state, { ownsLease: copy.ownsLease });
     this.#overdueAt = this.renewAt;
     // A heartbeat without a load resets it to 0, which would direct requests to the blocked member.

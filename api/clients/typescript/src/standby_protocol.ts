@@ -2,6 +2,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { Route } from "./config.js";
+import { Pin } from "./pin.js";
 import { Tenure, type Kind, type Renewal } from "./tenure.js";
 import type { SharedClock } from "./time.js";
 import type { Page } from "./standby_slot.js";
@@ -25,20 +26,20 @@ export interface Renewed {
 export type Report = { id: number } & (Renewed | { lost: string; code: string } | { failed: string } | { warning: string });
 
 /** Returns the text of a slot, with one field in each line. The server accepts no control characters in names. */
-export function describeGrant(client: number, { kind, ownsLease, data, args, name, names, maxStall }: Tenure): string {
-  const start = `${client}\n${kind}\n${ownsLease ? 1 : ""}\n${maxStall}\n${data.token}\n${data.lease}\n`;
+export function describeGrant(client: number, { kind, ownsLease, data, args, name, names, maxStall, pin }: Tenure): string {
+  const start = `${client}\n${pin.cluster}\n${kind}\n${ownsLease ? 1 : ""}\n${maxStall}\n${data.token}\n${data.lease}\n`;
   if (kind === "task" || kind === "member") return `${start}${args.queue ?? args.group}\n${data.id}`;
   return start + (kind === "locks" ? names.join("\n") : name);
 }
 
 /** Returns a copy of the grant that has enough fields to be renewed, but no times. */
 export function parseGrant(text: string): { client: number; copy: Tenure } {
-  const [client, kind, ownsLease, maxStall, token, lease = "", ...names] = text.split("\n");
+  const [client, cluster, kind, ownsLease, maxStall, token, lease = "", ...names] = text.split("\n");
   const [name = "", id = ""] = names;
   const locks = (kind === "locks" ? names : [name]).map((each) => ({ name: each }));
   const data = { token: Number(token), lease, id, locks, expires_in_ms: 0 };
   const args = { queue: name, group: name, max_stall: Number(maxStall) };
-  const copy = new Tenure(kind as Kind, name, args, data, 0);
+  const copy = new Tenure(kind as Kind, name, args, data, 0, new Pin(cluster));
   copy.ownsLease = Boolean(ownsLease);
   return { client: Number(client), copy };
 }

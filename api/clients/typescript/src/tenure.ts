@@ -1,6 +1,7 @@
 // The state of a grant, and the times at which it is renewed and given up. This module does no I/O.
 
 import { Lost } from "./errors.js";
+import type { Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
 import { LazyAbort } from "./signals.js";
 import { now, waitOf } from "./time.js";
@@ -104,7 +105,9 @@ export class Tenure {
   #error: Lost | undefined;
 
   /** `args` belong to the request that acquired the grant, and `data` is its response. */
-  constructor(readonly kind: Kind, readonly name: string, readonly args: Fields, public data: Granted, sent: number) {
+  constructor(
+    readonly kind: Kind, readonly name: string, readonly args: Fields, public data: Granted, sent: number, readonly pin: Pin,
+  ) {
     this.names = data.locks?.map((each) => each.name) ?? [name];
     this.ownsLease = (kind === "lock" || kind === "election") && !this.inSession;
     this.countFrom(sent, data);
@@ -241,12 +244,12 @@ export class Tenure {
   renewal(name = this.names[0]): Request {
     const args = { ...this.heartbeat?.(), ...this.identity(name) };
     this.load = Number(args.load ?? 0);
-    return new Request(OPERATIONS[this.kind].renew, args, { repeatable: true, lane: "renewal" });
+    return new Request(OPERATIONS[this.kind].renew, args, { repeatable: true, lane: "renewal", pin: this.pin });
   }
 
   release(): Request {
     const { kind, name, data: { lease, token } } = this;
-    const options = { repeatable: true, lane: "ending" } as const;
+    const options = { repeatable: true, lane: "ending", pin: this.pin } as const;
     if (this.unrepeatable) return new Request("lease.revoke", { id: lease }, options);
     if (this.crashed) return new Request("group.leave", { ...this.identity(), failed: this.memberFlag }, options);
     const args = kind === "locks" ? { lease, token } : kind === "once" ? { name, token } : this.identity();

@@ -6,7 +6,8 @@ import { messageOf } from "./config.js";
 import type { Connections } from "./connection.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
-import { interpret, RESPONSE_LIMIT, stagger, type Setback } from "./nodes.js";
+import { interpret, RESPONSE_LIMIT, stagger, type Nodes, type Setback } from "./nodes.js";
+import { isOtherCluster, Pin } from "./pin.js";
 import { fromBytesField, Request } from "./request.js";
 import { Response } from "./response.js";
 import { either, onAbort } from "./signals.js";
@@ -34,9 +35,21 @@ function eventOf({ type, revision, data = null }: Line, pathField: BytesField): 
 
 export interface Reader<L> {
   streamEnded: boolean;
+  silenceLimit?: number;
   request(): Request;
   feed(line: L): Batch | undefined;
-  historyGone?(): void;
+  historyGone(): void;
+}
+
+/** Counts the streams in a row that have failed or ended within a second. */
+export class Reconnects {
+  #unsteady = 0;
+
+  /** Returns how long to wait before the next stream. It grows to a few seconds. */
+  pause(nodes: Nodes, served: boolean, lasted: number): number {
+    this.#unsteady = served && lasted >= 1000 ? 1 : this.#unsteady + 1;
+    return nodes.backoff(this.#unsteady) * Math.min(1 + Math.floor(this.#unsteady / 8), 4) + stagger(lasted);
+  }
 }
 
 /** Remembers where to resume. */
@@ -49,6 +62,7 @@ class Position {
   #revision: number | undefined;
   #time: string | number | undefined;
   #reset: boolean;
+  #pin = new Pin();
   #events: WatchEvent[] = [];
 
   constructor(private readonly options: Omit<WatchOptions, "signal">) {
@@ -62,11 +76,13 @@ class Position {
     this.#events = [];
     this.streamEnded = false;
     const initial = (this.options.initial && this.#revision === undefined && this.#time === undefined) || undefined;
-    return new Request("watch", { ...this.options, since: this.#revision, sinceTime: undefined, since_time: this.#time, initial });
+    const args = { ...this.options, since: this.#revision, sinceTime: undefined, since_time: this.#time, initial };
+    return new Request("watch", args, { pin: this.#pin });
   }
 
   historyGone(): void {
     this.#revision = this.#time = undefined;
+    this.#pin = new Pin();
     this.#reset = this.streamEnded = true;
   }
 
@@ -100,11 +116,12 @@ export async function* stream<L>(node: Connections, position: Reader<L>, signal:
   const decoder = new StringDecoder();
   try {
     for (let pending = ""; !response.complete; ) {
-      const limit = response.status ? SILENCE_LIMIT : RESPONSE_LIMIT;
+      const limit = response.status ? (position.silenceLimit ?? SILENCE_LIMIT) : RESPONSE_LIMIT;
       const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
       if (chunk.done) response.end();
       else response.feed(chunk.value);
       if (response.status !== 200 || !response.fromNode) continue;
+      request.pin.learn(response.cluster);
       const text = decoder.write(response.take());
       pending += text;
       if (!text.includes("\n")) continue;
@@ -120,8 +137,8 @@ export async function* stream<L>(node: Connections, position: Reader<L>, signal:
     return "cause" in result ? result : { cause: "the stream ended" };
   } catch (error) {
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
-    if (error.code !== "revision_gone") throw error;
-    position.historyGone?.();
+    if (error.code !== "revision_gone" && !isOtherCluster(error)) throw error;
+    position.historyGone();
     return { cause: error.message, stay: true };
   } finally {
     forget();
@@ -135,7 +152,7 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
   keeper.closing.throwIfAborted();
   const [signal, detach] = either(keeper.closing, stop);
   try {
-    while (!signal.aborted) {
+    for (const again = new Reconnects(); !signal.aborted; ) {
       const [node, opened] = [nodes.current, now()];
       const { cause, stay, full, pause = 0 } = yield* stream(node, position, signal);
       if (signal.aborted) break;
@@ -143,7 +160,7 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
       if (++position.failures === 3 * nodes.all.length) {
         keeper.warn(`a watch cannot reach any node and keeps trying: ${node.label}: ${cause}`);
       }
-      await sleep(Math.max(pause, nodes.backoff(position.failures)) + stagger(now() - opened), signal);
+      await sleep(Math.max(pause, again.pause(nodes, position.failures === 1, now() - opened)), signal);
     }
   } finally {
     detach();

@@ -11,6 +11,7 @@ import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
 import { responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
+import { isOtherCluster, Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
 import { Tenure, type Cover, type Granted, type Renewal } from "./tenure.js";
@@ -171,7 +172,8 @@ class Worker<Payload> {
     for (const report of this.#reports.splice(0)) {
       const [first] = batch;
       const fits = !report.alone && batch.length < BATCH_ITEMS && size + report.size <= BATCH_BYTES;
-      if (!first || (fits && !first.alone && report.tenure.args.queue === first.tenure.args.queue)) {
+      const sameCluster = report.tenure.pin.cluster === first?.tenure.pin.cluster;
+      if (!first || (fits && sameCluster && !first.alone && report.tenure.args.queue === first.tenure.args.queue)) {
         batch.push(report);
         size += report.size;
       } else {
@@ -184,15 +186,17 @@ class Worker<Payload> {
   async #report(): Promise<void> {
     const batch = this.#takeReports();
     const queue = batch[0]?.tenure.args.queue;
+    const pin = batch[0]?.tenure.pin;
     const max = batch[0]?.alone ? 0 : this.#freeSlots();
     const args: Record<string, Fields[]> = {};
     for (const { field, item } of batch) (args[field] ??= []).push(item);
     try {
       const claim = max ? this.setup.claims.withReport(max) : undefined;
-      await this.#exchange("queue.next", { ...args, queue, claim }, claim ? max : 0, this.setup.overdue).finally(() => {
+      await this.#exchange("queue.next", { ...args, queue, claim }, claim ? max : 0, this.setup.overdue, pin).finally(() => {
         for (const { cover } of batch) cover?.end();
       });
     } catch (error) {
+      if (isOtherCluster(error)) return batch.forEach(({ tenure }) => this.#warnUnreported(tenure, error));
       const rejected = error instanceof Refused && ([400, 413, 422].includes(error.status) || error.code === "cluster_level");
       if (rejected) return this.#isolate(batch, error);
       await this.#handleFailure(error);
@@ -222,9 +226,9 @@ class Worker<Payload> {
   }
 
   /** Sends a request that may claim tasks, and starts their handlers. */
-  async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal): Promise<void> {
+  async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal, pin = new Pin()): Promise<void> {
     const { claims, maxStall, bigints, stopping } = this.setup;
-    const request = new Request(operation, args, { lane: "ending", bigints });
+    const request = new Request(operation, args, { lane: "ending", bigints, pin });
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     this.#reserved += reserved;
     try {
@@ -236,7 +240,7 @@ class Worker<Payload> {
       }
       const queue = value?.queue ?? args.queue;
       const options = { queue, max_stall: maxStall };
-      const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, options, task, sent));
+      const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, options, task, sent, pin));
       const [first] = tenures;
       if (!first) return;
       claims.gotTasks(operation);
@@ -284,7 +288,8 @@ class Worker<Payload> {
   async #undoClaim(request: Request, lease: string | null | undefined): Promise<void> {
     const id = lease ?? (await recover<Claimed | null>(this.keeper, request, this.setup.overdue))?.value?.lease;
     if (!id) return;
-    await recover(this.keeper, new Request("lease.revoke", { id }, { repeatable: true, lane: "ending" }), this.setup.overdue);
+    const revoke = new Request("lease.revoke", { id }, { repeatable: true, lane: "ending", pin: request.pin });
+    await recover(this.keeper, revoke, this.setup.overdue);
   }
 
   /** The tasks of one claim share a lease, so the renewal that confirmed one of them counts for all. */
@@ -344,7 +349,8 @@ class Worker<Payload> {
         this.#reports.push(this.#done(tenure, outcome.result));
       } else if (outcome.error instanceof Release) {
         tenure.takeCover()?.end();
-        const request = new Request("queue.release", { ...tenure.identity(), delay: outcome.error.delay }, { lane: "ending" });
+        const args = { ...tenure.identity(), delay: outcome.error.delay };
+        const request = new Request("queue.release", args, { lane: "ending", pin: tenure.pin });
         await this.keeper.nodes.send(request, { signal: this.setup.overdue });
       } else {
         this.#reports.push(this.#failed(tenure, outcome.error));
