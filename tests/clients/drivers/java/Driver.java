@@ -168,6 +168,7 @@ final class Driver {
             case "stop" -> target.running.join().closeAsync();
             case "check" -> target.grant.check();
             case "proclaim" -> ((Term) target.grant).proclaim(command.get("value"));
+            case "drain" -> ((Member) target.grant).drain(duration("wait"));
             case "members" -> {
                 return target.found.members();
             }
@@ -233,7 +234,7 @@ final class Driver {
 
     private void discover() throws Exception {
         DiscoverOptions options = has("tag") ? DiscoverOptions.all().tag(text("tag")) : DiscoverOptions.all();
-        options = flag("skip_load") ? options.skipLoad() : options;
+        options = flag("read_later") ? options.readLater() : options;
         try (Discovery opened = client.discover(text("group"), has("version") ? options.version(text("version")) : options)) {
             found = opened;
             emit("granted", Map.of());
@@ -325,6 +326,7 @@ final class Driver {
         options = has("address") ? options.address(text("address")) : options;
         options = has("health") || has("stall_file") ? options.health(this::health) : options;
         options = has("max_stall") ? options.maxStall(duration("max_stall")) : options;
+        options = flag("join_later") ? options.joinLater() : options;
         return has("rejoin") && !flag("rejoin") ? options.noRejoin() : options;
     }
 

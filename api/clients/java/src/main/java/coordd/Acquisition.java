@@ -135,11 +135,11 @@ final class Acquisition implements Job<Tenure> {
         do {
             long left = Math.max(until - Clock.now(), 0);
             tenure = null;
-            request = request(kind, arguments, left);
+            request = request(kind, arguments, left).pinned(sessionPin());
             try {
                 Reply reply = keeper.transport.sendAcquire(stop, request, patience);
                 reply.complete();
-                tenure = new Tenure(keeper, kind, name, arguments, reply);
+                tenure = new Tenure(keeper, kind, name, arguments, reply, request.pin);
                 tenure.session = session;
                 tenure.ownsLease &= session == null;
             } catch (RefusedException e) {
@@ -151,6 +151,10 @@ final class Acquisition implements Job<Tenure> {
                 }
             }
         } while (tenure == null || !tenure.confirm(stop));
+    }
+
+    private Pin sessionPin() {
+        return session == null ? new Pin() : session.tenure().pin;
     }
 
     private void undo() {

@@ -13,6 +13,7 @@ final class BatchItem {
     /** The other arguments, as a JSON object. */
     final String fields;
     final long limit;
+    final Pin pin;
     /** A group replaces it while the lane is locked. */
     String key;
     Node node;
@@ -23,6 +24,7 @@ final class BatchItem {
     BatchItem(Request request, long limit) {
         this.limit = limit;
         key = request.key;
+        pin = request.pin;
         boolean mayJoin = request.route.name().equals("queue.enqueue") && !request.callersKey && request.fence == null
                 && !request.arguments.containsKey("after");
         queue = mayJoin && request.arguments.get("queue") instanceof String name ? name : null;

@@ -2,6 +2,8 @@ package coordd;
 
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
 
 /** The arguments of a call after its options have been applied. */
 final class Call {
@@ -12,6 +14,7 @@ final class Call {
     long timeout;
 
     private final Transport transport;
+    private Pin pin;
 
     Call(Transport transport, Map<String, ?> arguments, Option... options) {
         this.transport = transport;
@@ -20,6 +23,11 @@ final class Call {
         for (Option option : options) {
             option.change.accept(this);
         }
+    }
+
+    Call pinned(Pin more) {
+        pin = pin == null ? more : Pin.joint(Stream.of(pin, more));
+        return this;
     }
 
     Map<String, String> copyHeaders() {
@@ -46,6 +54,7 @@ final class Call {
             request.canShortenWait = false;
         }
         request.fence = fence;
+        request.pin = Objects.requireNonNullElse(pin, request.pin);
         return stop -> {
             if (grant != null) {
                 grant.check();
@@ -53,7 +62,7 @@ final class Call {
             try {
                 return transport.send(stop, request, timeout);
             } catch (RefusedException e) {
-                throw grant != null && e.hasCode("fenced") ? grant.lose(e) : e;
+                throw grant != null && e.hasCode("fenced", Pin.OTHER_CLUSTER) ? grant.lose(e) : e;
             }
         };
     }

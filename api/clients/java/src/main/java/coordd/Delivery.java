@@ -52,7 +52,8 @@ final class Delivery {
         List<Tenure> received = new ArrayList<>();
         for (Json task : reply.body().get("tasks").elements()) {
             Map<String, Object> identity = Map.of("queue", queue, "id", task.text("id"));
-            received.add(new Tenure(keeper, Kind.TASK, queue + "/" + task.text("id"), identity, new Reply(task, reply.sentAt())));
+            Reply terms = new Reply(task, reply.sentAt());
+            received.add(new Tenure(keeper, Kind.TASK, queue + "/" + task.text("id"), identity, terms, request.pin));
         }
         if (received.isEmpty() || !findClaimTime(stop, received) || !received.get(0).confirm(stop)) {
             return;
@@ -98,7 +99,7 @@ final class Delivery {
     void undo() {
         String id = lease.isEmpty() ? keeper.transport.repeat(request).text("lease") : lease;
         if (!id.isEmpty()) {
-            keeper.transport.repeat(new Request(Route.of("lease.revoke"), Map.of("id", id)));
+            keeper.transport.repeat(new Request(Route.of("lease.revoke"), Map.of("id", id)).pinned(request.pin));
         }
     }
 }

@@ -2,7 +2,7 @@ package coordd;
 
 /** The immutable selection of the members that a {@link Discovery} follows. */
 public final class DiscoverOptions extends Arguments<DiscoverOptions> {
-    boolean skipsLoad;
+    boolean readsLater;
 
     private DiscoverOptions() {}
 
@@ -21,10 +21,10 @@ public final class DiscoverOptions extends Arguments<DiscoverOptions> {
         return with("version", version);
     }
 
-    /** Saves reading the whole list every 30 s. The fields that heartbeats report are then not kept up to date. */
-    public DiscoverOptions skipLoad() {
+    /** Starts with an empty list instead of failing if the cluster does not respond within 2 seconds. */
+    public DiscoverOptions readLater() {
         DiscoverOptions changed = copy();
-        changed.skipsLoad = true;
+        changed.readsLater = true;
         return changed;
     }
 }

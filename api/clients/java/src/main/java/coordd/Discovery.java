@@ -27,18 +27,19 @@ public final class Discovery implements AutoCloseable {
     private static final long POLL_PERIOD = 300 * Clock.SECOND;
     /** A list is read while a new stream takes longer than this. */
     private static final long LATE = 2500 * Clock.MILLISECOND;
-    /** Of this many checks for a late stream, one reads the load. */
-    private static final int CHECKS_PER_LOAD = 10;
+    private static final long READ_LATER_LIMIT = 2 * Clock.SECOND;
 
     private final Transport transport;
     private final String group;
     private final DiscoverOptions selection;
     private final Signal closed = new Signal();
     private final Object updating = new Object();
-    private volatile Snapshot snapshot;
+    private volatile Snapshot snapshot = new Snapshot(List.of(), 0, new Pin());
+    private long patience;
+    private boolean failing;
     private volatile CompletableFuture<Void> changed = new CompletableFuture<>();
 
-    private record Snapshot(List<Api.GroupMember> members, long revision) {}
+    private record Snapshot(List<Api.GroupMember> members, long revision, Pin pin) {}
 
     Discovery(Transport transport, String group, DiscoverOptions options) {
         this.transport = transport;
@@ -47,7 +48,17 @@ public final class Discovery implements AutoCloseable {
     }
 
     Discovery start(Signal stop) {
-        snapshot = read(stop, 0);
+        patience = selection.readsLater ? READ_LATER_LIMIT : transport.timeout;
+        try {
+            snapshot = read(stop, 0);
+        } catch (UnavailableException e) {
+            if (!selection.readsLater || stop.cancelled()) {
+                throw e;
+            }
+            Log.warn("starting without members of " + group, e);
+            failing = true;
+        }
+        patience = transport.timeout;
         transport.threads.execute(() -> follow(Signal.childOf(closed, transport.jobs.closed)));
         return this;
     }
@@ -96,7 +107,6 @@ public final class Discovery implements AutoCloseable {
     }
 
     private void follow(Signal stop) {
-        boolean failing = false;
         long pollUntil = Clock.now();
         while (true) {
             boolean streams = !failing && Clock.now() >= pollUntil;
@@ -114,22 +124,24 @@ public final class Discovery implements AutoCloseable {
                     Log.warn("keeping the last known members of " + group, e);
                 }
                 failing = true;
+                pollUntil = Clock.now(); // The stream may have failed for the same reason.
             }
         }
     }
 
     /** Lasts until no node provides the stream, and returns whether any node did. */
     private boolean followStream(Signal stop) {
-        DiscoveryStream.Subscription subscription = new DiscoveryStream.Subscription(
-                Json.of(selection.arguments()), snapshot.revision, events -> update(last -> MemberLists.apply(last, events)));
+        DiscoveryStream.Subscription subscription = new DiscoveryStream.Subscription(Json.of(selection.arguments()),
+                snapshot.revision, snapshot.pin, events -> update(last -> MemberLists.apply(last, events)));
         Signal ended = Signal.childOf(stop, subscription.released);
         transport.discovery.add(subscription);
-        long interval = Clock.between(LATE, POLL_WAIT.toNanos() / CHECKS_PER_LOAD);
-        for (long check = 1; ended.sleep(interval); check++) {
+        long pause = LATE;
+        while (ended.sleep(Clock.between(pause, pause * 6 / 5))) {
             long began = Clock.now();
-            if (subscription.waitingSince <= began - LATE || (!selection.skipsLoad && check % CHECKS_PER_LOAD == 0)) {
-                tryRead(ended).ifPresent(found -> update(last -> subscription.waitingSince < began ? found
-                        : last.stream().map(each -> MemberLists.withLoad(each, found)).toList()));
+            boolean late = subscription.waitingSince <= began - LATE;
+            pause = late ? Math.min(2 * pause, POLL_WAIT.toNanos()) : LATE;
+            if (late) {
+                tryRead(ended).ifPresent(found -> update(last -> subscription.waitingSince < began ? found : last));
             }
         }
         return transport.discovery.remove(subscription);
@@ -145,7 +157,7 @@ public final class Discovery implements AutoCloseable {
 
     private void update(UnaryOperator<List<Api.GroupMember>> change) {
         synchronized (updating) {
-            publish(new Snapshot(change.apply(snapshot.members), snapshot.revision));
+            publish(new Snapshot(change.apply(snapshot.members), snapshot.revision, snapshot.pin));
         }
     }
 
@@ -161,33 +173,36 @@ public final class Discovery implements AutoCloseable {
         Map<String, Object> query = selection.with("eligible", true).arguments();
         Object version = query.remove("version");
         Snapshot found = readPages(stop, query, since);
-        return version == null || "".equals(version) ? found
-                : new Snapshot(found.members.stream().filter(each -> version.equals(each.version())).toList(), found.revision);
+        return version == null || "".equals(version) ? found : new Snapshot(
+                found.members.stream().filter(each -> version.equals(each.version())).toList(), found.revision, found.pin);
     }
 
     private Snapshot readPages(Signal stop, Map<String, Object> query, long since) {
+        Pin pin = new Pin();
         try {
-            Api.GroupMembers changed = since == 0 ? null : page(stop, query, Map.of("since", since, "wait", POLL_WAIT));
-            Api.GroupMembers page = changed == null ? page(stop, query, Map.of()) : changed;
+            Api.GroupMembers changed = since == 0 ? null : page(stop, pin, query, Map.of("since", since, "wait", POLL_WAIT));
+            Api.GroupMembers page = changed == null ? page(stop, pin, query, Map.of()) : changed;
             List<Api.GroupMember> members = new ArrayList<>(page.members());
             long revision = page.revision();
             while (page.cursor() != null) {
-                page = page(stop, query, Map.of("cursor", page.cursor()));
+                page = page(stop, pin, query, Map.of("cursor", page.cursor()));
                 members.addAll(page.members());
             }
-            return new Snapshot(List.copyOf(members), revision);
+            return new Snapshot(List.copyOf(members), revision, pin);
         } catch (RefusedException e) {
             if (!e.hasCode("group_not_found")) {
                 throw e;
             }
-            return new Snapshot(List.of(), 0);
+            return new Snapshot(List.of(), 0, pin);
         }
     }
 
-    private Api.GroupMembers page(Signal stop, Map<String, Object> query, Map<String, ?> more) {
+    private Api.GroupMembers page(Signal stop, Pin pin, Map<String, Object> query, Map<String, ?> more) {
         Map<String, Object> arguments = new HashMap<>(query);
         arguments.putAll(more);
-        Json page = new Call(transport, arguments).job("group.members").run(stop);
+        Call call = new Call(transport, arguments).pinned(pin);
+        call.timeout = patience;
+        Json page = call.job("group.members").run(stop);
         return page.isNull() ? null : Reply.convert(page, Api.GroupMembers.class);
     }
 }

@@ -12,10 +12,15 @@ final class DiscoveryStream {
     private static final Route ROUTE = new Route("group.discover", "GET", "/v1/discover", false, "", false, 0);
     /** Lists that are created together cause few streams. */
     private static final long PAUSE = 20 * Clock.MILLISECOND;
+    private static final long SILENCE_LIMIT = 8 * Clock.SECOND; // A node sends a bookmark every 5 s.
+    /** Where streams are known to work, this many further ones may fail. Reading the lists would prolong an overload. */
+    private static final int RETRIES = 30;
 
     private final Transport transport;
     private final List<Subscription> subscriptions = new ArrayList<>();
     private Signal replaced = new Signal();
+    /** A stream has delivered a bookmark, or a node had no room for one. */
+    private volatile boolean proven;
 
     static final class Subscription {
         /** It fires when no node provides the stream. */
@@ -25,11 +30,13 @@ final class DiscoveryStream {
         private final String selection;
         private final Consumer<List<Json>> apply;
         private long revision;
+        private Pin pin;
         private boolean served;
 
-        Subscription(Json query, long revision, Consumer<List<Json>> apply) {
+        Subscription(Json query, long revision, Pin pin, Consumer<List<Json>> apply) {
             selection = selectionOf(query);
             this.revision = revision;
+            this.pin = pin;
             this.apply = apply;
         }
     }
@@ -70,12 +77,20 @@ final class DiscoveryStream {
 
     private synchronized Request request() {
         StringJoiner groups = new StringJoiner(",");
-        subscriptions.forEach(each -> groups.add(each.selection + ";since=" + each.revision));
+        subscriptions.forEach(each -> groups.add(each.selection + ";load;since=" + each.revision));
         long newest = subscriptions.stream().mapToLong(each -> each.revision).max().orElse(0);
-        return new Request(ROUTE, Map.of("groups", groups.toString(), "since", newest));
+        Pin pin = Pin.joint(subscriptions.stream().map(each -> each.pin));
+        return new Request(ROUTE, Map.of("groups", groups.toString(), "since", newest)).pinned(pin);
     }
 
-    private synchronized void deliver(Signal stop, Map<String, List<Json>> events, long revision) {
+    private synchronized void forgetRevisions() {
+        for (Subscription each : subscriptions) {
+            each.revision = 0;
+            each.pin = new Pin();
+        }
+    }
+
+    private synchronized void deliver(Signal stop, Map<String, List<Json>> events, long revision, Pin pin) {
         if (stop.fired()) {
             return;
         }
@@ -85,8 +100,10 @@ final class DiscoveryStream {
                 each.apply.accept(events.get(each.selection));
             }
             each.revision = revision;
+            each.pin = pin;
             each.served = true;
         }
+        proven = true;
     }
 
     private synchronized void releaseAll(Signal stop) {
@@ -96,10 +113,12 @@ final class DiscoveryStream {
         }
     }
 
-    /** Resumes the stream until a node rejects it or each node has failed, and applies the events at each bookmark. */
+    /** Resumes the stream until a node rejects it or the nodes keep failing, and applies the events at each bookmark. */
     private final class Reader implements Runnable {
         private final Signal stop;
         private final Map<String, List<Json>> events = new HashMap<>();
+        private final Reconnects again = new Reconnects();
+        private Request request;
         private int failures;
 
         Reader(Signal stop) {
@@ -119,23 +138,39 @@ final class DiscoveryStream {
 
         private void follow() throws Exception {
             long pause = PAUSE;
-            while (failures < transport.nodes().size() && stop.sleep(pause)) {
+            boolean continues = true;
+            while (continues && stop.sleep(pause)) {
                 Node node = transport.current();
                 long opened = Clock.now();
                 failures++;
                 events.clear();
-                Outcome outcome = new EventStream(transport, this::accept).read(stop, node, request());
-                if (outcome.setback() == null || outcome.status() == 429 || stop.cancelled()) {
-                    return;
-                }
-                transport.failOver(node, outcome, failures, true);
-                pause = PAUSE + Transport.stagger(Clock.now() - opened, Clock.NEVER);
+                request = request();
+                Outcome outcome = new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, node, request);
+                continues = !stop.cancelled() && prepareNext(node, outcome);
+                pause = PAUSE + again.pause(transport, failures == 0, Clock.now() - opened);
             }
+        }
+
+        private boolean prepareNext(Node node, Outcome outcome) {
+            if (outcome.refusedWith(Pin.OTHER_CLUSTER)) {
+                forgetRevisions();
+                return true;
+            } else if (outcome.setback() == null || outcome.status() == 429) {
+                return false;
+            } else if (outcome.body().text("code").equals("overloaded")) {
+                proven = true;
+            }
+            transport.failOver(node, outcome, failures, true);
+            int surplus = failures - transport.nodes().size();
+            if (proven && surplus == 0) {
+                Log.warn("keeping the last known members: " + outcome.setback());
+            }
+            return surplus < (proven ? RETRIES : 0);
         }
 
         private boolean accept(Json event) {
             if (event.text("type").equals("bookmark")) {
-                deliver(stop, events, event.number("revision"));
+                deliver(stop, events, event.number("revision"), request.pin);
                 events.clear();
                 failures = 0;
             } else {

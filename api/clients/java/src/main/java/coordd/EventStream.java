@@ -7,10 +7,10 @@ import java.io.IOException;
 
 /** Reads the events of one stream from one node. */
 final class EventStream {
-    private static final long SILENCE_LIMIT = 15 * Clock.SECOND; // A node sends a bookmark every 5 s.
     private static final Outcome ENDED = Outcome.failed("the stream ended", false);
 
     private final Transport transport;
+    private final long silenceLimit;
     private final Handler handler;
 
     interface Handler {
@@ -18,7 +18,8 @@ final class EventStream {
         boolean accept(Json event) throws Exception;
     }
 
-    EventStream(Transport transport, Handler handler) {
+    EventStream(Transport transport, long silenceLimit, Handler handler) {
+        this.silenceLimit = silenceLimit;
         this.transport = transport;
         this.handler = handler;
     }
@@ -50,6 +51,7 @@ final class EventStream {
         } finally {
             cancelTimeout.run();
         }
+        request.pin.learn(response.cluster);
         readLines(ended, response);
         return ENDED;
     }
@@ -74,7 +76,7 @@ final class EventStream {
 
     /** The timer runs only during a read, so a slow consumer does not look like a silent node. */
     private byte[] nextPiece(Signal ended, Response response) {
-        Runnable cancelTimeout = transport.threads.after(SILENCE_LIMIT, ended::fire);
+        Runnable cancelTimeout = transport.threads.after(silenceLimit, ended::fire);
         try {
             return response.nextPiece();
         } catch (IOException e) {

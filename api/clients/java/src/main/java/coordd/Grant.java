@@ -198,7 +198,8 @@ public class Grant implements AutoCloseable {
     }
 
     final CoorddException loseIfEnded(RefusedException refusal) {
-        boolean over = refusal.hasCode("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost");
+        boolean over = refusal.hasCode("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost",
+                Pin.OTHER_CLUSTER);
         return over ? lose(refusal) : refusal;
     }
 
@@ -215,7 +216,7 @@ public class Grant implements AutoCloseable {
     }
 
     final Job<Void> store(String operation, String field, Object value) {
-        Request request = Request.of(operation, tenure.identity(Map.of(field, Json.of(value))));
+        Request request = Request.of(operation, tenure.identity(Map.of(field, Json.of(value)))).pinned(tenure.pin);
         return using(stop -> keeper.transport.send(stop, request)).map(reply -> null);
     }
 }

@@ -70,7 +70,7 @@ public final class HeldLock extends Grant {
         Request request = Request.of("lock.extend", Map.of("name", names().get(0), "token", token(), "ttl", ttl));
         return using(stop -> {
             try {
-                keeper.transport.send(stop, request);
+                keeper.transport.send(stop, request.pinned(tenure().pin));
             } catch (RefusedException e) {
                 throw e.hasCode("stale_token") ? lose(e) : e;
             }
@@ -110,7 +110,7 @@ public final class HeldLock extends Grant {
         while (true) {
             check();
             long left = Math.max(end - Clock.now(), 0);
-            Request request = Acquisition.request(Kind.LOCK, arguments, left);
+            Request request = Acquisition.request(Kind.LOCK, arguments, left).pinned(tenure.pin);
             Request earlier = tenure.doubtfulChange;
             try {
                 tenure.doubtfulChange = request.inFlight(); // Another thread may close the lock meanwhile.

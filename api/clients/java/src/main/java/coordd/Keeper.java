@@ -167,10 +167,16 @@ final class Keeper {
     private void renewLeases(List<Tenure> group, long limit) {
         Map<String, Object> ids = Map.of("ids", group.stream().map(tenure -> tenure.lease).toList());
         Request request = Request.repeatable("lease.renew_many", ids, Request.Priority.RENEWING);
+        request.pin = Pin.joint(group.stream().map(tenure -> tenure.pin));
         Reply reply;
         try {
             reply = transport.send(jobs.closed, request, 0, limit);
         } catch (RefusedException e) {
+            if (e.hasCode(Pin.OTHER_CLUSTER)) { // Single renewals show which of the grants are lost.
+                synchronized (this) {
+                    group.forEach(tenure -> tenure.ownsLease = false);
+                }
+            }
             if (!e.hasStatus(413) || group.size() == 1) {
                 throw e;
             }
@@ -186,6 +192,7 @@ final class Keeper {
                 if (terms == null) {
                     tenure.lose("its lease has ended", "lease_over");
                 } else if (terms.number("only_token") == tenure.token) {
+                    tenure.pin.learn(request.pin.cluster());
                     renewed(tenure, new Reply(terms, reply.sentAt()));
                 } else { // The lease may have outlived the grant, or the node is too old to report that.
                     tenure.ownsLease = false;

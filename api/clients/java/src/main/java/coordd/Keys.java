@@ -20,7 +20,7 @@ record Keys(Transport transport) {
     }
 
     Job<List<Entry>> entries(String prefix, Option... options) {
-        Call call = withoutWait(Map.of("prefix", prefix, "limit", 1000), options);
+        Call call = withoutWait(Map.of("prefix", prefix, "limit", 1000), options).pinned(new Pin());
         return stop -> {
             List<Entry> entries = new ArrayList<>();
             while (true) {

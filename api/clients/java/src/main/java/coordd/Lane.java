@@ -117,7 +117,8 @@ final class Lane {
     private boolean send(List<CallGroup> groups, List<BatchItem> items) {
         Node node = transport.current();
         long sent = Clock.now();
-        Outcome whole = exchange(node, groups, items);
+        Pin pin = Pin.joint(items.stream().map(item -> item.pin));
+        Outcome whole = exchange(node, groups, items, pin);
         if (whole.refused() || Outcome.NOT_FORWARDED.contains(whole.status())) {
             synchronized (this) {
                 pausedUntil = Clock.now() + PAUSE;
@@ -136,16 +137,23 @@ final class Lane {
                 ungroupedUntil = Clock.now() + GROUP_PAUSE;
             }
         }
+        return noteAttempt(items, node, sent, pin);
+    }
+
+    private static boolean noteAttempt(List<BatchItem> items, Node node, long sent, Pin pin) {
         boolean served = false;
         for (BatchItem item : items) {
             item.node = node;
             item.sent = sent;
+            if (item.outcome != null && item.outcome.setback() == null && !item.outcome.refused()) {
+                item.pin.learn(pin.cluster());
+            }
             served |= item.outcome == null || item.outcome.setback() == null;
         }
         return served;
     }
 
-    private Outcome exchange(Node node, List<CallGroup> groups, List<BatchItem> items) {
+    private Outcome exchange(Node node, List<CallGroup> groups, List<BatchItem> items, Pin pin) {
         StringJoiner body = new StringJoiner(",", "{\"requests\":[", "]}");
         groups.forEach(group -> body.add(group.encode()));
         long limit = Clock.NEVER;
@@ -153,7 +161,8 @@ final class Lane {
             limit = Math.min(limit, item.limit);
         }
         try {
-            return node.exchange(transport.jobs.aborted, new Request(ROUTE, Map.of("requests", body.toString())), 0, 0, limit);
+            Request batch = new Request(ROUTE, Map.of("requests", body.toString())).pinned(pin);
+            return node.exchange(transport.jobs.aborted, batch, 0, 0, limit);
         } catch (RuntimeException | Error e) { // The callers would otherwise wait forever.
             return Outcome.failed(e.toString(), true);
         }

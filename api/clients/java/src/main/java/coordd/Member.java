@@ -1,5 +1,6 @@
 package coordd;
 
+import java.time.Duration;
 import java.util.Map;
 import java.util.Set;
 
@@ -9,11 +10,14 @@ import java.util.Set;
  */
 public final class Member extends Grant {
     private static final Set<String> EXPIRED = Set.of("member_gone", "member_unknown", "group_not_found");
+    private static final Duration DRAIN_WAIT = Duration.ofSeconds(2);
+    private static final long DRAIN_LIMIT = 5 * Clock.SECOND;
 
     private final String name;
     private final MemberOptions options;
     private final Vitals vitals;
     private volatile boolean crashed;
+    private volatile boolean draining;
 
     Member(Keeper keeper, String group, String id, MemberOptions options) {
         super(keeper);
@@ -23,11 +27,58 @@ public final class Member extends Grant {
     }
 
     Member start(Signal stop) {
-        follow(join(stop, options, vitals.health(), false, keeper.transport.timeout));
+        follow(options.joinsLater ? absent() : join(stop, options, vitals.health(), false, keeper.transport.timeout));
         if (options.load != null || options.health != null) {
             sample();
         }
         return this;
+    }
+
+    /** Returns a membership with the token 0 that has already ended, so that the member joins in the background. */
+    private Tenure absent() {
+        if (!options.rejoin) {
+            throw new IllegalArgumentException("joinLater cannot be combined with noRejoin");
+        }
+        Reply expired = new Reply(Json.of(Map.of()), Clock.now() - Clock.SECOND);
+        Tenure absent = new Tenure(keeper, Kind.MEMBER, name, options.arguments(), expired, new Pin());
+        absent.interval = Clock.SECOND;
+        absent.lose("it has not joined yet", "member_unknown");
+        return absent;
+    }
+
+    /** Like {@link #drain(Duration)} with a wait of 2 seconds. */
+    public void drain() throws InterruptedException {
+        drain(DRAIN_WAIT);
+    }
+
+    /**
+     * Stops new traffic before a shutdown, and gives callers this time to notice. Keep accepting requests until it returns.
+     * The member never joins again. If the cluster is unreachable, this logs a warning.
+     */
+    public void drain(Duration wait) throws InterruptedException {
+        long pause = Clock.nanos(wait);
+        draining = true;
+        sendDrain();
+        if (!keeper.jobs.closed.sleep(pause) && Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        yielded.fire();
+    }
+
+    private void sendDrain() {
+        Tenure current = tenure();
+        if (!draining || current.token == 0) {
+            return;
+        }
+        Request request = Request.repeatable("group.drain", current.identity(Map.of()), Request.Priority.FINISHING);
+        try {
+            long patience = Math.min(DRAIN_LIMIT, keeper.transport.timeout);
+            keeper.transport.send(keeper.jobs.closed, request.pinned(current.pin), patience);
+        } catch (CoorddException e) {
+            if (!e.endsGrant()) {
+                Log.warn("could not drain " + name, e);
+            }
+        }
     }
 
     /** Closes the member and records a failure. Call it when the service crashes, because {@link #close} cannot tell. */
@@ -48,7 +99,7 @@ public final class Member extends Grant {
                 boolean replaced = next.loss.code().equals("member_fenced");
                 if (!options.rejoin || replaced || next.loss.reason().equals(Tenure.RELEASED) || keeper.jobs.closed.fired()) {
                     end();
-                } else {
+                } else if (!draining) {
                     keeper.transport.threads.execute(() -> recover(next));
                 }
             });
@@ -99,15 +150,18 @@ public final class Member extends Grant {
     }
 
     private void recover(Tenure previous) {
-        Log.warn("joining again", previous.lost());
+        if (previous.token != 0) {
+            Log.warn("joining again", previous.lost());
+        }
         Signal stop = Signal.childOf(ended, keeper.jobs.closed);
         while (!stop.cancelled() && stop.await(vitals.refresh(), Clock.NEVER)) { // A stalled member stays out of the group.
             try {
                 follow(rejoin(stop, previous));
                 stop.fire();
+                sendDrain();
                 return;
-            } catch (CoorddException e) {
-                if (e.hasCode("member_fenced", "member_alive")) {
+            } catch (CoorddException | IllegalArgumentException e) {
+                if (isFinal(e, previous)) {
                     previous.loss = new Tenure.Loss(e.getMessage(), "member_fenced");
                     break;
                 } else if (stop.sleep(Clock.SECOND)) {
@@ -120,25 +174,31 @@ public final class Member extends Grant {
         }
     }
 
+    private static boolean isFinal(RuntimeException failure, Tenure previous) {
+        return failure instanceof IllegalArgumentException || failure instanceof RefusedException refusal
+                && (previous.token == 0 || refusal.hasCode("member_fenced", "member_alive"));
+    }
+
     /** If the node still has the previous membership, it continues with the same token. */
     private Tenure rejoin(Signal stop, Tenure previous) {
         try {
             if (!EXPIRED.contains(previous.loss.code())) {
                 Reply reply = previous.renewBeforeUse(stop);
                 Json identity = Json.of(Map.of("token", previous.token, "lease", previous.lease));
-                Tenure next = new Tenure(keeper, Kind.MEMBER, name, previous.arguments, new Reply(identity, 0));
+                Tenure next = new Tenure(keeper, Kind.MEMBER, name, previous.arguments, new Reply(identity, 0), previous.pin);
                 next.data = reply.body();
                 next.countFrom(reply);
                 keeper.keep(next);
                 return next;
             }
         } catch (RefusedException e) {
-            if (!e.hasStatus(404, 410)) {
+            if (!e.hasStatus(404, 410) && !e.hasCode(Pin.OTHER_CLUSTER)) {
                 throw e;
             }
         }
         // With a takeover, two processes that use the same ID would keep displacing each other.
-        return join(stop, options.rejectIfAlive(), vitals.lastHealth, previous.knowsLevel, Transport.KEY_RETENTION);
+        MemberOptions settings = previous.token == 0 ? options : options.rejectIfAlive();
+        return join(stop, settings, vitals.lastHealth, previous.knowsLevel, Transport.KEY_RETENTION);
     }
 
     /** Runs apart from the heartbeats, so that a slow function does not delay them. */

@@ -8,36 +8,59 @@ import java.util.List;
 
 /** Updates immutable lists of members. Like a node, it orders them by the UTF-8 bytes of their IDs. */
 final class MemberLists {
+    private static final Api.GroupMemberCalls NO_CALLS = new Api.GroupMemberCalls(0, 0, 0, 0);
+
+    /** The fields that only the Raft leader knows. */
+    record Load(double load, double inflight, double capacity, Json metrics, @JsonName("as_of") String asOf,
+            Api.GroupMemberCalls calls) {}
+
     private MemberLists() {}
 
     static List<Api.GroupMember> apply(List<Api.GroupMember> last, List<Json> events) {
         List<Api.GroupMember> members = new ArrayList<>(last);
         for (Json event : events) {
-            String type = event.text("type");
-            String id = event.get("data").text("id");
-            int at = placeOf(members, id);
-            if (type.equals("list")) {
-                members.clear();
-            } else if ((type.equals("serving") || type.equals("withdrawn")) && isAt(members, at, id)) {
-                members.remove(at);
-            }
-            if (type.equals("serving")) {
-                members.add(at, withLoad(event.get("data").get("member").as(Api.GroupMember.class), last));
+            Json data = event.get("data");
+            int at = placeOf(members, data.text("id"));
+            switch (event.text("type")) {
+                case "list" -> members.clear();
+                case "load" -> applyLoads(members, data);
+                case "serving", "withdrawn" -> {
+                    List<Api.GroupMember> known = isAt(members, at, data.text("id")) ? List.of(members.remove(at)) : last;
+                    if (event.text("type").equals("serving")) {
+                        members.add(at, withKnownLoad(data.get("member").as(Api.GroupMember.class), known));
+                    }
+                }
+                default -> { }
             }
         }
         return List.copyOf(members);
     }
 
-    /** Adds the fields that only the Raft leader knows, if {@code reported} has them. */
-    static Api.GroupMember withLoad(Api.GroupMember to, List<Api.GroupMember> reported) {
-        int at = placeOf(reported, to.id());
-        if (!isAt(reported, at, to.id()) || reported.get(at).token() != to.token()) {
+    private static void applyLoads(List<Api.GroupMember> members, Json data) {
+        if (data.flag("reset")) {
+            members.replaceAll(each -> withLoad(each, new Load(0, 0, 0, Json.NULL, each.asOf(), NO_CALLS)));
+        }
+        for (Json load : data.get("members").elements()) {
+            int at = placeOf(members, load.text("id"));
+            if (isAt(members, at, load.text("id")) && members.get(at).token() == load.number("token")) {
+                members.set(at, withLoad(members.get(at), load.as(Load.class)));
+            }
+        }
+    }
+
+    private static Api.GroupMember withKnownLoad(Api.GroupMember to, List<Api.GroupMember> known) {
+        int at = placeOf(known, to.id());
+        if (!isAt(known, at, to.id()) || known.get(at).token() != to.token()) {
             return to;
         }
-        Api.GroupMember from = reported.get(at);
+        Api.GroupMember from = known.get(at);
+        return withLoad(to, new Load(from.load(), from.inflight(), from.capacity(), from.metrics(), from.asOf(), from.calls()));
+    }
+
+    private static Api.GroupMember withLoad(Api.GroupMember to, Load from) {
         return new Api.GroupMember(to.id(), to.state(), to.address(), to.weight(), to.zone(), to.version(), to.tags(), to.meta(),
                 from.load(), to.health(), from.inflight(), from.capacity(), from.metrics(), from.asOf(), to.token(), to.lease(),
-                from.expiresIn(), to.ttl(), to.joined(), to.since(), to.eligible(), to.guarded(), to.leads(), to.probationUntil(),
+                to.expiresIn(), to.ttl(), to.joined(), to.since(), to.eligible(), to.guarded(), to.leads(), to.probationUntil(),
                 to.ejectedUntil(), to.flaps(), to.breaker(), to.halfOpenUntil(), from.calls(), to.sticky(), to.starting(),
                 to.warning());
     }

@@ -11,6 +11,7 @@ public final class MemberOptions extends Arguments<MemberOptions> {
     Supplier<String> health;
     Long maxStall;
     boolean rejoin = true;
+    boolean joinsLater;
 
     private MemberOptions() {}
 
@@ -63,6 +64,13 @@ public final class MemberOptions extends Arguments<MemberOptions> {
     public MemberOptions noRejoin() {
         MemberOptions copy = copy();
         copy.rejoin = false;
+        return copy;
+    }
+
+    /** Makes the join return immediately. The member joins in the background, however long the cluster is down. */
+    public MemberOptions joinLater() {
+        MemberOptions copy = copy();
+        copy.joinsLater = true;
         return copy;
     }
 

@@ -47,6 +47,9 @@ final class Node {
             sent = true;
             Response response = connection.send(encoded);
             Outcome outcome = Outcome.read(response, request.route);
+            if (outcome.setback() == null && !outcome.refused()) {
+                request.pin.learn(response.cluster);
+            }
             lastResponse = Clock.now();
             keepOpen.run();
             if (ended.fired() || !response.reusable || !offer(pool, connection)) {

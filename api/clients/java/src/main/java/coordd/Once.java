@@ -80,7 +80,7 @@ final class Once {
                 throw grant.tenure().lost();
             }
         } catch (RefusedException e) {
-            throw e.hasCode("stale_token") ? new LostException(grant.name(), e.getMessage()) : e;
+            throw e.hasCode("stale_token", Pin.OTHER_CLUSTER) ? new LostException(grant.name(), e.getMessage()) : e;
         } finally {
             keeper.jobs.end();
         }

@@ -18,6 +18,7 @@ public final class Option {
         return new Option(call -> {
             call.fence = grant.fence();
             call.grant = grant;
+            call.pinned(grant.tenure().pin);
         });
     }
 
@@ -25,6 +26,15 @@ public final class Option {
     public static Option fence(String fence) {
         checkHeader("a fence", fence);
         return new Option(call -> call.fence = fence);
+    }
+
+    /**
+     * Ties all calls that share the returned option to the cluster that serves the first of them. A cluster that was created
+     * again rejects the later ones with the code {@code other_cluster}, so that they cannot use an old token or revision there.
+     */
+    public static Option sameCluster() {
+        Pin pin = new Pin();
+        return new Option(call -> call.pinned(pin));
     }
 
     /** Replaces the random key of a write, so that you can safely repeat the write after a restart. */

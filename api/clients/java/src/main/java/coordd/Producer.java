@@ -110,9 +110,13 @@ final class Producer {
 
     <R> Job<R> result(String queue, String id, Class<R> type) {
         long start = Clock.now();
+        Pin pin = new Pin();
+        Signal hasRead = new Signal();
         return stop -> {
-            boolean waits = resultWaits.tryEnter();
-            Json task = poll(stop, Api.queueGetTask(queue, id), waits);
+            boolean first = !hasRead.fired(); // The first read does not wait, so that it learns the cluster.
+            boolean waits = !first && resultWaits.tryEnter();
+            Json task = poll(stop, Api.queueGetTask(queue, id), waits, pin);
+            hasRead.fire();
             String state = task.text("state");
             if (state.equals("done")) {
                 return Reply.convert(task.get("result"), type);
@@ -121,14 +125,14 @@ final class Producer {
                         .map(task::text).filter(reason -> !reason.isEmpty()).findFirst().orElse("no reason was given"));
             }
             long pause = Math.min(Clock.now() - start + 20 * Clock.MILLISECOND, 2 * Clock.SECOND);
-            throw new Job.Postponed(new Signal(), waits ? 0 : Clock.between(pause / 2, pause));
+            throw new Job.Postponed(new Signal(), waits || first ? 0 : Clock.between(pause / 2, pause));
         };
     }
 
-    private Json poll(Signal stop, Api.QueueGetTaskArgs read, boolean waits) {
+    private Json poll(Signal stop, Api.QueueGetTaskArgs read, boolean waits, Pin pin) {
         try {
             Step step = waits ? read.maxWait(Transport.POLL_WAIT) : read;
-            return transport.send(stop, Request.of(step.operationName(), step.arguments())).body();
+            return transport.send(stop, Request.of(step.operationName(), step.arguments()).pinned(pin)).body();
         } catch (RefusedException e) {
             if (e.hasCode("task_not_found") && !e.getMessage().contains("retain_max")) {
                 throw new RefusedException(e.status(), e.body(),

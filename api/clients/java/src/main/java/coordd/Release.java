@@ -21,10 +21,14 @@ final class Release {
                 String sequel = tenure.session == null ? ", which expires by itself" : "; its session keeps trying";
                 Log.warn("could not release " + tenure.name + sequel, e);
             }
-            return confirmed && !request.doubtful() ? new LostException(tenure.name, e.getMessage()) : null;
+            return provesLoss(e, request) ? new LostException(tenure.name, e.getMessage()) : null;
         } finally {
             cleanUp(tenure, confirmed ? null : request);
         }
+    }
+
+    private static boolean provesLoss(CoorddException failure, Request release) {
+        return failure.endsGrant() && !release.doubtful() || failure.hasCode(Pin.OTHER_CLUSTER);
     }
 
     static Request request(Tenure tenure) {
@@ -41,7 +45,8 @@ final class Release {
     static void undo(Keeper keeper, Kind kind, String name, Request interrupted) {
         Json granted = keeper.transport.repeat(interrupted);
         if (!granted.get(kind == Kind.SESSION ? "lease" : "token").isNull()) {
-            send(keeper.jobs.aborted, new Tenure(keeper, kind, name, interrupted.arguments, new Reply(granted, Clock.now())));
+            Reply reply = new Reply(granted, Clock.now());
+            send(keeper.jobs.aborted, new Tenure(keeper, kind, name, interrupted.arguments, reply, interrupted.pin));
         }
     }
 
@@ -65,7 +70,7 @@ final class Release {
         try {
             while (true) {
                 try {
-                    return transport.send(stop, request, Math.max(end - Clock.now(), 0), limit).body();
+                    return transport.send(stop, request.pinned(tenure.pin), Math.max(end - Clock.now(), 0), limit).body();
                 } catch (CoorddException e) {
                     if (!e.isUnreachable() || !Thread.interrupted()) {
                         throw e;

@@ -32,6 +32,10 @@ final class Report {
         item.remove("queue");
     }
 
+    boolean maySendWith(Report other) {
+        return !alone && !other.alone && tenure.pin.cluster().equals(other.tenure.pin.cluster());
+    }
+
     static Report success(Tenure tenure, Object result) {
         try {
             Json encoded = Json.of(result);

@@ -31,6 +31,7 @@ final class Request {
     String key;
     boolean callersKey;
     String fence;
+    Pin pin = new Pin();
     long wait;
     boolean canShortenWait;
     /** The end of the batch that was in flight with this request when it was cancelled, or null. */
@@ -68,9 +69,14 @@ final class Request {
         return this;
     }
 
+    Request pinned(Pin shared) {
+        pin = shared;
+        return this;
+    }
+
     /** Returns a copy with which another thread can undo this request while it is being sent. */
     Request inFlight() {
-        Request copy = new Request(route, arguments);
+        Request copy = new Request(route, arguments).pinned(pin);
         copy.key = key;
         copy.canShortenWait = canShortenWait;
         copy.doubtfulWaits.add(wait);
@@ -198,6 +204,7 @@ final class Request {
         header(head, "Authorization: Bearer ", host.transport.credentials.token());
         header(head, "Idempotency-Key: ", key);
         header(head, "Coord-Fence: ", fence);
+        header(head, "Coord-Cluster: ", pin.cluster());
         header(head, "Priority: ", surplus ? "u=7" : null);
         if (body.length > 0 || !route.reads()) {
             header(head, "Content-Type: ", route.rawBody().equals("value") ? "application/octet-stream" : "application/json");

@@ -16,6 +16,7 @@ final class Response {
 
     int status;
     boolean fromNode;
+    String cluster = "";
     boolean reusable;
     long retryAfter;
 
@@ -52,6 +53,7 @@ final class Response {
             case "transfer-encoding:" -> chunked = value.endsWith("chunked");
             case "connection:" -> reusable &= !value.contains("close");
             case "coord-node:" -> fromNode = true;
+            case "coord-cluster:" -> cluster = value;
             case "retry-after:" -> retryAfter = value.matches("\\d{1,9}") ? number(value, 10) * Clock.SECOND : 0;
             default -> { }
         }

@@ -47,7 +47,8 @@ public final class Session extends Grant {
     }
 
     private Job<Long> putJob(String key, Object value, Option... options) {
-        return using(new Keys(keeper.transport).put(Map.of("key", key, "value", value, "lease", lease()), options));
+        Call call = new Call(keeper.transport, Map.of("key", key, "value", value, "lease", lease()), options);
+        return using(call.pinned(tenure().pin).job("kv.put").map(json -> json.number("revision")));
     }
 
     private String owner() {
@@ -113,6 +114,7 @@ public final class Session extends Grant {
     /** Retries for as long as the session lives, because its locks do not expire. If that fails, it gives up the session. */
     private Json insist(Request request) {
         request.wait = 0;
+        request.pin = tenure().pin;
         try {
             return keeper.transport.sendAcquire(ended, request.as(Request.Priority.FINISHING), Clock.NEVER).complete();
         } catch (CoorddException e) {

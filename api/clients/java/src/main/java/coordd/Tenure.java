@@ -17,6 +17,7 @@ final class Tenure {
     final String name;
     final List<String> names;
     final String lease;
+    final Pin pin;
     /** The arguments of the request that acquired it. For a task, these are its queue and ID. */
     final Map<String, Object> arguments;
     final Signal ended = new Signal();
@@ -51,8 +52,9 @@ final class Tenure {
     long limit = Clock.NEVER;
     String limitReason;
 
-    Tenure(Keeper keeper, Kind kind, String name, Map<String, Object> arguments, Reply reply) {
+    Tenure(Keeper keeper, Kind kind, String name, Map<String, Object> arguments, Reply reply, Pin pin) {
         this.keeper = keeper;
+        this.pin = pin;
         this.kind = kind;
         this.name = name;
         this.arguments = arguments;
@@ -158,7 +160,7 @@ final class Tenure {
         Map<String, Object> heartbeat = vitals == null ? Map.of() : vitals.heartbeat(ttl, knowsLevel);
         Map<String, Object> identity = identity(kind == Kind.LOCK_SET ? Map.of("name", lock) : heartbeat);
         Request request = Request.repeatable(kind.renew, kind == Kind.ONCE ? Map.of("id", lease) : identity,
-                Request.Priority.RENEWING);
+                Request.Priority.RENEWING).pinned(pin);
         return keeper.transport.send(stop, request, patience, renewalLimit());
     }
 

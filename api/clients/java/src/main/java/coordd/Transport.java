@@ -93,8 +93,12 @@ final class Transport {
             node.host.refresh();
             current.compareAndSet(node, all.get((all.indexOf(node) + 1) % all.size()));
         }
-        long longest = Math.min(10 * Clock.MILLISECOND << 2 * Math.min(failures / all.size(), 4), Clock.SECOND);
-        return Math.max(outcome.pause(), Clock.between(longest / 2, longest));
+        return Math.max(outcome.pause(), backoff(failures));
+    }
+
+    long backoff(int failures) {
+        long longest = Math.min(10 * Clock.MILLISECOND << 2 * Math.min(failures / nodes().size(), 4), Clock.SECOND);
+        return Clock.between(longest / 2, longest);
     }
 
     /**

@@ -8,11 +8,13 @@ import java.util.Set;
 /** Delivers whole revisions in order, and resumes at any node. */
 final class Watch {
     private static final Route ROUTE = new Route("watch", "GET", "/v1/watch", false, "", false, 0);
+    private static final long SILENCE_LIMIT = 15 * Clock.SECOND; // A node sends a bookmark every 5 s.
 
     private final Transport transport;
     private final Map<String, Object> arguments;
     private final Callback<Changes> apply;
     private final List<Changes.Event> events = new ArrayList<>();
+    private final Reconnects again = new Reconnects();
     private final Signal positioned = new Signal();
     /** It fires when each node has failed, so that an outage does not block the caller. */
     private final Signal unreachable = new Signal();
@@ -20,6 +22,7 @@ final class Watch {
     private volatile boolean late;
     private boolean reset;
     private int failures;
+    private Pin pin = new Pin();
 
     Watch(Transport transport, WatchOptions options, Callback<Changes> apply) {
         this.transport = transport;
@@ -42,6 +45,7 @@ final class Watch {
     private void startOver() {
         arguments.keySet().removeAll(Set.of("since", "since_time"));
         reset = true;
+        pin = new Pin();
     }
 
     private void run(Signal stop) throws Exception {
@@ -63,7 +67,7 @@ final class Watch {
             Node node = transport.current();
             long opened = Clock.now();
             Outcome outcome = stream(stop, node);
-            if (outcome.refusedWith("revision_gone") && hasPosition()) {
+            if (outcome.refusedWith("revision_gone") && hasPosition() || outcome.refusedWith(Pin.OTHER_CLUSTER)) {
                 startOver();
             } else if (outcome.refused()) {
                 throw outcome.refusal();
@@ -75,18 +79,18 @@ final class Watch {
                     unreachable.fire();
                 }
                 long pause = transport.failOver(node, outcome, failures, true);
-                stop.sleep(pause + Transport.stagger(Clock.now() - opened, Clock.NEVER));
+                stop.sleep(Math.max(pause, again.pause(transport, failures == 1, Clock.now() - opened)));
             }
         }
     }
 
     private Outcome stream(Signal stop, Node node) throws Exception {
-        Request request = new Request(ROUTE, arguments);
+        Request request = new Request(ROUTE, arguments).pinned(pin);
         if (hasPosition()) {
             request.arguments.remove("initial");
         }
         events.clear(); // This stream repeats an incomplete revision.
-        return new EventStream(transport, this::accept).read(stop, node, request);
+        return new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, node, request);
     }
 
     private boolean accept(Json line) throws Exception {

@@ -136,7 +136,7 @@ final class Worker {
         List<Report> batch = new ArrayList<>(List.of(pending.remove()));
         boolean alone = batch.get(0).alone;
         int size = batch.get(0).size;
-        while (!alone && !pending.isEmpty() && !pending.peek().alone && batch.size() < BATCH_ITEMS
+        while (!pending.isEmpty() && pending.peek().maySendWith(batch.get(0)) && batch.size() < BATCH_ITEMS
                 && size < Producer.BATCH_BYTES) {
             size += pending.peek().size;
             batch.add(pending.remove());
@@ -148,9 +148,11 @@ final class Worker {
         if (slots > 0) {
             arguments.put("claim", claims.fromAll(options.with("max", slots)));
         }
-        exchange(abandoned, Request.of("queue.next", arguments), slots, delivery -> {
+        exchange(abandoned, Request.of("queue.next", arguments).pinned(batch.get(0).tenure.pin), slots, delivery -> {
             reporting.remove(queue);
-            if (delivery.error != null) {
+            if (delivery.error != null && delivery.error.hasCode(Pin.OTHER_CLUSTER)) {
+                Log.warn("the results of tasks of " + queue + " were discarded", delivery.error);
+            } else if (delivery.error != null) {
                 batch.forEach(report -> reportAgain(report, delivery.error));
             }
         });
@@ -271,7 +273,7 @@ final class Worker {
     private void putBack(Tenure task, Duration delay) {
         Request request = Request.of(task.kind.release, task.identity(delay.isZero() ? Map.of() : Map.of("delay", delay)));
         try {
-            keeper.transport.send(abandoned, request.as(Request.Priority.FINISHING));
+            keeper.transport.send(abandoned, request.as(Request.Priority.FINISHING).pinned(task.pin));
         } catch (CoorddException e) {
             Log.warn("could not release the task " + task.name + ", whose claim expires by itself", e);
         }
