@@ -7,7 +7,7 @@ import pytest
 
 from tests.clients.driver import eventually
 from tests.clients.members import join, lists, member
-from tests.clients.relay import PASS, WITHHOLD, response
+from tests.clients.relay import PASS, WITHHOLD, first, response, stream
 from tests.support.node import until
 
 
@@ -22,14 +22,14 @@ def report_load(t: Any, load: int) -> None:
 def test_lists_share_a_stream_that_resumes_at_another_node(everyone: Any) -> None:
     @everyone
     def _(t: Any) -> None:
-        first, second, tag = t.relay(), t.relay(node="n2"), "ü;,% +"
-        client = t.client([first.url, second.url])
+        one, second, tag = t.relay(), t.relay(node="n2"), "ü;,% +"
+        client = t.client([one.url, second.url])
         join(t, "m")
         report_load(t, 7)
-        whole, twin, tagged = (client.hold("discover", group=t.name, skip_load=True, **each) for each in ({}, {}, {"tag": tag}))
+        whole, twin, tagged = (client.hold("discover", group=t.name, **each) for each in ({}, {}, {"tag": tag}))
         join(t, "a", tags=[tag])
         lists(tagged, "a")
-        first.disconnect()
+        one.disconnect()
         t.api("DELETE", "groups/{}/members/a?force=true")
         for id in "%F0%9F%98%80", "%EF%BD%81":
             join(t, id, tags=[tag])
@@ -40,7 +40,7 @@ def test_lists_share_a_stream_that_resumes_at_another_node(everyone: Any) -> Non
         join(t, "m", token=member(t)["token"], weight=5)
         eventually(lambda: values(whole, "weight") == [5, 100, 100], f"{t.name} has the new weight")
         assert values(whole, "load") == [7, 0, 0], t.name
-        assert len(first.matching("/members")) == 3 and not second.matching("/members"), t.name
+        assert len(one.matching("/members")) == 3 and not second.matching("/members"), t.name
 
 
 @pytest.mark.parametrize("headers", ["Coord-Node: older\r\n", ""], ids=["node", "proxy"])
@@ -72,7 +72,7 @@ def test_lists_are_read_while_the_stream_is_late(everyone: Any) -> None:
         relay = t.relay(lambda request: WITHHOLD if "/discover" in request.target else PASS)
         client = t.client([relay.url])
         join(t, "a")
-        found = client.hold("discover", group=t.name, skip_load=True)
+        found = client.hold("discover", group=t.name)
         join(t, "b")
         until(is_updated, f"{t.name} has the new member", pause_s=0.5)
         t.api("DELETE", "groups/{}/members/b?force=true")
@@ -83,14 +83,67 @@ def test_lists_are_read_while_the_stream_is_late(everyone: Any) -> None:
     everyone(behind_a_buffering_proxy, beside_short_lived_lists)
 
 
-@pytest.mark.campaign
-def test_the_reported_load_is_refreshed_unless_it_is_skipped(everyone: Any) -> None:
+def test_the_load_follows_changes_of_the_group_and_reconnects(everyone: Any) -> None:
     @everyone
     def _(t: Any) -> None:
+        relay = t.relay()
         join(t, "m")
-        skipping, found = (t.c.hold("discover", group=t.name, skip_load=skip) for skip in (True, False))
-        report_load(t, 1)
-        eventually(lambda: values(found, "load") == [1], f"{t.name} has the first load")
-        report_load(t, 2)
-        eventually(lambda: values(found, "load") == [2], f"{t.name} has the second load")
-        assert values(skipping, "load") == [0], t.name
+        found = t.client([relay.url]).hold("discover", group=t.name)
+        for load in 1, 0, 2:
+            report_load(t, load)
+            join(t, "other")
+            eventually(lambda: values(found, "load") == [load, 0], f"{t.name} has the load {load}")
+        reads = len(relay.matching("/members"))
+        report_load(t, 0)
+        relay.port = t.cluster.ports["n2"]  # This node has never seen a load, so it only sends a reset.
+        relay.disconnect()
+        eventually(lambda: values(found, "load") == [0, 0], f"{t.name} has no load")
+        assert len(relay.matching("/members")) == reads, t.name
+
+
+def test_failing_streams_back_off_and_cause_no_reads(everyone: Any) -> None:
+    ending = stream({"type": "bookmark", "revision": 1}, {"type": "end", "revision": 1})
+
+    def expect_backoff(t: Any, relay: Any, path: str) -> None:
+        streams = eventually(lambda: relay.matching(path)[3:][:2] if relay.matching(path)[4:] else None, f"{t.name} reconnects")
+        assert streams[1].at - streams[0].at > 0.4, t.name
+
+    def lists_of(later: bytes) -> Any:
+        def case(t: Any) -> None:
+            responses = [ending]
+            relay = t.relay(lambda request: (responses or [later]).pop() if "/discover" in request.target else PASS)
+            t.client([relay.url]).hold("discover", group=t.name)
+            expect_backoff(t, relay, "/discover")
+            assert relay.matching("/members")[-1].at < relay.matching("/discover")[3].at, t.name
+
+        return case
+
+    def watch(t: Any) -> None:
+        relay = t.relay(lambda _: ending)
+        t.client([relay.url]).send("watch", prefix="/kv/", since=1)
+        expect_backoff(t, relay, "/watch")
+
+    everyone(lists_of(ending), lists_of(response(503, "no_leader", True)), watch)
+
+
+@pytest.mark.campaign
+def test_a_silent_node_is_left_within_9_seconds(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        silent, healthy = t.relay(first(stream({"type": "bookmark", "revision": 1}), "/discover")), t.relay()
+        t.client([silent.url, healthy.url]).hold("discover", group=t.name)
+        resumed = eventually(lambda: healthy.matching("/discover"), f"{t.name} fails over")
+        assert resumed[0].at - silent.matching("/discover")[0].at < 9 + 3, t.name  # The rest allows for a busy machine.
+
+
+@pytest.mark.campaign
+def test_the_load_of_an_unchanged_group_is_refreshed(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        relay = t.relay()
+        join(t, "m")
+        found = t.client([relay.url]).hold("discover", group=t.name)
+        for load in 1, 2:
+            report_load(t, load)
+            until(lambda: values(found, "load") == [load], f"{t.name} has the load {load}", pause_s=0.5)
+        assert len(relay.matching("/members")) == 1, t.name
