@@ -92,6 +92,10 @@ FRAME(WIRE_TTLS, 40, ttls_record, BULK, MEMBERS, known_ttls_receive(node, data))
 FRAME(WIRE_SYMPTOMS, 41, symptoms_record, URGENT, MEMBERS, symptoms_receive(node, from, data))
 /* A follower has no clients (request/idle_follower.h). */
 FRAME(WIRE_IDLE, 42, idle_record, URGENT, MEMBERS, idle_follower_receive(node, from, data))
+/* From level 8 on, a node asks for the loads of group members (leader/member_loads.h). */
+FRAME(WIRE_LOADS_REQUEST, 43, member_loads_record, BULK, MEMBERS, member_loads_respond(node, from, data))
+FRAME(WIRE_LOADS, 44, member_loads_record, BULK, MEMBERS,
+      discovery_loads_receive(node->watches, &node->turn, data))
 
 #undef FRAME
 #endif
