@@ -58,7 +58,8 @@ def test_new_files_pass(linter):
 def test_the_program_for_the_library_of_etcd_passes():
     for name in toolchains.ETCD_PROGRAMS:
         assert not toolchains.vet(ETCD_MODULE, TOP / name)
-    assert not toolchains.vet(TOP / toolchains.RIVALS, "./...", directory_of("go", "newest") / "go")
+    for source in (TOP / toolchains.RIVALS).glob("*.go"):
+        assert not toolchains.vet(source.parent, source, directory_of("go", "newest") / "go")
 
 
 @pytest.mark.parametrize("linter, name, text", BROKEN, ids=[f"{linter.__name__}-{name}" for linter, name, _ in BROKEN])

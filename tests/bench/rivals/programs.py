@@ -13,7 +13,8 @@ MODULE = Path(__file__).resolve().parent
 def put_on_path():
     """Makes `etcd`, `nats` and `rates` the first programs of those names, and returns their directory."""
     directory = CACHE / "rivals"
-    go("build", "-o", f"{directory}/", "./...", cwd=MODULE, program=directory_of("go", "newest") / "go", **OPTIMIZED)
+    for source in MODULE.glob("*.go"):
+        go("build", "-o", directory / source.stem, source, cwd=MODULE, program=directory_of("go", "newest") / "go", **OPTIMIZED)
     os.environ["PATH"] = f"{directory}{os.pathsep}{os.environ['PATH']}"
     return directory
 

@@ -1,4 +1,6 @@
-// Rates drives coordd or etcd with its Go library. ../../secured/README.md describes the arguments and the input.
+//go:build rates
+
+// Rates drives coordd or etcd with its Go library. ../secured/README.md describes the arguments and the input.
 package main
 
 import (

@@ -1,3 +1,5 @@
+//go:build etcd
+
 // Etcd runs the etcd server of this module's version, with etcd's usual arguments.
 package main
 

@@ -1,3 +1,5 @@
+//go:build nats
+
 // Nats runs the NATS server of this module's version. Its argument is the configuration file.
 package main
 
