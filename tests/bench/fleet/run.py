@@ -1,0 +1,71 @@
+"""Takes a fleet of Go programs through deployments and failures, and prints what each event costs."""
+
+import argparse
+import contextlib
+import ctypes
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(TOP))
+
+from tests.bench.compare import servers  # noqa: E402
+from tests.bench.fleet.fleet import Fleet, Nodes, build_host  # noqa: E402
+from tests.support.go import OPTIMIZED  # noqa: E402
+
+CLONE_NEWNET = 0x40000000
+
+
+def enter_own_network():
+    """connect() becomes very slow when one destination has used half of the local ports, so the range must be wider."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET):
+        sys.exit("This benchmark needs root, because it creates a network namespace.")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("1024 65535")
+
+
+def measure(fleet, title, event):
+    start = time.monotonic()
+    event()
+    happened = time.monotonic()
+    fleet.wait_until_served()
+    served = time.monotonic()
+    nodes = fleet.nodes.running()
+    processes = [*([pid] for pid in nodes.values()), [host.pid for host in fleet.hosts]]
+    before = [servers.cpu_s(pids) for pids in processes]
+    fleet.outlast_ttl()
+    cores = [round((servers.cpu_s(pids) - cpu_s) / (time.monotonic() - served), 2) for pids, cpu_s in zip(processes, before)]
+    heap = [round(servers.memory_mb(pids, "RssAnon")) for pids in processes]
+    print(f"{title}: took {happened - start:.1f} s, all served {served - happened:.1f} s later, {fleet.lost_grants()} grants lost so far\n"
+          f"  nodes: {[fleet.nodes.open_files(name) for name in nodes]} open files, {heap[:-1]} MB, {cores[:-1]} cores;"
+          f" programs: {heap[-1]} MB, {cores[-1]} cores", flush=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", type=Path, default=TOP / "build")
+    parser.add_argument("--programs", type=int, default=10_000)
+    parser.add_argument("--group-size", type=int, default=20)
+    parser.add_argument("--memory-mib", type=int, default=4096, help="the memory of each node")
+    parser.add_argument("--tls", action="store_true")
+    parser.add_argument("--spread", action="store_true")
+    options = parser.parse_args()
+    build = options.build.resolve()
+    os.environ["TEST_COORDD"] = str(build / "coordd")
+    program, directory = build_host(build, **OPTIMIZED), Path(tempfile.mkdtemp(prefix="fleet-", dir=build))
+    print(f"The logs are in {directory}.", flush=True)
+    enter_own_network()
+    with (contextlib.closing(Nodes(directory, options.memory_mib, options.tls)) as nodes,
+          Fleet(nodes, program, options.programs // options.group_size, options.group_size, options.spread) as fleet):
+        ports = *nodes.ports.values(), *nodes.peers.values()
+        Path("/proc/sys/net/ipv4/ip_local_reserved_ports").write_text(",".join(map(str, ports)))
+        for title, event in fleet.events().items():
+            measure(fleet, title, event)
+
+
+if __name__ == "__main__":
+    main()
