@@ -49,6 +49,7 @@ if(COORDD_STATIC)
     set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES ${${name}_ARCHIVE})
   endforeach()
 endif()
+pkg_check_modules(XCRYPT REQUIRED IMPORTED_TARGET libxcrypt) # always shared, because its licence is the LGPL
 pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/http/curl.h
 pkg_check_modules(SASL REQUIRED libsasl2) # its headers: api/zookeeper/cyrus.c
 find_package(OpenSSL REQUIRED)
@@ -69,7 +70,7 @@ endfunction()
 layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c)
 target_include_directories(lib PUBLIC lib)
 layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::LMDB PkgConfig::ZSTD ${CMAKE_DL_LIBS})
-layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::Z OpenSSL::SSL Threads::Threads)
+layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::XCRYPT PkgConfig::Z OpenSSL::SSL Threads::Threads)
 if(TARGET storage)
   target_include_directories(storage PUBLIC ${CMAKE_SOURCE_DIR})
 endif()

@@ -14,11 +14,14 @@ apt=(apt-get -qq -o "Dir::State::Lists=$PWD/lists" -o "Dir::State::Status=$PWD/s
 
 # An unrelated source may fail. If Debian's own source fails, the download does too.
 "${apt[@]}" update || true
-"${apt[@]}" download libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
+"${apt[@]}" download libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev \
+    libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
 for package in *.deb; do
     dpkg-deb -x "$package" root
     # shellcheck disable=SC2016 # dpkg-deb expands the fields
     dpkg-deb -W --showformat '${Package} ${Version}\n' "$package" >>root/packages
 done
+# The link in the package is absolute, so it would lead out of ROOT.
+ln -sfr root/lib/aarch64-linux-gnu/libcrypt.so.1 root/usr/lib/aarch64-linux-gnu/libcrypt.so
 cd "$OLDPWD"
 mv "$work/root" "$root"

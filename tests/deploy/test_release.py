@@ -61,7 +61,7 @@ def test_the_archive_holds_the_binary_of_the_package(architecture, tmp_path):
         assert archive.extractfile(f"{top}/{NOTICES}").read() == (RELEASE / NOTICES).read_bytes()
     elf = run("readelf", "--file-header", "--dynamic", "--section-headers", str(usr / "bin" / "coordd"))
     assert MACHINES[architecture] in elf and ".symtab" not in elf and "RUNPATH" not in elf, elf
-    assert set(re.findall(r"Shared library: \[(lib[^.]+)", elf)) - {"libm"} == {"libc", "libssl", "libcrypto"}, elf
+    assert set(re.findall(r"Shared library: \[(lib[^.]+)", elf)) - {"libm"} == {"libc", "libssl", "libcrypto", "libcrypt"}, elf
     assert not [path for path in (TOP, TREES) if binary.count(f"{path}/".encode())], "the binary names a path of this machine"
 
 
@@ -80,7 +80,7 @@ def test_control_fields(architecture):
     fields = dict(re.findall(r"^(\w+): (.*)$", run("dpkg-deb", "-f", str(RELEASE / package(architecture))), re.M))
     assert (fields["Package"], fields["Version"], fields["Architecture"]) == ("coordd", VERSION, architecture)
     depends = set(re.sub(r" \(.*?\)", "", fields["Depends"]).split(", "))
-    assert depends == {"libc6", "libssl3t64 | libssl3", "libcurl4t64 | libcurl4", "ca-certificates", "tzdata"}
+    assert depends == {"libc6", "libcrypt1", "libssl3t64 | libssl3", "libcurl4t64 | libcurl4", "ca-certificates", "tzdata"}
 
 
 @needs_release
