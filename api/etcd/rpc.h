@@ -59,7 +59,8 @@ struct rpc_method {
 /* Each service defines its table. A method of etcd that no table has fails with Unimplemented. */
 extern const struct rpc_method etcd_kv_methods[], etcd_watch_methods[], etcd_lease_methods[],
     etcd_cluster_methods[], etcd_maintenance_methods[], etcd_auth_methods[], etcd_lock_methods[],
-    etcd_election_methods[], etcd_snapshot_methods[], etcd_hash_methods[], etcd_health_methods[];
+    etcd_election_methods[], etcd_snapshot_methods[], etcd_hash_methods[], etcd_health_methods[],
+    etcd_login_methods[], etcd_user_methods[];
 
 /* --- the service's side: state --- */
 
@@ -70,6 +71,8 @@ struct arena *rpc_arena(struct rpc *rpc);
 struct dispatcher *rpc_dispatcher(struct rpc *rpc);
 /* Replaces the client's token for later calls. Authenticate uses this to check a password. */
 void rpc_set_token(struct rpc *rpc, struct slice token);
+/* Returns the number under which limits count the client's address. */
+uint64_t rpc_address(const struct rpc *rpc);
 /* Returns the size of the client's credentials, which each call may copy. */
 size_t rpc_credential_size(const struct rpc *rpc);
 /* The client's gRPC library, according to its user agent. */

@@ -23,7 +23,7 @@ const struct caller *watch_caller(const struct watches *watches, const struct ca
 /* While access control is off, no request is authenticated. */
 bool is_admitted_token(const struct watches *watches, const struct caller *caller)
 {
-    return caller && caller->kind == CALLER_TOKEN && access_is_on(watches->view.rows);
+    return caller && caller->kind == CALLER_TOKEN && access_applies(watches->view.rows, caller);
 }
 
 static uint64_t hash_of(const struct caller *caller)
@@ -46,13 +46,14 @@ static void identify(struct watches *watches, struct reader *reader)
     arena_reset(&reader->arena);
     apply_begin(&apply, view->rows, &reader->arena, view->applied, view->term, view->time_ms);
     apply.caller = watch_caller(watches, &reader->caller);
-    reader->identity = access_is_on(view->rows) ? access_identity(&apply) : NULL;
+    reader->identity = access_applies(view->rows, &reader->caller) ? access_identity(&apply) : NULL;
     note_expiry(watches, reader);
 }
 
 static bool is_same(const struct caller *a, const struct caller *b)
 {
-    return a->kind == b->kind && a->stored == b->stored && slice_equal(a->key, b->key);
+    return a->kind == b->kind && a->stored == b->stored && a->via_etcd == b->via_etcd &&
+           slice_equal(a->key, b->key);
 }
 
 struct reader *reader_of(struct watches *watches, const struct caller *caller)
@@ -69,8 +70,10 @@ struct reader *reader_of(struct watches *watches, const struct caller *caller)
     reader = memory_new(sizeof *reader + caller->key.size);
     uint8_t *key = (uint8_t *)(reader + 1);
     if (caller->key.size) memcpy(key, caller->key.data, caller->key.size);
-    reader->caller = (struct caller){
-        .kind = caller->kind, .key = slice_of(key, caller->key.size), .stored = caller->stored};
+    reader->caller = (struct caller){.kind = caller->kind,
+                                     .key = slice_of(key, caller->key.size),
+                                     .via_etcd = caller->via_etcd,
+                                     .stored = caller->stored};
     reader->hash = hash;
     reader->next = first;
     map_put(&watches->readers, hash, reader);

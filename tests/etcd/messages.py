@@ -14,6 +14,7 @@ ENUMS = {
     "CompareTarget": "VERSION CREATE MOD VALUE LEASE",
     "EventType": "PUT DELETE",
     "Filter": "NOPUT NODELETE",
+    "PermissionType": "READ WRITE READWRITE",
     "AlarmAction": "GET ACTIVATE DEACTIVATE",
     "AlarmType": "NONE NOSPACE CORRUPT",
 }
@@ -75,6 +76,17 @@ MESSAGES = {
     "AuthStatusResponse": H + "enabled:bool",
     "UserListResponse": H + "*users:string",
     "RoleListResponse": H + "*roles:string",
+    "UserOptions": "no_password:bool",
+    "UserAddRequest": "name:string password:string options:UserOptions",
+    "PasswordRequest": "name:string password:string hashedPassword:string",
+    "NameRequest": "name:string",
+    "RoleRequest": "role:string",
+    "GrantRoleRequest": "user:string role:string",
+    "RevokeRoleRequest": "name:string role:string",
+    "Permission": "permType:PermissionType key:bytes range_end:bytes",
+    "GrantRequest": "name:string perm:Permission",
+    "RevokeRequest": "role:string key:bytes range_end:bytes",
+    "RoleGetResponse": H + "*perm:Permission",
     "LockRequest": "name:bytes lease",
     "LockResponse": H + "key:bytes",
     "UnlockRequest": "key:bytes",
@@ -108,6 +120,19 @@ etcdserverpb.Auth/Authenticate     auth/authenticate   AuthenticateRequest     A
 etcdserverpb.Auth/AuthStatus       auth/status         Empty                   AuthStatusResponse
 etcdserverpb.Auth/UserList         auth/user/list      Empty                   UserListResponse
 etcdserverpb.Auth/RoleList         auth/role/list      Empty                   RoleListResponse
+etcdserverpb.Auth/AuthEnable           auth/enable        Empty             HeaderResponse
+etcdserverpb.Auth/AuthDisable          auth/disable       Empty             HeaderResponse
+etcdserverpb.Auth/UserAdd              auth/user/add      UserAddRequest    HeaderResponse
+etcdserverpb.Auth/UserGet              auth/user/get      NameRequest       RoleListResponse
+etcdserverpb.Auth/UserDelete           auth/user/delete   NameRequest       HeaderResponse
+etcdserverpb.Auth/UserChangePassword   auth/user/changepw PasswordRequest   HeaderResponse
+etcdserverpb.Auth/UserGrantRole        auth/user/grant    GrantRoleRequest  HeaderResponse
+etcdserverpb.Auth/UserRevokeRole       auth/user/revoke   RevokeRoleRequest HeaderResponse
+etcdserverpb.Auth/RoleAdd              auth/role/add      NameRequest       HeaderResponse
+etcdserverpb.Auth/RoleGet              auth/role/get      RoleRequest       RoleGetResponse
+etcdserverpb.Auth/RoleDelete           auth/role/delete   RoleRequest       HeaderResponse
+etcdserverpb.Auth/RoleGrantPermission  auth/role/grant    GrantRequest      HeaderResponse
+etcdserverpb.Auth/RoleRevokePermission auth/role/revoke   RevokeRequest     HeaderResponse
 etcdserverpb.Cluster/MemberRemove   cluster/member/remove           MemberId          MemberListResponse
 etcdserverpb.Cluster/MemberPromote  cluster/member/promote          MemberId          MemberListResponse
 etcdserverpb.Maintenance/MoveLeader maintenance/transfer-leadership MoveLeaderRequest HeaderResponse

@@ -185,8 +185,8 @@ def test_other_paths_and_methods_are_rejected(node):
         assert (status, error["code"]) == (404, 5), path
     status, headers, _ = node.gateway().request("GET", "/v3/kv/put", PUT)
     assert (status, headers["Allow"]) == (405, "POST")
-    status, error = post(node, "/v3/auth/user/add")
-    assert (status, error["code"]) == (501, 12) and "token" in error["message"]
+    status, error = post(node, "/v3/cluster/member/add")
+    assert (status, error["code"]) == (501, 12) and "--join" in error["message"]
     assert node.request("POST", "/v3/kv/put", PUT)[0] == 404
 
 

@@ -25,7 +25,7 @@ def body(method, **fields):
     ("GET", "/health", b""), ("HEAD", "/readyz", b""), ("GET", "/version", b""), ("GET", "/none", b""),
     ("GET", "/v3/kv/put", b""),
     ("POST", "/v3/kv/range", b'{"key": "YQ=="}'), ("POST", "/v3/kv/range", b"{"), ("POST", "/v3/kv/put", b""),
-    ("POST", "/v3/auth/user/add", b"{}"),
+    ("POST", "/v3/cluster/member/add", b"{}"),
     ("POST", "/v3/watch", b"nonsense"), ("POST", "/v3/lease/keepalive", b""),
     ("POST", "/v3/lease/keepalive", b'{"ID": 7}\n' * 2500),
 ], ids=range(12))

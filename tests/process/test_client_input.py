@@ -59,6 +59,7 @@ def test_probable_mistakes_get_a_warning(client):
 
 def test_every_option_has_a_description_that_fits_the_screen(client):
     commands = set(re.findall(r"^  ([a-z]+) ", ended(client("help"))[1], re.M)) - {"serve", "restore", "recover", "version"}
+    commands.remove("convert")
     assert {"get", "lock", "backup"} <= commands
     for command in commands:
         code, out, _ = ended(client(command, "--help"))

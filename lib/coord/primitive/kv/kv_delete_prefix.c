@@ -1,7 +1,7 @@
 /* The atomic deletion of a range of keys. kv_deletion.c takes over if the range is too large for that. */
 #include "coord/primitive/kv/kv.h"
 
-#include "coord/access/access.h"
+#include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
 
@@ -149,6 +149,13 @@ static bool collect_prev(struct apply *apply, const struct kv_found *found,
     return true;
 }
 
+static bool may_read(struct apply *apply, const struct kv_delete_prefix_args *args)
+{
+    struct key_range range = {args->from, args->to};
+    return (apply->restricted && etcd_rights_cover(apply->identity, MAY_READ, range)) ||
+           access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix));
+}
+
 void kv_delete_prefix(struct apply *apply, const void *arguments)
 {
     const struct kv_delete_prefix_args *args = arguments;
@@ -158,8 +165,7 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
                       slice_text(DETAIL(apply, OLD_NO_KEYS, "no keys are selected; set prefix, from or to")));
         return;
     }
-    if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))
-        return;
+    if (args->prev && !may_read(apply, args)) return;
     struct amount room = room_of(apply, args);
     bool limited = args->limit && args->limit <= room.keys;
     const struct kv_found *found = NULL;
