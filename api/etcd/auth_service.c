@@ -1,56 +1,9 @@
-/* The Auth service. Users are access tokens, and roles are policies; both can only be listed.
- *
- * In Authenticate, the password is a coordd token, which alone determines the
- * identity, so the user name is ignored. The response returns the same token, and the client sends it with
- * each later request. There is no session, so the token works on every node until it expires or is
- * revoked. */
+/* The status and the lists of the Auth service, which also show the operator's access tokens and policies.
+ * auth_login.c and auth_users.c have the other methods. */
 #include "api/etcd/rpc.h"
 
 #include "coord/access/auth.h"
 #include "coord/object/page.h"
-
-/* Clients authenticate before Status and MemberList, which must work without a quorum. The response grants
- * nothing, but an outdated state must not call a token wrong. */
-static void checked_locally(struct rpc *rpc, const struct call *call, void *context)
-{
-    (void)context;
-    struct etcd_authenticate_response *response = rpc_state(rpc);
-    if (call->response.outcome == OUTCOME_OK) {
-        response->header = rpc_header(rpc, call->response.revision);
-        rpc_send(rpc, response);
-    } else {
-        rpc_finish(rpc, ETCD_NO_LEADER);
-    }
-}
-
-static void checked(struct rpc *rpc, const struct call *call, void *context)
-{
-    (void)context;
-    struct etcd_authenticate_response *response = rpc_state(rpc);
-    const struct auth_me *me = call->response.result;
-    if (call->response.outcome == OUTCOME_UNAUTHENTICATED) {
-        rpc_finish(rpc, ETCD_AUTH_FAILED);
-    } else if (call->response.outcome == OUTCOME_NO_LEADER) {
-        rpc_identify(rpc, checked_locally);
-    } else if (call->response.outcome != OUTCOME_OK) {
-        rpc_fail_call(rpc, call);
-    } else if (!me->access_control) {
-        rpc_finish(rpc, ETCD_AUTH_NOT_ENABLED); /* Clients then continue without a token. */
-    } else {
-        response->header = rpc_header(rpc, call->response.revision);
-        rpc_send(rpc, response);
-    }
-}
-
-static void authenticate(struct rpc *rpc, const void *message)
-{
-    const struct etcd_authenticate_request *request = message;
-    struct etcd_authenticate_response *response = rpc_state(rpc);
-    /* An empty password must be an invalid token. Without any token, the caller would be anonymous. */
-    response->token = request->password.size ? request->password : SLICE("");
-    rpc_set_token(rpc, response->token);
-    rpc_submit(rpc, rpc_call_new(rpc, operation_by_name(SLICE("auth.me"))), checked, NULL);
-}
 
 /* --- AuthStatus --- */
 
@@ -87,9 +40,8 @@ static void add_page(struct rpc *rpc, const struct call *call, void *context)
         rpc_fail_call(rpc, call);
         return;
     }
-    for (size_t i = 0, offset = record_field(item, SLICE("name"))->offset; i < page->items.count; i++) {
-        struct slice name;
-        memcpy(&name, (const char *)page->items.items + i * item->size + offset, sizeof name);
+    for (size_t i = 0; i < page->items.count; i++) {
+        struct slice name = auth_name_for_etcd(item, (const char *)page->items.items + i * item->size);
         if (!rpc_reserve(rpc, sizeof name + name.size)) return;
         name = arena_copy(rpc_arena(rpc), name);
         buffer_add(names, &name, sizeof name);
@@ -132,11 +84,6 @@ static void free_names(struct rpc *rpc)
 }
 
 const struct rpc_method etcd_auth_methods[] = {
-    {.path = "/etcdserverpb.Auth/Authenticate",
-     .request = &etcd_authenticate_request_type,
-     .response = &etcd_authenticate_response_type,
-     .state_size = sizeof(struct etcd_authenticate_response),
-     .receive = authenticate},
     {.path = "/etcdserverpb.Auth/AuthStatus",
      .request = &etcd_empty_type,
      .response = &etcd_auth_status_response_type,

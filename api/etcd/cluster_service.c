@@ -183,6 +183,9 @@ static void list(struct rpc *rpc)
 {
     struct member_request *request = rpc_state(rpc);
     struct call *call = rpc_call_new(rpc, operation_cluster_get);
+    /* Patroni lists the members before it authenticates. Only the operator's access control prevents that. */
+    static const struct caller native_anonymous;
+    if (call->request.caller->kind == CALLER_NOBODY) call->request.caller = &native_anonymous;
     if (request->permitted) call->request.caller = &server;
     call->request.stale = request->stale;
     rpc_submit(rpc, call, listed, request);

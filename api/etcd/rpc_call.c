@@ -265,6 +265,16 @@ static const struct protocol call_protocol = {
     .stream_write = stream_write,
 };
 
+static const struct caller *through_etcd(const struct caller *caller, struct arena *arena)
+{
+    static const struct caller anonymous = {.via_etcd = true};
+    if (caller->kind == CALLER_NOBODY) return &anonymous;
+    struct caller *copy = arena_alloc(arena, sizeof *copy);
+    *copy = *caller;
+    copy->via_etcd = true;
+    return copy;
+}
+
 struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 {
     struct call *call = call_new();
@@ -273,7 +283,13 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
     call->request.wants_key_revision =
         operation != operation_backup; /* The node reads that revision again. */
     call_identify(&rpc->admission, call, &rpc->info);
+    call->request.caller = through_etcd(call->request.caller, &call->arena);
     return call;
+}
+
+uint64_t rpc_address(const struct rpc *rpc)
+{
+    return rpc->admission.connection->address;
 }
 
 /* Returns false, with the error in the call, if it could not be submitted. */

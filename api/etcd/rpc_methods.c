@@ -17,9 +17,10 @@ static struct {
 static void collect_methods(void)
 {
     const struct rpc_method *const services[] = {
-        etcd_kv_methods,          etcd_lease_methods, etcd_watch_methods, etcd_cluster_methods,
-        etcd_maintenance_methods, etcd_auth_methods,  etcd_lock_methods,  etcd_election_methods,
-        etcd_snapshot_methods,    etcd_hash_methods,  etcd_health_methods};
+        etcd_kv_methods,          etcd_lease_methods, etcd_watch_methods,  etcd_cluster_methods,
+        etcd_maintenance_methods, etcd_auth_methods,  etcd_lock_methods,   etcd_election_methods,
+        etcd_snapshot_methods,    etcd_hash_methods,  etcd_health_methods, etcd_login_methods,
+        etcd_user_methods};
     for (size_t i = 0; i < sizeof services / sizeof(const struct rpc_method *); i++)
         for (const struct rpc_method *method = services[i]; method->path; method++) {
             CHECK(known.count + 1 < RPC_METHODS_MAX);
@@ -40,11 +41,6 @@ static size_t method_count(void)
 static const struct {
     const char *prefix, *message;
 } advice[] = {
-    {"/etcdserverpb.Auth/User", NOT_IMPLEMENTED "instead of a user, create an access token with the /v1 API, "
-                                                "and use it as the password"},
-    {"/etcdserverpb.Auth/Role", NOT_IMPLEMENTED "instead of a role, create a policy with the /v1 API"},
-    {"/etcdserverpb.Auth/",
-     NOT_IMPLEMENTED "start the nodes with --admin-token-file to turn on access control"},
     {"/etcdserverpb.Cluster/",
      NOT_IMPLEMENTED "start a new node with --join, and manage members under /v1/cluster"},
     {"/etcdserverpb.Maintenance/Hash", NOT_IMPLEMENTED "use HashKV"},

@@ -79,8 +79,9 @@ bool command_decode(struct slice payload, struct arena *arena, struct command *c
 static bool hides_its_caller(const struct apply *apply, const struct command *command)
 {
     const struct guarded_args *guard = command->operation == operation_guarded ? command->args : NULL;
+    static const struct caller possible = {.via_etcd = true};
     bool asked = command->request && command->request < COMMAND_OWN;
-    return asked && !(guard && guard->by) && access_is_on(apply->rows);
+    return asked && !(guard && guard->by) && access_applies(apply->rows, &possible);
 }
 
 void coord_apply(struct apply *apply, const struct command *command)

@@ -34,11 +34,9 @@ def test_the_authority_may_be_anything(raw, authority):
     ({"grpc-timeout": "123456789S"}, "INTERNAL", "grpc-timeout"),
     ({"padding": "x" * 40000}, "RESOURCE_EXHAUSTED", "32 KiB"),
     ({":path": "/v1/kv/a"}, "UNIMPLEMENTED", "KV, Watch, Lease"),
-    ({":path": "/etcdserverpb.Auth/RoleAdd"}, "UNIMPLEMENTED", "policy"),
-    ({":path": "/etcdserverpb.Auth/UserAdd"}, "UNIMPLEMENTED", "access token"),
     ({":path": "/etcdserverpb.Cluster/MemberAdd"}, "UNIMPLEMENTED", "--join"),
     ({":path": "/etcdserverpb.Maintenance/Downgrade"}, "UNIMPLEMENTED", "--max-level"),
-], ids=range(10))
+], ids=range(8))
 def test_bad_headers_fail_only_their_request(raw, client, prefix, headers, code, text):
     status = raw.call("Put", headers, key=prefix)
     assert status[0] == code and text in status[1]

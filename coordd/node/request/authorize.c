@@ -29,7 +29,8 @@ void authorize_identify(struct node *node, struct call *call)
     const struct identity *identity = access_identity(&apply);
     struct slice name = arena_copy(&call->arena, identity->name);
     if (call->work.caller->request.size) call->work.by = name;
-    if (wanted && !identity->unknown) {
+    bool is_server = call->work.caller->kind == CALLER_ADMIN && !call->work.caller->key.size;
+    if (wanted && !identity->unknown && !is_server) {
         call->identity = name;
         call->identified = true;
     }
@@ -156,7 +157,7 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
     struct apply apply;
     if (call->work.admitted || is_checked_later(call)) return false;
     /* A follower may not have learned yet that access control is on. cluster_request.c asks the leader. */
-    if (!node->request.authorization.on)
+    if (!authorization_applies(&node->request.authorization, call->work.caller))
         return call->work.caller && !node->leader.term && is_sensitive(call) &&
                call->work.operation->kind != OPERATION_CLUSTER;
     bool admits = is_admitted(node, call, &apply);
@@ -220,6 +221,12 @@ void authorize_refresh(struct node *node)
     if (on && !authorization->on && !node->settings.admin)
         LOG(WARN, "access control is on, but this node has no admin token",
             {"hint", "start it with --admin-token-file"});
+    bool on_for_etcd = access_is_on_for_etcd(node->rows);
+    if (on_for_etcd && !authorization->on_for_etcd && !on && !node->settings.admin)
+        LOG(WARN, "authentication is enabled only on the etcd port: native clients have full access",
+            {"hint", "start the nodes with --admin-token-file"});
+    authorization->on_for_etcd = on_for_etcd;
+    authorization->needs_callers = access_needs_callers(node->rows);
     authorization->metrics_protected = metrics_are_protected(node->rows);
     authorization->on = on;
     authorization->changed = changed;

@@ -8,13 +8,19 @@
 struct node;
 
 struct authorization {
-    bool on;
+    bool on, on_for_etcd, needs_callers;
     bool metrics_protected;
     uint64_t changed;             /* The newest entry that changed a permission. */
     bool begun, proposed, warned; /* The progress of turning access control on for this node's admin token. */
     struct admin_ids admins;      /* The admin tokens that this node accepts. */
     uint64_t compared_session;    /* The session in which they were last compared with the state, or 0. */
 };
+
+static inline bool authorization_applies(const struct authorization *authorization,
+                                         const struct caller *caller)
+{
+    return authorization->on || (authorization->on_for_etcd && caller && caller->via_etcd);
+}
 
 /* Looks up the caller's name for the audit log, if the operation is audited. */
 void authorize_identify(struct node *node, struct call *call);

@@ -63,7 +63,8 @@ static void add(struct node *node, struct proposal *proposal, bool admitted)
  * if the command needs no guard. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
-    bool wanted = call->work.caller && (node->request.authorization.on || call->work.caller->request.size);
+    bool wanted =
+        call->work.caller && (node->request.authorization.needs_callers || call->work.caller->request.size);
     if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->work.guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access/backup_access.h"
+#include "coord/access/etcd_rights.h"
+#include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
 #include "coord/codec/record_unrolled.h"
 #include "coord/legacy/details.h"
@@ -11,9 +13,12 @@
 #include "coord/watch/watch.h"
 
 static const struct field caller_fields[] = {
-    FIELD(1, UINT, caller, kind, "kind"),       FIELD(2, BYTES, caller, key, "key"),
-    FIELD(3, TEXT, caller, address, "address"), FIELD(4, TEXT, caller, request, "request"),
+    FIELD(1, UINT, caller, kind, "kind"),
+    FIELD(2, BYTES, caller, key, "key"),
+    FIELD(3, TEXT, caller, address, "address"),
+    FIELD(4, TEXT, caller, request, "request"),
     FIELD(5, TEXT, caller, reason, "reason"),
+    FIELD(6, BOOL, caller, via_etcd, "via_etcd", .flags = FIELD_HIDDEN | FIELD_DROPPABLE, .level = 8),
 };
 const struct record caller_record = RECORD("caller", caller, caller_fields);
 
@@ -32,15 +37,20 @@ const struct record access_rule_record = RECORD("access_rule", access_rule, rule
 struct access_row {
     bool on;
     uint64_t changed;
+    bool on_for_etcd, needs_callers;
 };
 static const struct field access_fields[] = {
     FIELD(1, BOOL, access_row, on, "on"),
     FIELD(2, UINT, access_row, changed, "changed"),
+    FIELD(3, BOOL, access_row, on_for_etcd, "on_for_etcd", .level = 8),
+    FIELD(4, BOOL, access_row, needs_callers, "needs_callers", .level = 8),
 };
 static const struct record access_row_record = RECORD("access_row", access_row, access_fields);
 static const struct field policy_fields[] = {
     FIELD(1, LIST, policy_row, rules, "rules", .record = &access_rule_record),
     FIELD(2, UINT, policy_row, revision, "revision"),
+    FIELD(3, BOOL, policy_row, is_etcd_role, "is_etcd_role", .level = 8),
+    FIELD(4, LIST, policy_row, permissions, "permissions", .record = &key_permission_record, .level = 8),
 };
 const struct record policy_row_record = RECORD("policy_row", policy_row, policy_fields);
 static const struct field secret_fields[] = {
@@ -61,6 +71,8 @@ static const struct field token_fields[] = {
     FIELD(9, LIST, token_row, secrets, "secrets", .record = &secret_record, .level = 5),
     FIELD(10, UINT, token_row, account, "account", .level = 5),
     FIELD(11, UINT, token_row, ttl_ms, "ttl_ms", .level = 5),
+    FIELD(12, UINT, token_row, password_revision, "password_revision", .level = 8),
+    FIELD(13, BYTES, token_row, password_hash, "password_hash", .level = 8),
 };
 const struct record token_row_record = RECORD("token_row", token_row, token_fields);
 
@@ -86,17 +98,55 @@ uint64_t access_revision(struct rows *rows)
     return access_row_of(rows).changed;
 }
 
-void access_set_enabled(struct apply *apply, bool on)
+bool access_applies(struct rows *rows, const struct caller *caller)
+{
+    struct access_row row = access_row_of(rows);
+    return row.on || (row.on_for_etcd && caller && caller->via_etcd);
+}
+
+bool access_is_on_for_etcd(struct rows *rows)
+{
+    return access_row_of(rows).on_for_etcd;
+}
+
+bool access_needs_callers(struct rows *rows)
+{
+    struct access_row row = access_row_of(rows);
+    return row.on || row.on_for_etcd || row.needs_callers;
+}
+
+static void store_access_row(struct apply *apply, struct access_row row)
 {
     struct key key = key_of(KEY_ACCESS);
-    struct access_row row = {on, apply->index};
+    row.changed = apply->index;
     apply->rights_changed = true;
     row_put(apply, key_slice(&key), &access_row_record, &row);
 }
 
+void access_set_enabled(struct apply *apply, bool on)
+{
+    struct access_row row = access_row_of(apply->rows);
+    row.on = on;
+    store_access_row(apply, row);
+}
+
+void access_set_enabled_for_etcd(struct apply *apply, bool on)
+{
+    struct access_row row = access_row_of(apply->rows);
+    row.on_for_etcd = on;
+    store_access_row(apply, row);
+}
+
+void access_require_callers(struct apply *apply)
+{
+    struct access_row row = access_row_of(apply->rows);
+    row.needs_callers = true;
+    store_access_row(apply, row);
+}
+
 void access_changed(struct apply *apply)
 {
-    access_set_enabled(apply, access_is_on(apply->rows));
+    store_access_row(apply, access_row_of(apply->rows));
 }
 
 /* --- identities --- */
@@ -171,7 +221,7 @@ static bool allows(const struct identity *identity, enum may may, struct slice p
         if (probe < path.size ? rule.data[probe] != path.data[probe] : !some && rule.size >= 2) continue;
         if (covers(rule, path, prefix) || (some && lies_within(rule, path))) return true;
     }
-    return false;
+    return identity->is_etcd_user && etcd_rights_cover_path(identity, may, path, prefix, some);
 }
 
 bool identity_may(const struct identity *identity, enum may may, struct slice path, bool prefix)
@@ -193,6 +243,7 @@ bool identity_covers(const struct identity *identity, enum may may, struct slice
 
 bool identity_may_write(const struct identity *identity)
 {
+    if (identity->is_etcd_user) return true; /* As in etcd, every user may create leases. */
     for (enum may may = MAY_USE; may <= MAY_OPERATE; may++)
         if (identity_may_some(identity, may, SLICE(""))) return true;
     return false;
@@ -297,7 +348,17 @@ static bool reads_own_lease(struct apply *apply, const struct operation *operati
     uint64_t lease = lease_of_args(apply, args), created = lease >> LEASE_ENTRY_BITS;
     if (!lease_get(apply, lease, &row))
         return created < apply->index || ((const struct lease_id_args *)args)->by_alias;
-    return row.by.size && access_owns(apply, row.by, created);
+    return (row.by.size && access_owns(apply, row.by, created)) ||
+           etcd_rights_cover_lease(apply, MAY_READ, &row);
+}
+
+/* An etcd user needs its right on exactly the range, which may span several permissions. */
+static bool admits_range(struct apply *apply, const struct operation *operation, struct key_range range)
+{
+    enum may may = operation->watch ? MAY_READ : operation->may;
+    bool covered = etcd_rights_cover(apply->identity, may, range);
+    if (!covered) refuse(apply, may, access_path(apply->arena, "/kv/", range.from), true);
+    return covered;
 }
 
 static bool admits(struct apply *apply, const struct operation *operation, const void *args)
@@ -305,6 +366,9 @@ static bool admits(struct apply *apply, const struct operation *operation, const
     uint8_t room[256];
     struct buffer path = BUFFER_ON(room);
     bool prefix, may = true;
+    struct key_range range;
+    if (apply->identity->is_etcd_user && key_range_of(operation, args, &range))
+        return admits_range(apply, operation, range);
     if (operation->may == MAY_ANYBODY || reads_own_lease(apply, operation, args)) return true;
     if (operation->may == MAY_OWN) return admits_own(apply, operation);
     if (operation->may == MAY_PARTS) return admits_parts(apply, operation, args);
@@ -339,7 +403,7 @@ static bool admits_without_objects(struct apply *apply, const struct operation *
 
 bool access_admits(struct apply *apply, const struct operation *operation, const void *args)
 {
-    if (!apply->caller || !access_is_on(apply->rows)) return true;
+    if (!apply->caller || !access_applies(apply->rows, apply->caller)) return true;
     const struct identity *identity = access_identity(apply);
     if (identity->unknown) {
         refuse(apply, operation->may, (struct slice){0}, false);

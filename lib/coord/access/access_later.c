@@ -22,7 +22,7 @@ const struct caller *access_caller_to_store(struct apply *apply)
 const struct caller *access_credential_to_store(struct apply *apply)
 {
     struct caller *copy = copy_to_store(apply);
-    *copy = (struct caller){.kind = copy->kind, .key = copy->key};
+    *copy = (struct caller){.kind = copy->kind, .key = copy->key, .via_etcd = copy->via_etcd};
     return copy;
 }
 
@@ -37,7 +37,7 @@ const struct caller *access_stored_caller(struct arena *arena, const struct call
 
 enum outcome access_recheck(struct apply *apply, const struct caller *caller, enum may may, struct list paths)
 {
-    if (!access_is_on(apply->rows)) return (enum outcome)0;
+    if (!access_applies(apply->rows, caller)) return (enum outcome)0;
     struct arena arena = {0}; /* One entry may check thousands of waiters, and their rules are not kept. */
     struct apply check;
     apply_begin(&check, apply->rows, &arena, apply->index, apply->term, apply->time_ms);

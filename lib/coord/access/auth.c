@@ -9,6 +9,7 @@
 #include "coord/legacy/details.h"
 #include "coord/access/auth_delegation.h"
 #include "coord/access/auth_secrets.h"
+#include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
 #include "coord/journal/journal.h"
 #include "coord/issuer/issuer.h"
@@ -33,6 +34,7 @@ static void end(struct apply *apply, const void *args)
 {
     (void)args;
     if (access_is_on(apply->rows)) access_set_enabled(apply, false);
+    if (access_is_on_for_etcd(apply->rows)) access_set_enabled_for_etcd(apply, false);
     apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
 }
 
@@ -57,7 +59,7 @@ static void who_am_i(struct apply *apply, const void *args)
     const struct identity anonymous = {.name = SLICE(ACCESS_ANONYMOUS)}, *known = access_identity(apply),
                           *identity = known ? known : &anonymous;
     struct auth_me *me = arena_alloc(apply->arena, sizeof *me);
-    bool on = access_is_on(apply->rows);
+    bool on = access_applies(apply->rows, apply->caller);
     *me = (struct auth_me){identity->name, on, !on || identity->all, identity->policies,
                            rule_set_unpack(identity->rules, apply->arena)};
     apply_answer(apply, OUTCOME_OK, &me_record, me);
@@ -69,6 +71,8 @@ struct policy {
     struct slice name;
     struct list rules;
     uint64_t revision; /* In a request, this is the condition `if_match`. */
+    struct list permissions;
+    bool of_etcd;
 };
 static const struct field policy_args_fields[] = {
     FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = 255,
@@ -86,6 +90,10 @@ static const struct field policy_fields[] = {
     FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record,
           .about = "The rules that grant permissions."),
     FIELD(3, UINT, policy, revision, "revision", .about = "The revision of the policy's latest change."),
+    FIELD(4, LIST, policy, permissions, "etcd_permissions", .record = &key_permission_record,
+          .flags = FIELD_ON_REQUEST, .level = 8,
+          .about = "The permissions of an etcd role. The field is omitted if there are none."),
+    FIELD(5, BOOL, policy, of_etcd, "of_etcd", .flags = FIELD_HIDDEN, .level = 8),
 };
 static const struct record policy_record = RECORD("policy", policy, policy_fields);
 static const struct field policies_fields[] = {
@@ -98,7 +106,7 @@ static bool get_policy(struct apply *apply, struct slice name, struct policy *po
     struct key key = key_with(KEY_POLICY, name);
     struct policy_row row;
     if (!row_get(apply, key_slice(&key), &policy_row_record, &row)) return false;
-    *policy = (struct policy){name, row.rules, row.revision};
+    *policy = (struct policy){name, row.rules, row.revision, row.permissions, row.is_etcd_role};
     return true;
 }
 
@@ -111,12 +119,24 @@ static void answer_policy(struct apply *apply, struct slice name)
         apply_answer(apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL);
 }
 
+/* The read must not count toward the budget of the entry, because earlier levels did not have it. */
+static bool is_etcd_role(const struct apply *apply, struct slice name)
+{
+    struct apply reading = {.rows = apply->rows, .arena = apply->arena};
+    struct policy_row row;
+    return slice_starts_with(name, SLICE(ETCD_NAME_PREFIX)) && etcd_role_load(&reading, name, &row);
+}
+
 static void policy_put(struct apply *apply, const void *arguments)
 {
     const struct policy *args = arguments;
     const struct access_rule *rules = args->rules.items;
     struct key key = key_with(KEY_POLICY, args->name);
     struct policy_row row = {.rules = args->rules, .revision = apply->index};
+    if (is_etcd_role(apply, args->name)) {
+        apply_invalid(apply, SLICE("this policy is an etcd role; change it with `etcdctl role`"));
+        return;
+    }
     for (size_t i = 0, bytes = 0; i < args->rules.count; i++) {
         struct slice error = access_rule_error(apply, &rules[i]);
         bytes += rules[i].path.size;
@@ -165,6 +185,7 @@ struct token {
     struct list policies;
     uint64_t ttl_ms, grace_ms, created_ms, expires_ms, rotated_ms, grace_ends_ms;
     struct slice by;
+    bool of_etcd;
 };
 static const struct field token_args_fields[] = {
     FIELD(1, NAME, token, name, "name", .flags = FIELD_REQUIRED, .max = 255,
@@ -200,7 +221,9 @@ static const struct record rotate_record = RECORD("token_rotate", token, rotate_
         FIELD(4, TIME, token, expires_ms, "expires",                                                         \
               .about = "When the token expires, or null if it never does."),                                 \
         FIELD(5, TEXT, token, by, "by", .about = "The identity that created the token.")
-static const struct field token_fields[] = {TOKEN_FIELDS, ROTATION_FIELDS};
+static const struct field token_fields[] = {
+    TOKEN_FIELDS, ROTATION_FIELDS,
+    FIELD(9, BOOL, token, of_etcd, "of_etcd", .flags = FIELD_HIDDEN, .level = 8)};
 static const struct record token_record = RECORD("token", token, token_fields);
 static const struct field secret_fields[] = {
     TOKEN_FIELDS,
@@ -226,7 +249,8 @@ static bool get_token(struct apply *apply, struct slice name, struct token *toke
                             .expires_ms = row.expires_ms,
                             .rotated_ms = row.rotated_ms,
                             .grace_ends_ms = secrets_grace_end_ms(&row),
-                            .by = row.by};
+                            .by = row.by,
+                            .of_etcd = row.password_revision != 0};
     return true;
 }
 
@@ -343,6 +367,11 @@ static void token_rotate(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
         return;
     }
+    if (row.password_revision) {
+        apply_invalid(apply,
+                      SLICE("this token is an etcd user; change its password with `etcdctl user passwd`"));
+        return;
+    }
     const struct slice *policies = row.policies.items;
     for (size_t i = 0; i < row.policies.count; i++)
         if (!auth_may_grant_policy(apply, policies[i])) return;
@@ -404,6 +433,14 @@ static void token_list(struct apply *apply, const void *args)
     while (page_next(page, &name))
         if (get_live_token(apply, name, &tokens[page->items.count])) page->items.count++;
     apply_answer(apply, OUTCOME_OK, &tokens_record, page);
+}
+
+struct slice auth_name_for_etcd(const struct record *shape, const void *item)
+{
+    const struct policy *policy = item;
+    const struct token *token = item;
+    if (shape == &policy_record) return policy->of_etcd ? etcd_name_of(policy->name) : policy->name;
+    return token->of_etcd ? etcd_name_of(token->name) : token->name;
 }
 
 /* --- table --- */

@@ -21,6 +21,9 @@ struct auth_me {
     struct list policies, rules;
 };
 
+/* Returns the name that the etcd API shows for an item of token.list or policy.list. */
+struct slice auth_name_for_etcd(const struct record *shape, const void *item);
+
 extern const struct primitive auth_primitive;
 
 #endif

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/access/access_admins.h"
+#include "coord/access/etcd_rights.h"
+#include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
 #include "coord/budget.h"
 #include "coord/issuer/issuer.h"
@@ -55,12 +57,12 @@ static struct slice rules_of(struct apply *apply, struct list policies)
 
 /* The input of derive_credential. The caller's key follows it. */
 struct credential {
-    uint8_t kind, stored, refreshed, certificate_accounts;
+    uint8_t kind, stored, refreshed, certificate_accounts, via_etcd;
 };
 
 /* Its value. The name, the digest and the names of the policies follow, each with its size. */
 struct resolved {
-    uint64_t bytes_moved, expires_ms, jwt_expires_ms, created, account, policy_count, unknown;
+    uint64_t bytes_moved, expires_ms, jwt_expires_ms, created, account, policy_count, unknown, is_etcd_user;
     uint64_t grace_ends_ms; /* For the old secret of a rotated token. */
     const char *refusal;    /* A string literal. */
 };
@@ -81,6 +83,17 @@ static struct token_secret secret_of(const struct token_row *row, struct slice d
     return (struct token_secret){.retired = false};
 }
 
+static struct identity identity_of_token(struct slice name, const struct token_row *row)
+{
+    return (struct identity){.name = name,
+                             .expires_ms = row->expires_ms,
+                             .created = row->created,
+                             .digest = row->digest,
+                             .account = row->account,
+                             .policies = row->policies,
+                             .is_etcd_user = row->password_revision != 0};
+}
+
 /* Returns false if no token has this secret. */
 static bool identify_token(struct apply *reading, struct slice digest, bool stored, struct identity *identity,
                            uint64_t *grace_ends_ms)
@@ -95,14 +108,21 @@ static bool identify_token(struct apply *reading, struct slice digest, bool stor
     struct token_secret secret = secret_of(&row, digest);
     identity->unknown = !stored && secret.retired;
     if (!stored && !secret.retired) *grace_ends_ms = secret.until_ms;
-    if (!identity->unknown)
-        *identity = (struct identity){.name = name,
-                                      .expires_ms = row.expires_ms,
-                                      .created = row.created,
-                                      .digest = row.digest,
-                                      .account = row.account,
-                                      .policies = row.policies};
+    if (!identity->unknown) *identity = identity_of_token(name, &row);
     return true;
+}
+
+/* As in etcd, a certificate stands for the user with its name. An operator's policy for it takes precedence. */
+static void identify_certificate(struct apply *reading, const struct credential *credential,
+                                 struct slice name, struct identity *identity)
+{
+    struct slice user = access_path(reading->arena, ETCD_NAME_PREFIX, name);
+    struct token_row row;
+    identify_by_name(reading, arena_printf(reading->arena, "cert:%.*s", SLICE_ARGS(name)), identity);
+    /* A client may be able to choose this name, and must not find one that shares another's account. */
+    if (credential->certificate_accounts) identity->account = blake2b_number(identity->name);
+    if (credential->via_etcd && !identity->policies.count && etcd_user_load(reading, user, &row))
+        *identity = identity_of_token(user, &row);
 }
 
 static struct identity identify_jwt(struct apply *reading, struct slice proof, bool refreshed)
@@ -128,6 +148,7 @@ static void pack(const struct identity *identity, uint64_t grace_ends_ms, uint64
                             .account = identity->account,
                             .policy_count = identity->policies.count,
                             .unknown = identity->unknown,
+                            .is_etcd_user = identity->is_etcd_user,
                             .grace_ends_ms = grace_ends_ms,
                             .refusal = identity->refusal};
     buffer_add(value, &head, sizeof head);
@@ -148,6 +169,7 @@ static struct resolved unpack(struct slice value, struct arena *arena, struct id
                                   .account = head.account,
                                   .policies = {policies, head.policy_count},
                                   .unknown = head.unknown,
+                                  .is_etcd_user = head.is_etcd_user,
                                   .refusal = head.refusal};
     CHECK(take_sized(&value, &identity->name) && take_sized(&value, &identity->digest));
     for (size_t i = 0; i < head.policy_count; i++) CHECK(take_sized(&value, &policies[i]));
@@ -166,12 +188,11 @@ static void derive_credential(struct rows *rows, struct slice input, struct buff
     uint64_t grace_ends_ms = 0;
     if (credential->kind == CALLER_TOKEN) {
         exists = identify_token(&reading, key, credential->stored, &identity, &grace_ends_ms);
+        if (identity.is_etcd_user && !credential->via_etcd) exists = false; /* It is valid only there. */
     } else if (credential->kind == CALLER_JWT) {
         identity = identify_jwt(&reading, key, credential->refreshed);
     } else if (credential->kind == CALLER_CERTIFICATE) {
-        identify_by_name(&reading, arena_printf(&arena, "cert:%.*s", SLICE_ARGS(key)), &identity);
-        /* A client may be able to choose this name, and must not find one that shares another's account. */
-        if (credential->certificate_accounts) identity.account = blake2b_number(identity.name);
+        identify_certificate(&reading, credential, key, &identity);
     } else if (credential->kind == CALLER_NOBODY) {
         identify_by_name(&reading, identity.name, &identity);
     }
@@ -182,7 +203,7 @@ static void derive_credential(struct rows *rows, struct slice input, struct buff
 static struct slice look_up(struct apply *apply, const struct caller *caller)
 {
     struct credential credential = {(uint8_t)caller->kind, caller->stored, caller->refreshed,
-                                    rule_holds(apply, RULE_CERTIFICATE_ACCOUNTS)};
+                                    rule_holds(apply, RULE_CERTIFICATE_ACCOUNTS), caller->via_etcd};
     uint8_t room[512];
     struct buffer input = BUFFER_ON(room);
     buffer_add(&input, &credential, sizeof credential);
@@ -208,7 +229,10 @@ static void identify_client(struct apply *apply, const struct caller *caller, st
         return;
     }
     budget_move(apply, head.bytes_moved);
-    identity->rules = rules_of(apply, identity->policies);
+    if (identity->is_etcd_user)
+        etcd_rights_resolve(apply, identity);
+    else
+        identity->rules = rules_of(apply, identity->policies);
 }
 
 const struct identity *access_identity(struct apply *apply)

@@ -2,7 +2,7 @@
 #include "coord/lease/lease.h"
 
 #include "base/check.h"
-#include "coord/access/access.h"
+#include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/footprint.h"
 #include "coord/lease/lease_alias.h"
@@ -100,6 +100,7 @@ static bool revokes_as_manager(struct apply *apply, const struct lease_row *row,
 /* A lease from before access control has no owner. It needs a rule, so that guessing its ID is not enough. */
 static bool may_revoke(struct apply *apply, const struct lease_row *row, struct slice path)
 {
+    if (etcd_rights_cover_lease(apply, MAY_USE, row)) return true;
     return row->by.size ? lease_is_own(apply, row->id) : access_allows(apply, MAY_USE, path);
 }
 
