@@ -35,6 +35,7 @@ const struct subcommand commands[] = {
     {"health", "", "Check whether a node is ready to serve requests", health_command},
     {"backup", "FILE", "Download a backup of a running cluster", backup_command},
     {"restore", "FILE", "Create a new cluster from a backup", restore_command},
+    {"convert", "BACKUP OUTPUT", "Write a backup in the format of another system", convert_command},
     {"recover", "", "Rebuild a cluster from one node after permanently losing the quorum", recover_command},
     {0}};
 
@@ -58,7 +59,8 @@ static void handle_termination_signals(void)
 static bool opens_data(const struct subcommand *command, int argc, char **argv)
 {
     bool help = argc == 1 && strcmp(argv[0], "--help") == 0;
-    return !help && (command->run == restore_command || command->run == recover_command);
+    return !help && (command->run == restore_command || command->run == recover_command ||
+                     command->run == convert_command);
 }
 
 int command_run(const struct subcommand *command, int argc, char **argv)

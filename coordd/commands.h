@@ -41,6 +41,7 @@ int top_command(int argc, char **argv);
 int health_command(int argc, char **argv);
 int backup_command(int argc, char **argv);
 int restore_command(int argc, char **argv); /* offline/restore.c */
+int convert_command(int argc, char **argv); /* offline/convert.c */
 int recover_command(int argc, char **argv); /* offline/recover.c */
 
 #endif

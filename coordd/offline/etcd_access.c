@@ -1,28 +1,18 @@
-/* Describes the users and roles of an etcd snapshot, so that the operator can recreate them. They cannot be
- * imported, because etcd stores bcrypt hashes of passwords, and coordd authenticates with tokens. */
-#include "api/etcd/schema.h"
+/* Imports the users and roles of an etcd snapshot through the operations of the Auth service, so the same limits
+ * apply. Whatever those reject is reported and left out, which can only take rights away. */
+#include "api/etcd/auth_messages.h"
+#include "api/etcd/password.h"
+#include "coord/codec/record_bounds.h"
 #include "coordd/offline/etcd_snapshot.h"
 
-enum { QUOTED_MAX = 200, LISTED_BYTES_MAX = 1024 * 1024 };
+enum { QUOTED_MAX = 200, WARNINGS_MAX = 1000 };
 
-struct permission {
-    int64_t type;
-    struct slice key, end;
+struct import {
+    struct etcd_snapshot *snapshot;
+    struct rows *rows;
+    struct arena decoded, arena;
+    size_t users, roles, warnings;
 };
-static const struct etcd_field permission_fields[] = {
-    {"permType", 1, offsetof(struct permission, type), .kind = ETCD_KIND_INT64},
-    {"key", 2, offsetof(struct permission, key), .kind = ETCD_KIND_BYTES},
-    {"range_end", 3, offsetof(struct permission, end), .kind = ETCD_KIND_BYTES},
-};
-static const struct etcd_type permission_type = {"Permission", sizeof(struct permission), permission_fields,
-                                                 3};
-
-/* Only one list of each message is decoded. */
-static const struct etcd_field roles_field = {"roles", 3, .kind = ETCD_KIND_BYTES, .repeated = true};
-static const struct etcd_field permissions_field = {"keyPermission", 2, .kind = ETCD_KIND_MESSAGE,
-                                                    .repeated = true, .type = &permission_type};
-static const struct etcd_type user_type = {"user", sizeof(struct etcd_list), &roles_field, 1};
-static const struct etcd_type role_type = {"role", sizeof(struct etcd_list), &permissions_field, 1};
 
 void etcd_snapshot_quote(struct buffer *out, struct slice bytes)
 {
@@ -37,76 +27,110 @@ void etcd_snapshot_quote(struct buffer *out, struct slice bytes)
     buffer_add_text(out, bytes.size ? "\"..." : "\"");
 }
 
-static void add_permission(struct buffer *out, const struct permission *permission)
+static void warn(struct import *import, const char *what, struct slice name, struct slice why)
 {
-    struct slice key = permission->key, end = permission->end;
-    size_t last = key.size - 1;
-    bool prefix = key.size && key.size == end.size && memcmp(key.data, end.data, last) == 0 &&
-                  key.data[last] + 1 == end.data[last];
-    if (permission->type != 1) buffer_add_text(out, "read");
-    if (permission->type != 0) buffer_add_text(out, "write");
-    buffer_add_text(out, prefix ? " prefix " : " ");
-    etcd_snapshot_quote(out, key);
-    if (slice_equal(end, SLICE("\0"))) {
-        buffer_add_text(out, " and all later keys");
-    } else if (end.size && !prefix) {
-        buffer_add_text(out, " up to ");
-        etcd_snapshot_quote(out, end);
-    }
-}
-
-static bool add_line(struct buffer *out, const struct etcd_type *type, struct slice name, struct slice value)
-{
-    if (out->size >= LISTED_BYTES_MAX) return true;
-    struct arena arena = {0};
-    struct etcd_decode_error error;
-    const struct etcd_list *list = etcd_decode_protobuf(type, value, &arena, &error);
-    buffer_printf(out, "  %s ", type->name);
+    struct buffer *out = &import->snapshot->access;
+    if (import->warnings++ == WARNINGS_MAX) buffer_add_text(out, "Further warnings are omitted.\n");
+    if (import->warnings > WARNINGS_MAX) return;
+    buffer_printf(out, "warning: %s ", what);
     etcd_snapshot_quote(out, name);
-    for (size_t i = 0; list && i < list->count && out->size < LISTED_BYTES_MAX; i++) {
-        const void *item = list->items + i * etcd_value_size(type->fields);
-        buffer_add_text(out, i ? ", " : ": ");
-        if (type == &role_type) {
-            add_permission(out, item);
-        } else {
-            buffer_add_text(out, "role ");
-            etcd_snapshot_quote(out, *(const struct slice *)item);
-        }
+    buffer_printf(out, " was not imported: %.*s\n", SLICE_ARGS(why));
+}
+
+static void begin(struct import *import, struct apply *apply)
+{
+    arena_reset(&import->arena);
+    apply_begin(apply, import->rows, &import->arena, import->snapshot->revision, 1,
+                import->snapshot->time_ms);
+}
+
+static bool run(struct import *import, const char *name, const struct etcd_auth_args *args, const char *what)
+{
+    const struct operation *operation = operation_by_name(slice_text(name));
+    struct apply apply;
+    begin(import, &apply);
+    struct slice error = record_check_bounds(operation->args, args, apply.arena);
+    if (!error.size) {
+        operation->apply(&apply, args);
+        error = apply.answers.first->detail;
     }
-    buffer_add_byte(out, '\n');
-    bool good = list;
-    arena_free(&arena);
-    return good;
+    if (error.size) warn(import, what, args->user.size ? args->user : args->role, error);
+    return !error.size;
 }
 
-static bool add_user(void *out, struct slice name, struct slice value)
+static const struct etcd_auth_message *decode(struct import *import, const struct etcd_type *type,
+                                              struct slice value)
 {
-    return add_line(out, &user_type, name, value);
+    struct etcd_decode_error error;
+    arena_reset(&import->decoded);
+    return etcd_decode_protobuf(type, value, &import->decoded, &error);
 }
 
-static bool add_role(void *out, struct slice name, struct slice value)
+static bool take_role(void *context, struct slice name, struct slice value)
 {
-    return add_line(out, &role_type, name, value);
+    struct import *import = context;
+    const struct etcd_auth_message *role = decode(import, &etcd_stored_role_type, value);
+    if (!role) return false;
+    if (!run(import, "etcd.role_add", &(struct etcd_auth_args){.role = name}, "the role")) return true;
+    import->roles++;
+    for (size_t i = 0; i < role->permissions.count; i++) {
+        struct key_permission permission = etcd_permission_read(&role->permissions.items[i]);
+        /* etcd can store the same range twice, and then both permissions apply. They are sorted by key. */
+        for (size_t j = i; j-- && slice_equal(role->permissions.items[j].key, permission.key);)
+            if (slice_equal(role->permissions.items[j].range_end, permission.range_end))
+                permission.type |= etcd_permission_read(&role->permissions.items[j]).type;
+        run(import, "etcd.role_grant", &(struct etcd_auth_args){.role = name, .permission = &permission},
+            "a permission of the role");
+        if (!import->snapshot->progress(import->snapshot->context)) return false;
+    }
+    return import->snapshot->progress(import->snapshot->context);
 }
 
-static bool add_warning(void *out, struct slice name, struct slice value)
+static bool take_user(void *context, struct slice name, struct slice value)
 {
-    if (slice_is(name, "authEnabled") && slice_is(value, "\1"))
-        buffer_add_text(out, "warning: etcd required authentication, but coordd accepts every client unless "
-                             "you start it with --admin-token-file.\n");
+    struct import *import = context;
+    const struct etcd_auth_message *user = decode(import, &etcd_stored_user_type, value);
+    if (!user) return false;
+    bool has_password = user->password_hash.size && !(user->options && user->options->no_password);
+    struct etcd_auth_args args = {.user = name};
+    if (has_password && password_hash_is_valid(user->password_hash)) args.password_hash = user->password_hash;
+    if (!run(import, "etcd.user_add", &args, "the user")) return true;
+    import->users++;
+    if (has_password && !args.password_hash.size)
+        warn(import, "the password of the user", name,
+             SLICE("it needs a bcrypt hash with a cost of at most 16"));
+    for (size_t i = 0; i < user->roles.count; i++) {
+        args.role = user->roles.items[i];
+        run(import, "etcd.user_grant", &args, "a role of the user");
+    }
+    return import->snapshot->progress(import->snapshot->context);
+}
+
+/* Authentication stays enabled even if root could not be imported. */
+static bool take_setting(void *context, struct slice name, struct slice value)
+{
+    struct apply apply;
+    begin(context, &apply);
+    if (slice_is(name, "authEnabled") && slice_is(value, "\1")) access_set_enabled_for_etcd(&apply, true);
     return true;
 }
 
-bool etcd_snapshot_describe_access(const struct bolt *bolt, struct buffer *out)
+bool etcd_snapshot_import_access(struct etcd_snapshot *snapshot, struct rows *rows)
 {
-    struct buffer lines = {0};
-    bool good = bolt_each(bolt, "authUsers", add_user, &lines) != BOLT_FAILED &&
-                bolt_each(bolt, "authRoles", add_role, &lines) != BOLT_FAILED;
-    buffer_add_text(out, lines.size ? "Users and roles were not imported. Create a policy for each role, and "
-                                      "an access token for each user:\n"
-                                    : "The snapshot has no users or roles.\n");
-    buffer_add_slice(out, buffer_slice(&lines));
-    if (lines.size >= LISTED_BYTES_MAX) buffer_add_text(out, "  The rest of the list is omitted.\n");
-    buffer_free(&lines);
-    return good && bolt_each(bolt, "auth", add_warning, out) != BOLT_FAILED;
+    struct import import = {.snapshot = snapshot, .rows = rows};
+    bool good = bolt_each(&snapshot->bolt, "authRoles", take_role, &import) != BOLT_FAILED &&
+                bolt_each(&snapshot->bolt, "authUsers", take_user, &import) != BOLT_FAILED &&
+                bolt_each(&snapshot->bolt, "auth", take_setting, &import) != BOLT_FAILED;
+    if (import.users || import.roles || import.warnings)
+        buffer_printf(&snapshot->access, "Imported %zu user%s and %zu role%s.\n", import.users,
+                      import.users == 1 ? "" : "s", import.roles, import.roles == 1 ? "" : "s");
+    else
+        buffer_add_text(&snapshot->access, "The snapshot has no users or roles.\n");
+    if (access_is_on_for_etcd(rows))
+        buffer_add_text(&snapshot->access,
+                        "warning: etcd required authentication, and so does the etcd port. The native API "
+                        "accepts every client unless you start coordd with --admin-token-file.\n");
+    arena_free(&import.decoded);
+    arena_free(&import.arena);
+    return good;
 }

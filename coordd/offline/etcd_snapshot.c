@@ -14,23 +14,30 @@
 
 enum { REVISION_SIZE = 17, NEWEST_MINOR_VERSION = 7 };
 
-uint64_t etcd_snapshot_fingerprint(int fd, uint64_t size)
+bool etcd_snapshot_hash(int fd, uint64_t end, uint8_t hash[ETCD_SNAPSHOT_HASH])
 {
     static uint8_t chunk[256 * 1024];
-    uint8_t hash[ETCD_SNAPSHOT_HASH];
-    if (size % ETCD_SNAPSHOT_BLOCK != sizeof hash) return 0;
-    uint64_t end = size - sizeof hash, fingerprint;
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
     bool good = digest && EVP_DigestInit_ex(digest, EVP_sha256(), NULL);
     for (uint64_t at = 0; good && at < end; at += sizeof chunk) {
         size_t part = end - at < sizeof chunk ? end - at : sizeof chunk;
         good = pread(fd, chunk, part, (off_t)at) == (ssize_t)part && EVP_DigestUpdate(digest, chunk, part);
     }
-    good = good && EVP_DigestFinal_ex(digest, hash, NULL) &&
-           pread(fd, chunk, sizeof hash, (off_t)end) == sizeof hash && memcmp(chunk, hash, sizeof hash) == 0;
+    good = good && EVP_DigestFinal_ex(digest, hash, NULL);
     EVP_MD_CTX_free(digest);
-    memcpy(&fingerprint, chunk, sizeof fingerprint);
-    return good ? fingerprint | 1 : 0;
+    return good;
+}
+
+uint64_t etcd_snapshot_fingerprint(int fd, uint64_t size)
+{
+    uint8_t hash[ETCD_SNAPSHOT_HASH], stored[ETCD_SNAPSHOT_HASH];
+    uint64_t end = size - sizeof hash, fingerprint;
+    if (size % ETCD_SNAPSHOT_BLOCK != sizeof hash || !etcd_snapshot_hash(fd, end, hash) ||
+        pread(fd, stored, sizeof stored, (off_t)end) != sizeof stored ||
+        memcmp(stored, hash, sizeof hash) != 0)
+        return 0;
+    memcpy(&fingerprint, hash, sizeof fingerprint);
+    return fingerprint | 1;
 }
 
 struct reading {
@@ -67,14 +74,11 @@ static bool take_meta(void *context, struct slice name, struct slice value)
            FAIL(reading, "has a revision above 2^43, which is too high");
 }
 
-struct stored_lease {
-    int64_t id, ttl_s;
-};
 static const struct etcd_field lease_fields[] = {
     {"ID", 1, offsetof(struct stored_lease, id), .kind = ETCD_KIND_INT64},
     {"TTL", 2, offsetof(struct stored_lease, ttl_s), .kind = ETCD_KIND_INT64},
 };
-static const struct etcd_type lease_type = {"Lease", sizeof(struct stored_lease), lease_fields, 2};
+const struct etcd_type etcd_stored_lease_type = {"Lease", sizeof(struct stored_lease), lease_fields, 2};
 
 static bool fail_lease(struct reading *reading, uint64_t id, const char *problem)
 {
@@ -85,7 +89,7 @@ static bool take_lease(void *context, struct slice key, struct slice value)
 {
     (void)key;
     struct reading *reading = context;
-    const struct stored_lease *lease = decode(reading, &lease_type, value);
+    const struct stored_lease *lease = decode(reading, &etcd_stored_lease_type, value);
     if (!lease) return false;
     const char *problem = kv_import_lease(&reading->import, (uint64_t)lease->id, lease->ttl_s);
     return problem ? fail_lease(reading, (uint64_t)lease->id, problem)
@@ -144,7 +148,9 @@ static bool read_all(struct reading *reading, struct rows *rows, struct arena *a
     snapshot->floor = events_floor(rows);
     snapshot->keys = kv_space(&import->apply).keys;
     snapshot->leases = import->leases;
-    return !problem || fail_lease(reading, lease, problem);
+    if (problem) return fail_lease(reading, lease, problem);
+    return etcd_snapshot_import_access(snapshot, rows) ||
+           FAIL(reading, "is damaged in its users or roles; save a snapshot of another etcd member");
 }
 
 bool etcd_snapshot_import(struct etcd_snapshot *snapshot, struct rows *rows)

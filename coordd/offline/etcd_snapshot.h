@@ -8,6 +8,13 @@
 
 enum { ETCD_SNAPSHOT_BLOCK = 512, ETCD_SNAPSHOT_HASH = 32 };
 
+struct stored_lease {
+    int64_t id, ttl_s;
+};
+extern const struct etcd_type etcd_stored_lease_type;
+
+/* Hashes the bytes before `end`. Returns false if they cannot be read. */
+bool etcd_snapshot_hash(int fd, uint64_t end, uint8_t hash[ETCD_SNAPSHOT_HASH]);
 /* Verifies the hash of a file with `size` bytes. Returns 0 if it is wrong, and otherwise a number that identifies
  * the contents. */
 uint64_t etcd_snapshot_fingerprint(int fd, uint64_t size);
@@ -20,14 +27,15 @@ struct etcd_snapshot {
     void *context;
     /* The results. The history is complete after `floor`. */
     uint64_t revision, floor, keys, leases;
-    char fault[512]; /* the rest of a sentence about the file */
+    struct buffer access; /* The report on users and roles, which the caller frees. */
+    char fault[512];      /* the rest of a sentence about the file */
 };
 
 /* Fills empty rows from the database. Returns false and sets `fault` on failure. */
 bool etcd_snapshot_import(struct etcd_snapshot *snapshot, struct rows *rows);
 
-/* Appends a description of the users and roles, which are not imported. Returns false if they are damaged. */
-bool etcd_snapshot_describe_access(const struct bolt *bolt, struct buffer *out);
+/* Its last step. Returns false if the users or roles are damaged. */
+bool etcd_snapshot_import_access(struct etcd_snapshot *snapshot, struct rows *rows);
 /* Appends the start of a name or a key in quotes, in a form that is safe for a terminal. */
 void etcd_snapshot_quote(struct buffer *out, struct slice bytes);
 

@@ -26,11 +26,16 @@ bool offline_wants_help(int argc, char **argv)
     return false;
 }
 
+void offline_prepare_process(void)
+{
+    signal(SIGABRT, on_fatal);
+    umask(077);
+}
+
 bool offline_begin(struct config *config, const char *command, int argc, char **argv)
 {
     char error[512];
-    signal(SIGABRT, on_fatal);
-    umask(077);
+    offline_prepare_process();
     if (config_read(config, argc, argv, error, sizeof error)) return true;
     fprintf(stderr, "coordd %s: %s\n", command, error);
     return false;

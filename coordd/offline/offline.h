@@ -14,8 +14,9 @@ enum { OFFLINE_ERROR = 1024 };
 
 /* Returns true if any argument is --help. */
 bool offline_wants_help(int argc, char **argv);
-/* Reads the settings in the same way as `coordd serve`. From then on, a fatal error such as corrupt data
- * ends the process with exit code 1. Prints a message and returns false on a usage error. */
+/* From now on, new files are private, and a fatal error such as corrupt data ends the process with exit code 1. */
+void offline_prepare_process(void);
+/* Also reads the settings in the same way as `coordd serve`. Prints a message and returns false on a usage error. */
 bool offline_begin(struct config *config, const char *command, int argc, char **argv);
 /* Prints the error to standard error and returns the exit code. */
 int offline_failed(const char *command, const char *error);

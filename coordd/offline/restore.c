@@ -27,7 +27,7 @@ static int usage(FILE *out)
     fputs(
         "usage: coordd restore FILE --data-dir DIR [--name NAME] [--skip-validation]\n\n"
         "Restores the backup FILE into DIR, which must be empty or not exist. Stop the old cluster first.\n"
-        "FILE can also be a snapshot of etcd 3.4 to 3.7, whose keys, revisions and leases are kept.\n\n"
+        "FILE can also be a snapshot of etcd 3.4 to 3.7, with its keys, leases, users and roles.\n\n"
         "Restore the same backup on one member or on all of them, each with its own --name. Then start\n"
         "all members with their usual --initial-cluster, and they form one new cluster. Without that flag,\n"
         "`coordd serve --data-dir DIR` starts a cluster of one, which further nodes join with --join.\n\n"
@@ -143,7 +143,7 @@ int restore_command(int argc, char **argv)
     if (!offline_begin(&config, "restore", argc, argv)) return 2;
     bool good = run(&restore, &config);
     if (restore.file.fd >= 0) close(restore.file.fd);
-    buffer_free(&restore.etcd.access);
+    buffer_free(&restore.etcd.snapshot.access);
     arena_free(&restore.arena);
     config_free(&config);
     return good ? 0 : offline_failed("restore", restore.error);

@@ -17,8 +17,7 @@ bool restore_etcd_check(struct restore_etcd *restore, const char *file, int fd, 
     if (!restore->fingerprint)
         return FAILURE(error, OFFLINE_ERROR,
                        "%s does not match its SHA-256 hash; use another copy or save a new snapshot", file);
-    return (bolt_open(bolt, fd, size - ETCD_SNAPSHOT_HASH) &&
-            etcd_snapshot_describe_access(bolt, &restore->access)) ||
+    return bolt_open(bolt, fd, size - ETCD_SNAPSHOT_HASH) ||
            FAILURE(error, OFFLINE_ERROR, "%s is damaged; save a snapshot of another etcd member", file);
 }
 
@@ -73,5 +72,5 @@ void restore_etcd_report(const struct restore_etcd *restore)
            (unsigned long long)snapshot->revision, (unsigned long long)snapshot->keys,
            snapshot->keys == 1 ? "key" : "keys", (unsigned long long)snapshot->leases,
            snapshot->leases == 1 ? "lease" : "leases", (unsigned long long)snapshot->floor,
-           SLICE_ARGS(buffer_slice(&restore->access)));
+           SLICE_ARGS(buffer_slice(&snapshot->access)));
 }

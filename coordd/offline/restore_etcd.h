@@ -8,7 +8,6 @@ struct restore_etcd {
     const char *file;
     struct etcd_snapshot snapshot;
     uint64_t fingerprint;
-    struct buffer access; /* the description of users and roles, which the caller frees */
 };
 
 /* Verifies the file, which must stay open until the import has ended. */

@@ -134,20 +134,24 @@ def test_a_lease_that_is_not_renewed_expires(tmp_path):
         assert [(kv.key, kv.lease) for kv in client.call("Range", **ALL).kvs] == [(b"orphan", 8)]
 
 
-def test_users_and_roles_are_reported(etcd, tmp_path):
+def test_users_and_roles_are_imported(etcd, tmp_path):
     for command in ("user add root:secret", "role add app", "role grant-permission app readwrite /app/ --prefix",
                     "role grant-permission app read flag", "user add web:secret", "user grant-role web app", "auth enable"):
         subprocess.run(["etcdctl", "--endpoints", etcd.etcd_url, "--command-timeout=60s", *command.split()], check=True,
                        env=environment_without_etcd_settings())
     with restored(save(etcd, tmp_path / "snapshot.db", "--user=root:secret", "--dial-timeout=60s")) as node:
-        for part in ("at revision 1: 0 keys", 'user "web": role "app"\n', 'role "app": readwrite prefix "/app/", read "flag"\n',
-                     "warning: etcd required authentication"):
+        for part in "at revision 1: 0 keys", "2 users and 2 roles", "warning: etcd required authentication":
             assert part in node.report
+        anonymous = node.gateway()
+        assert "authentication failed" in anonymous.error("Authenticate", name="web", password="wrong").message
+        web = node.gateway(token=anonymous.call("Authenticate", name="web", password="secret").token)
+        assert web.put(b"/app/a") and not web.get(b"flag") and web.error("Put", key=b"flag").code == "PERMISSION_DENIED"
+        assert "user name is empty" in anonymous.error("Range", key=b"/app/a").message
 
 
 def test_names_cannot_control_the_terminal(tmp_path):
     report = restored(written(tmp_path, with_hash(database([], **snapshots.ACCESS)))).report
-    assert r'user "eve\x1b[2J\x0a"' in report and 'readwrite "a" up to "c"' in report
+    assert r'user "eve\x1b[2J\x0a" was not imported' in report and "0 users and 1 role." in report
 
 
 def many(change, count, at, **options):

@@ -19,11 +19,11 @@ static void import(struct etcd_snapshot *snapshot)
 {
     struct rows *rows = rows_memory_begun();
     struct arena arena = {0};
-    struct buffer access = {0};
-    etcd_snapshot_describe_access(&snapshot->bolt, &access);
+    bool imported = etcd_snapshot_import(snapshot, rows);
+    struct buffer access = snapshot->access;
     for (size_t i = 0; i < access.size; i++)
         CHECK(access.data[i] == '\n' || (access.data[i] >= ' ' && access.data[i] <= '~'));
-    if (etcd_snapshot_import(snapshot, rows)) {
+    if (imported) {
         coord_check(rows, &arena);
         for (const struct event *event = events_next(rows, &arena, snapshot->floor); event;)
             event = events_next(rows, &arena, event->revision);
