@@ -71,8 +71,8 @@ class RealEtcd(Endpoint):
         try:
             with self.grpc() as client:
                 return client.call("Range", key=b"a").header.revision > 0
-        except EtcdError:
-            return False
+        except EtcdError as error:
+            return error.message == "etcdserver: user name is empty"
 
     def failure_report(self):
         return "etcd", describe_process(self.process, self.log)

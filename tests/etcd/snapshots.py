@@ -3,6 +3,7 @@
 `python3 -m tests.etcd.snapshots` rewrites the seeds of the fuzzer."""
 
 import hashlib
+import shutil
 import struct
 import subprocess
 
@@ -25,6 +26,20 @@ def restore(file, data, name="n1", code=0):
                           timeout=300)
     assert done.returncode == code, done.stderr
     return done.stdout + done.stderr
+
+
+def convert(backup, file, code=0, to="etcd"):
+    """Returns the output of `coordd convert`."""
+    done = subprocess.run([binary(), "convert", backup, file, "--to", to], capture_output=True, text=True, timeout=300)
+    assert done.returncode == code, done.stderr
+    return done.stdout + done.stderr
+
+
+def restore_for_etcd(file, data, *flags):
+    """`status` checks the structure of the file, and `restore` its hash. In etcd 3.4, etcdctl has these commands."""
+    for arguments in ["status"], ["restore", "--data-dir", data, *flags]:
+        subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", *arguments, file], check=True, timeout=120,
+                       env=environment_without_etcd_settings())
 
 
 def varint(number):
