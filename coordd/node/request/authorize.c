@@ -19,6 +19,12 @@
 #include "coordd/node/request/proposals.h"
 #include "coordd/watch/watch.h"
 
+bool authorize_applies(const struct node *node, const struct caller *caller)
+{
+    const struct authorization *authorization = &node->request.authorization;
+    return authorization->on || (authorization->on_for_etcd && caller && caller->via_etcd);
+}
+
 void authorize_identify(struct node *node, struct call *call)
 {
     struct apply apply;
@@ -157,7 +163,7 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
     struct apply apply;
     if (call->work.admitted || is_checked_later(call)) return false;
     /* A follower may not have learned yet that access control is on. cluster_request.c asks the leader. */
-    if (!authorization_applies(&node->request.authorization, call->work.caller))
+    if (!authorize_applies(node, call->work.caller))
         return call->work.caller && !node->leader.term && is_sensitive(call) &&
                call->work.operation->kind != OPERATION_CLUSTER;
     bool admits = is_admitted(node, call, &apply);

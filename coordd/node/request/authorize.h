@@ -16,12 +16,8 @@ struct authorization {
     uint64_t compared_session;    /* The session in which they were last compared with the state, or 0. */
 };
 
-static inline bool authorization_applies(const struct authorization *authorization,
-                                         const struct caller *caller)
-{
-    return authorization->on || (authorization->on_for_etcd && caller && caller->via_etcd);
-}
-
+/* Like access_applies, without reading the state. */
+bool authorize_applies(const struct node *node, const struct caller *caller);
 /* Looks up the caller's name for the audit log, if the operation is audited. */
 void authorize_identify(struct node *node, struct call *call);
 /* Adapts a request that changes issuers to the cluster feature level, and sets its warning. */

@@ -74,7 +74,7 @@ bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
     apply->caller = call->work.caller;
-    if (!authorization_applies(&node->request.authorization, apply->caller) ||
+    if (!authorize_applies(node, apply->caller) ||
         access_admits(apply, call->work.operation, call->work.args))
         call->work.operation->renews(apply, call->work.args);
 }

@@ -6,7 +6,8 @@
 #include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
 #include "coord/budget.h"
-#include "coord/primitive/kv/kv.h"
+#include "coord/codec/record_field.h"
+#include "coord/lease/lease.h"
 #include "coord/store/derived.h"
 #include "coord/watch/watch_keys.h"
 
@@ -105,22 +106,18 @@ bool etcd_may_administer(struct apply *apply)
 
 /* --- keys --- */
 
+static struct slice argument(const struct operation *operation, const void *args, const char *name)
+{
+    const struct field *field = record_field(operation->args, slice_text(name));
+    return field ? slice_at(field, args) : (struct slice){0};
+}
+
 bool key_range_of(const struct operation *operation, const void *args, struct key_range *range)
 {
-    const struct kv_range_args *read = args;
-    const struct kv_compare_args *compare = args;
-    const struct kv_delete_prefix_args *deletion = args;
-    const struct watch_keys_args *watch = args;
-    if (operation == kv_operation(KV_OP_RANGE) && !read->key.size)
-        *range = (struct key_range){read->from, read->to};
-    else if (operation == kv_operation(KV_OP_COMPARE) && !compare->key.size)
-        *range = (struct key_range){compare->from, compare->to};
-    else if (operation == kv_operation(KV_OP_DELETE_PREFIX))
-        *range = (struct key_range){deletion->from, deletion->to};
-    else if (operation->code == WATCH_KEYS_CODE && !watch->key.size)
-        *range = (struct key_range){watch->from, watch->to};
-    else
-        return false;
+    bool on_keys =
+        operation->code == WATCH_KEYS_CODE || (operation->on && strstr(operation->on, "/kv/{prefix}*"));
+    if (!on_keys || argument(operation, args, "key").size) return false;
+    *range = (struct key_range){argument(operation, args, "from"), argument(operation, args, "to")};
     return true;
 }
 
@@ -180,10 +177,13 @@ struct lease_check {
     bool covered;
 };
 
+/* The path of a key is escaped, but its tag is the key itself. */
 static void check_attachment(struct apply *apply, uint8_t primitive, struct slice tag, void *context)
 {
     struct lease_check *check = context;
-    check->covered = check->covered && primitive == KV_CODE &&
+    const struct primitive *owner = primitive_by_code(primitive);
+    check->covered = check->covered && owner && owner->path &&
+                     slice_starts_with(owner->path(apply, tag), SLICE("/kv/")) &&
                      etcd_rights_cover(apply->identity, check->may, (struct key_range){tag, tag});
 }
 

@@ -100,7 +100,8 @@ static bool revokes_as_manager(struct apply *apply, const struct lease_row *row,
 /* A lease from before access control has no owner. It needs a rule, so that guessing its ID is not enough. */
 static bool may_revoke(struct apply *apply, const struct lease_row *row, struct slice path)
 {
-    if (etcd_rights_cover_lease(apply, MAY_USE, row)) return true;
+    bool own = row->by.size && access_owns(apply, row->by, row->id >> LEASE_ENTRY_BITS);
+    if (!own && etcd_rights_cover_lease(apply, MAY_USE, row)) return true;
     return row->by.size ? lease_is_own(apply, row->id) : access_allows(apply, MAY_USE, path);
 }
 
