@@ -42,8 +42,8 @@ struct node_view {
     bool storage_full;
     bool open;      /* Any client on the network may do everything. */
     bool access_on; /* Credentials are checked. */
-    /* Credentials are checked at least on the etcd port. */
-    bool etcd_access_on;
+    /* Credentials are checked on at least one port. */
+    bool any_access_on;
     bool metrics_protected;
     struct node_disk disk;
     struct node_problems problems;
