@@ -99,7 +99,7 @@ static void check_access(struct rpc *rpc, struct contender *contender)
 
 static bool is_access_on(struct rpc *rpc)
 {
-    return dispatcher_view(rpc_dispatcher(rpc))->etcd_access_on;
+    return dispatcher_view(rpc_dispatcher(rpc))->any_access_on;
 }
 
 /* --- waiting --- */

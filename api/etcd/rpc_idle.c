@@ -96,7 +96,7 @@ static void check(struct rpc *rpc)
                    RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node has too many open streams, and "
                                            "this one is not in use"));
     } else if (!rpc->authenticated && !has_flag(rpc, RPC_PUBLIC_STREAM) &&
-               dispatcher_view(dispatcher)->etcd_access_on) {
+               dispatcher_view(dispatcher)->any_access_on) {
         rpc_submit(rpc, rpc_call_new(rpc, operation_by_name(SLICE("auth.me"))), on_identity, NULL);
     }
 }

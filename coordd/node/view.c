@@ -78,7 +78,7 @@ void view_publish(struct node *node)
     set_full_members(node, view);
     view->open = node->settings.open && !node->request.authorization.on;
     view->access_on = node->request.authorization.on;
-    view->etcd_access_on = view->access_on || node->request.authorization.on_for_etcd;
+    view->any_access_on = view->access_on || node->request.authorization.on_for_etcd;
     view->metrics_protected = node->request.authorization.metrics_protected;
     view->turn_ms = node->now_ms;
     view->clock_off_entries_ms = (uint64_t)node->time.clock.ahead_ms + wall_time_ahead_ms(node->rows);
