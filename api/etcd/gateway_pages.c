@@ -44,8 +44,11 @@ static struct reply write_etcd_live(struct page_request *request, struct buffer 
 static struct reply write_etcd_version(struct page_request *request, struct buffer *body)
 {
     (void)request;
-    buffer_printf(body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%.*s.0\"}", etcd_version,
-                  (int)(strrchr(etcd_version, '.') - etcd_version), etcd_version);
+    struct arena arena = {0};
+    struct slice series = etcd_series(&arena);
+    buffer_printf(body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%.*s\",\"storage\":\"%.*s\"}", etcd_version,
+                  SLICE_ARGS(series), SLICE_ARGS(series));
+    arena_free(&arena);
     return (struct reply){.status = 200, .type = "application/json"};
 }
 

@@ -20,6 +20,8 @@ static void send_status(struct rpc *rpc, const struct call *call, void *context)
     struct etcd_status_response response = {
         .header = rpc_header(rpc, call->response.revision ? call->response.revision : rpc_revision(rpc)),
         .version = slice_text(etcd_version),
+        .storage_version = etcd_series(rpc_arena(rpc)),
+        .downgrade_info = &(struct etcd_empty){0},
         .leader = view->leader_id,
         .raft_index = view->commit > applied ? view->commit : applied,
         .raft_term = view->term,
@@ -28,6 +30,7 @@ static void send_status(struct rpc *rpc, const struct call *call, void *context)
         .is_learner = view->role && (!strcmp(view->role, "learner") || !strcmp(view->role, "observer"))};
     if (!view->metrics_protected || (caller && caller->all)) {
         response.db_size = (int64_t)view->disk.state_bytes;
+        response.db_size_quota = (int64_t)(view->disk.state_bytes + view->disk.free_bytes);
         response.db_size_in_use = (int64_t)(view->disk.state_bytes - view->disk.state_free_bytes);
     }
     if (!view->leader_id) errors[response.errors.count++] = ETCD_NO_LEADER.message;

@@ -229,7 +229,10 @@ TYPE(status_response, "StatusResponse",
     {"raftAppliedIndex", 7, AT(status_response, raft_applied_index), UINT64},
     {"errors", 8, AT(status_response, errors), STRING, REPEATED},
     {"dbSizeInUse", 9, AT(status_response, db_size_in_use), INT64},
-    {"isLearner", 10, AT(status_response, is_learner), BOOL});
+    {"isLearner", 10, AT(status_response, is_learner), BOOL},
+    {"storageVersion", 11, AT(status_response, storage_version), STRING},
+    {"dbSizeQuota", 12, AT(status_response, db_size_quota), INT64},
+    {"downgradeInfo", 13, AT(status_response, downgrade_info), MESSAGE(empty)});
 
 TYPE(alarm_request, "AlarmRequest",
     {"action", 1, AT(alarm_request, action), ENUM(alarm_actions)},

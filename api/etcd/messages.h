@@ -239,8 +239,9 @@ struct etcd_member_list_response {
 
 struct etcd_status_response {
     struct etcd_header header;
-    struct slice version;
-    int64_t db_size, db_size_in_use;
+    struct slice version, storage_version;
+    const struct etcd_empty *downgrade_info; /* No downgrade is ever in progress. */
+    int64_t db_size, db_size_in_use, db_size_quota;
     uint64_t leader, raft_index, raft_term, raft_applied_index;
     ETCD_LIST(struct slice) errors;
     bool is_learner;

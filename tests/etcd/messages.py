@@ -65,7 +65,8 @@ MESSAGES = {
     "AlarmMember": "memberID:uint64 alarm:AlarmType",
     "AlarmResponse": H + "*alarms:AlarmMember",
     "StatusResponse": H + "version:string dbSize leader:uint64 raftIndex:uint64 raftTerm:uint64 raftAppliedIndex:uint64 "
-                          "*errors:string dbSizeInUse isLearner:bool",
+                          "*errors:string dbSizeInUse isLearner:bool storageVersion:string dbSizeQuota "
+                          "downgradeInfo:Empty",
     "AuthenticateRequest": "name:string password:string",
     "AuthenticateResponse": H + "token:string",
     "MemberId": "ID:uint64",

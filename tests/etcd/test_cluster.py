@@ -43,7 +43,7 @@ def test_a_peer_url_has_brackets_only_around_an_ipv6_address(tmp_path, advertise
 def test_status_has_a_version_that_turns_progress_requests_on(any_client):
     revision = any_client.put(b"a")
     status = any_client.call("Status")
-    assert [3, 5, 13] <= [int(number) for number in status.version.split(".")] < [3, 6]
+    assert [3, 5, 13] <= [int(number) for number in status.version.split(".")]
     assert status.raftIndex >= status.raftAppliedIndex == status.header.revision >= revision
     assert status.leader == status.header.member_id and not status.errors
     assert status.dbSize >= status.dbSizeInUse > 0
@@ -122,8 +122,10 @@ def test_a_full_disk_raises_an_alarm_until_there_is_space(small_disk, cluster): 
         until(lambda: not client.call("Alarm").alarms, "the alarm clears", pause_s=0.05)
 
 
-def test_the_version_is_a_setting_whose_default_satisfies_kubeadm(client, own_node):
-    assert [int(part) for part in client.call("Status").version.split(".")] >= [3, 5, 24]
+def test_the_version_is_a_setting_whose_default_satisfies_current_clients(client, own_node):
+    status = client.call("Status")
+    assert [int(part) for part in status.version.split(".")] >= [3, 7, 0]
+    assert status.storageVersion == "3.7.0" and status.dbSizeQuota > status.dbSize and status.HasField("downgradeInfo")
     gateway = own_node("--etcd-version", "3.6.11").gateway()
     assert gateway.call("Status").version == "3.6.11"
-    assert gateway.request("GET", "/version")[2] == b'{"etcdserver":"3.6.11","etcdcluster":"3.6.0"}'
+    assert gateway.request("GET", "/version")[2] == b'{"etcdserver":"3.6.11","etcdcluster":"3.6.0","storage":"3.6.0"}'

@@ -155,6 +155,7 @@ def test_members_and_status_have_the_fields_of_etcds(node, real_etcd):
     ours, theirs = (post(server, "/v3/cluster/member/list")[1]["members"][0] for server in (node, real_etcd))
     assert ours["clientURLs"] == [node.etcd_url] and set(ours) == set(theirs)
     ours, theirs = (post(server, "/v3/maintenance/status")[1] for server in (node, real_etcd))
+    theirs = {"storageVersion": "", "dbSizeQuota": "", "downgradeInfo": {}} | theirs  # etcd has these from 3.6 on.
     assert {name: type(value) for name, value in ours.items()} == {name: type(value) for name, value in theirs.items()}
 
 
@@ -162,7 +163,7 @@ def test_members_and_status_have_the_fields_of_etcds(node, real_etcd):
 
 def test_version_and_health(node):
     version = post(node, "/version", method="GET")[1]
-    assert version == {"etcdserver": node.gateway().call("Status").version, "etcdcluster": "3.5.0"}
+    assert version == {"etcdserver": node.gateway().call("Status").version, "etcdcluster": "3.7.0", "storage": "3.7.0"}
     assert post(node, "/health", method="GET", headers={"Host": "a.probe"}) == (200, {"health": "true", "reason": ""})
     for path in "/livez", "/readyz?verbose":
         assert node.gateway().request("GET", path)[::2] == (200, b"ok\n")

@@ -42,7 +42,7 @@ func retry(step func(context.Context) error) {
 }
 
 func connect() *clientv3.Client {
-	client, err := clientv3.New(clientv3.Config{Endpoints: os.Args[1:], DialTimeout: time.Minute})
+	client, err := clientv3.New(clientv3.Config{Endpoints: os.Args[1:], DialTimeout: time.Minute, RejectOldCluster: true})
 	require(err == nil, err)
 	return client
 }
