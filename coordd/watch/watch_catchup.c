@@ -2,6 +2,7 @@
  * for all who need it. A watcher joins when it has what lies before the convoy; at the end of the history all
  * who are left in it become live, in the same step, so nothing falls in between. */
 #include "base/check.h"
+#include "coord/primitive/kv/kv_last_change.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { ROWS_PER_TURN = 256, BYTES_PER_TURN = 1024 * 1024 };
@@ -24,13 +25,19 @@ static void join(struct watches *watches)
         if (watcher->seen >= watches->catchup_revision) watcher_enter(watches, watcher, WATCHER_CATCHING_UP);
 }
 
-/* Returns true if the history has lost events that the watcher may need. */
-static bool has_gap(const struct watches *watches, const struct watcher *watcher, uint64_t floor)
+/* Ends the watcher if the history has lost events that it may need, unless there is a copy of them. */
+static void check_gap(struct watches *watches, struct watcher *watcher, uint64_t floor)
 {
-    if (watcher->seen >= floor) return false;
+    struct rows *rows = watches->view.rows;
+    const struct topic *topic = watcher->topic;
+    if (watcher->seen >= floor) return;
     uint64_t seen = watcher->seen > watches->catchup_revision ? watcher->seen : watches->catchup_revision;
-    return !(watcher->keys ? watch_keys_can_resume : history_is_complete)(
-        watches->view.rows, watcher->topic->path, watcher->topic->prefix, seen);
+    if ((watcher->keys ? watch_keys_can_resume : history_is_complete)(rows, topic->path, topic->prefix, seen))
+        return;
+    if (watcher->keys && kv_change_is_kept(rows, seen + 1))
+        parts_begin(watches, watcher, seen + 1, 0);
+    else
+        watcher_reset(watches, watcher, floor);
 }
 
 /* The history was trimmed past some of them. */
@@ -38,8 +45,7 @@ static void drop_overtaken(struct watches *watches)
 {
     uint64_t floor = events_floor(watches->view.rows);
     if (watches->catchup_revision >= floor) return;
-    CHAIN_EACH (watcher, &watches->states[WATCHER_CATCHING_UP], of_state)
-        if (has_gap(watches, watcher, floor)) watcher_reset(watches, watcher, floor);
+    CHAIN_EACH (watcher, &watches->states[WATCHER_CATCHING_UP], of_state) check_gap(watches, watcher, floor);
     watches->catchup_revision = floor;
 }
 

@@ -1,5 +1,6 @@
 /* Decides from which revisions a stream of watch.keys can start or continue (coord/watch/watch_keys.h). */
 #include "coord/primitive/kv/kv.h"
+#include "coord/primitive/kv/kv_last_change.h"
 #include "coord/watch/watch_keys.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -35,7 +36,8 @@ bool watch_keys_can_resume(struct rows *rows, struct slice path, bool prefix, ui
 
 bool watch_keys_can_start(struct rows *rows, struct slice path, bool prefix, uint64_t since)
 {
-    return since + 1 >= kv_compaction_mark(rows) && watch_keys_can_resume(rows, path, prefix, since);
+    return since + 1 >= kv_compaction_mark(rows) &&
+           (watch_keys_can_resume(rows, path, prefix, since) || kv_change_is_kept(rows, since + 1));
 }
 
 uint64_t watch_keys_oldest(struct rows *rows)

@@ -1,7 +1,7 @@
 #include "coord/event_cursor.h"
 
 #include "base/check.h"
-#include "coord/history/event_row.h"
+#include "coord/history/event_copy.h"
 #include "coord/operation.h"
 
 static void begin(struct event_cursor *cursor, struct rows *rows, const struct event_row *row)
@@ -16,9 +16,12 @@ static void begin(struct event_cursor *cursor, struct rows *rows, const struct e
 void event_cursor_open(struct event_cursor *cursor, struct rows *rows, struct event_place place)
 {
     struct event_row row;
-    CHECK(event_row_from(rows, place.revision, place.part, &row));
-    CHECK(row.index == place.revision && row.part == place.part && place.offset <= row.events.size);
+    bool is_copy = !event_row_from(rows, place.revision, place.part, &row) || row.index != place.revision ||
+                   row.part != place.part;
+    if (is_copy) CHECK(event_copy_read(rows, place.revision, place.part, &row));
+    CHECK(place.offset <= row.events.size);
     begin(cursor, rows, &row);
+    cursor->is_copy = is_copy;
     cursor->next = place;
 }
 
@@ -33,7 +36,9 @@ bool event_cursor_after(struct event_cursor *cursor, struct rows *rows, uint64_t
 static bool next_part(struct event_cursor *cursor)
 {
     struct event_row row;
-    if (cursor->whole || !event_row_from(cursor->rows, cursor->next.revision, cursor->next.part + 1, &row) ||
+    if (cursor->whole ||
+        !(cursor->is_copy ? event_copy_read : event_row_from)(cursor->rows, cursor->next.revision,
+                                                              cursor->next.part + 1, &row) ||
         row.index != cursor->next.revision)
         return false;
     cursor->part = row.events;

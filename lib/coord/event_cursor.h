@@ -20,6 +20,7 @@ struct event_cursor {
     struct event_place next;
     struct slice part; /* the encoded events of the current part */
     bool whole;        /* The revision is known to have no other part. */
+    bool is_copy;      /* The events have left the history (history/event_copy.h). */
 };
 
 /* Both put the cursor before an event. event_cursor_after finds the first revision after `after`, and returns

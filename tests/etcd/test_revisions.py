@@ -1,10 +1,10 @@
 """The revision in a response advances only when keys change, and never goes backwards."""
 
-import random
-
 import pytest
 
+from tests.etcd.client import prefix_range
 from tests.etcd.servers import metric
+from tests.support.etcd_keys import put
 from tests.support.node import until
 from tests.support.short_history import shorten_history
 
@@ -55,28 +55,32 @@ def test_a_watch_of_the_past_is_confirmed_as_its_client_needs(node, prefix, agen
             assert stream.receive().events[0].kv.mod_revision == first
 
 
-def test_a_watch_can_start_at_the_compact_revision_after_the_last_change_was_trimmed(own_node):
-    """Reporting the current revision instead would make a client repeat the same watch forever."""
+def test_the_current_revision_can_be_watched_after_it_has_left_the_history(own_node):
     node = shorten_history(own_node())
     with node.grpc() as client:
         def watch_from(start):
-            stream = client.stream("Watch", {"create_request": {"key": b"a", "start_revision": start}})
+            stream = client.stream("Watch", {"create_request": {**prefix_range(b"a"), "start_revision": start, "prev_kv": True}})
             assert stream.receive().created
             return stream
 
-        def compact_revision():
+        def is_trimmed():
             client.grant()
-            with watch_from(current) as stream:
-                return stream.receive().compact_revision
+            return node.request("GET", "/v1/cluster/history")[2]["oldest_revision"] >= current
 
-        for number in range(70):
-            client.put(b"a%d" % number, random.Random(number).randbytes(1 << 20))
-        client.put(b"a")
-        current = client.call("DeleteRange", key=b"a", range_end=b"b").header.revision
-        assert until(compact_revision, "the change has left the history", 120, 0.1) == current + 1
+        keys = [b"a/%02d" % number for number in range(70)]
+        for key in keys:
+            client.put(key, bytes(1 << 20))
+        earlier = client.put(b"a", b"old")
+        current = client.call("Txn", success=[put(b"a", b"new"), {"request_delete_range": prefix_range(b"a/")}]).header.revision
+        until(is_trimmed, "the change has left the history", 120, 0.1)
         assert client.call("Range", key=b"a", revision=current).header.revision == current
-        with watch_from(current + 1) as stream:
-            assert client.put(b"a") == stream.receive().events[0].kv.mod_revision
+        with watch_from(current) as stream:
+            assert [(event.kv.key, event.kv.value, event.kv.mod_revision) for event in stream.receive().events] == [
+                (b"a", b"new", current), *((key, b"", current) for key in keys)]
+            later = client.put(b"a")
+            assert stream.receive().events[0].kv.mod_revision == later
+        with watch_from(earlier) as stream, watch_from(stream.receive().compact_revision) as again:
+            assert again.receive().events[0].kv.mod_revision == later
 
 
 def test_an_upgrade_does_not_lower_the_revision(own_node):

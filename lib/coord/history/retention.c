@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "coord/history/dropped.h"
 #include "coord/history/event_row.h"
+#include "coord/level.h"
 #include "coord/store/key.h"
 #include "coord/watch/watch.h"
 
@@ -136,6 +137,15 @@ static uint64_t due_ms(const struct rules *rules, const struct event_row *last, 
     return bytes > max_bytes ? 0 : last->time_ms + retention->keep_ms;
 }
 
+static void announce_trim(struct apply *apply, struct event_block *oldest)
+{
+    if (oldest->last.part || !rule_holds(apply, RULE_LAST_CHANGE_KEPT)) return;
+    oldest->last.events = arena_copy(apply->arena, oldest->last.events); /* The callbacks may write. */
+    for (size_t i = 0; primitives[i]; i++)
+        if (primitives[i]->before_trim)
+            primitives[i]->before_trim(apply, oldest->first_index, oldest->last.index);
+}
+
 /* Returns when the next block is due, which is 0 if this entry has left one that is due now. */
 static uint64_t drop_due(struct apply *apply, const struct rules *rules)
 {
@@ -153,6 +163,7 @@ static uint64_t drop_due(struct apply *apply, const struct rules *rules)
         if (!first_total) first_total = last->total;
         if (next_ms || last->index == apply->index || last->total - first_total > HISTORY_TRIM_BYTES) break;
         if (!dropped) dropped = dropped_load(apply);
+        announce_trim(apply, &oldest);
         event_block_drop(apply, &oldest, dropped);
     }
     if (dropped) dropped_store(apply->rows, dropped);

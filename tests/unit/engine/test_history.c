@@ -1,9 +1,11 @@
 // links: api lib support
 /* Blocks, retention by time and size, pins, limits, and the summary of dropped paths. */
+#include "coord/event_cursor.h"
 #include "coord/history/dropped.h"
 #include "coord/history/event_row.h"
 #include "coord/history/time_search.h"
 #include "coord/primitive/kv/kv.h"
+#include "coord/primitive/kv/kv_last_change.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
@@ -295,10 +297,65 @@ static void the_key_revision_stays_readable_after_it_has_left_the_history(void *
     }
 }
 
+/* Pushes the newest entry out of the history, and returns its revision. */
+static uint64_t trim_newest(struct coord_world *world)
+{
+    uint64_t revision = world->index;
+    fill(world, 80);
+    pass_time(world, 3600000);
+    assert_true(events_floor(world->rows) > revision);
+    return revision;
+}
+
+static void the_last_change_is_kept_until_the_next_one_is_trimmed(void **state)
+{
+    struct coord_world *world = *state;
+    struct event_cursor cursor;
+    level_begin(world->rows, 5);
+    coord_world_do(world, "cluster.raise", "{\"level\":8}");
+    coord_world_do(world, "kv.put", "{\"key\":\"a\",\"value\":\"old\"}");
+    coord_world_do(world, "kv.put", "{\"key\":\"a\",\"value\":\"new\"}");
+    uint64_t changed = trim_newest(world);
+    assert_int_equal(kv_revision(world->rows, world->index), changed);
+    coord_world_do(world, "kv.delete", "{\"key\":\"a\"}");
+    assert_true(kv_change_is_kept(world->rows, changed));
+    event_cursor_open(&cursor, world->rows, (struct event_place){.revision = changed});
+    assert_true(event_cursor_next(&cursor));
+    struct event *event = event_cursor_load(&cursor, &world->arena);
+    kv_event_read(world->rows, &world->arena, event);
+    const struct kv_put_event *put = event->data;
+    assert_true(slice_is(put->value, "new") && !put->prev && !event_cursor_next(&cursor));
+    assert_true(kv_change_is_kept(world->rows, trim_newest(world)));
+    assert_false(kv_change_is_kept(world->rows, changed));
+    assert_int_equal(rows_of_kind(world->rows, KEY_DROPPED), 2); /* the summary and one copy */
+}
+
+static void the_key_revision_skips_a_change_that_is_not_kept(void **state)
+{
+    struct coord_world *world = *state;
+    char request[KV_KEY_MAX];
+    level_begin(world->rows, 5);
+    coord_world_do(world, "cluster.raise", "{\"level\":7}");
+    for (int i = 0; i < 70; i++) {
+        snprintf(request, sizeof request, "{\"key\":\"a%04000d\"}", i);
+        coord_world_do(world, "kv.put", request);
+    }
+    uint64_t changed = trim_newest(world);
+    assert_false(kv_change_is_kept(world->rows, changed));
+    coord_world_do(world, "cluster.raise", "{\"level\":8}");
+    assert_int_equal(kv_revision(world->rows, world->index), changed + 1);
+    coord_world_do(world, "kv.delete_prefix", "{\"prefix\":\"a\"}");
+    changed = trim_newest(world);
+    assert_int_equal(kv_revision(world->rows, world->index), changed + 1);
+    assert_true(reads_at(world, changed) && reads_at(world, changed + 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         COORD_TEST(the_key_revision_stays_readable_after_it_has_left_the_history),
+        COORD_TEST(the_last_change_is_kept_until_the_next_one_is_trimmed),
+        COORD_TEST(the_key_revision_skips_a_change_that_is_not_kept),
         COORD_TEST(blocks_after_released_rows_read_like_released_rows),
         COORD_TEST(the_history_lasts_fifteen_minutes_and_then_shrinks_without_writes),
         COORD_TEST(a_lower_size_applies_immediately),

@@ -10,6 +10,7 @@
 #include "coord/primitive/kv/kv_claim.h"
 #include "coord/primitive/kv/kv_count.h"
 #include "coord/primitive/kv/kv_footprint.h"
+#include "coord/primitive/kv/kv_last_change.h"
 #include "coord/txn/txn.h"
 #include "coord/object/storage_quota.h"
 
@@ -530,6 +531,7 @@ const struct primitive kv_primitive = {
     .event_count = KV_EVENTS,
     .event_read = kv_event_read,
     .event_gone = kv_event_gone,
+    .before_trim = kv_before_trim,
     .deferred = kv_deferred,
     .level_raised = kv_level_raised,
     .new_cluster = kv_new_cluster,

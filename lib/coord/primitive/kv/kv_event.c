@@ -4,6 +4,7 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/event_cursor.h"
 
 const char *const kv_end_choices[] = {"deleted",     "released",    "expired", "revoked",    "broken",
@@ -150,15 +151,24 @@ static struct kv_prev *find_prev(struct apply *apply, struct slice key, uint64_t
 const struct kv_prev *kv_prev(struct apply *apply, struct slice key, uint64_t revision)
 {
     struct kv_prev *prev = find_prev(apply, key, revision);
-    if (prev) prev->value = arena_copy(apply->arena, prev->value);
+    if (!prev) return NULL;
+    budget_return(apply, prev->value.size);
+    prev->value = budget_omits_results(apply) ? (struct slice){0} : arena_copy(apply->arena, prev->value);
     return prev;
 }
 
-static const void *read_put(struct apply *apply, struct slice key, uint64_t revision, const struct kept *kept)
+/* The replaced versions and the rows of deletions are gone for such an event. */
+static bool is_copy(const struct event *event)
 {
+    return event->cursor && event->cursor->is_copy;
+}
+
+static const void *read_put(struct apply *apply, struct slice key, const struct event *event)
+{
+    const struct kept *kept = event->data;
     struct kv_version version;
     struct kv_put_event *told = arena_alloc(apply->arena, sizeof *told);
-    CHECK(kv_version_of(apply, key, revision, &version));
+    CHECK(kv_version_of(apply, key, event->revision, &version));
     *told = (struct kv_put_event){.key = key,
                                   .value = version.value,
                                   .create_revision = version.create_revision,
@@ -166,7 +176,7 @@ static const void *read_put(struct apply *apply, struct slice key, uint64_t revi
                                   .lease = version.lease,
                                   .lease_alias = version.lease_alias,
                                   .created = version.version == 1};
-    if (!told->created) told->prev = find_prev(apply, key, kept->before);
+    if (!told->created && !is_copy(event)) told->prev = find_prev(apply, key, kept->before);
     return told;
 }
 
@@ -188,6 +198,7 @@ static const void *read_deleted(struct apply *apply, struct slice key, const str
     struct kv_version version;
     struct kv_deleted_event *told = arena_alloc(apply->arena, sizeof *told);
     *told = (struct kv_deleted_event){.key = key, .reason = kept->reason};
+    if (is_copy(event)) return told;
     CHECK(kv_version_of(apply, key, event->revision, &version));
     bool of_entry = version.version && !is_put_later(event, key);
     told->prev = of_entry ? prev_of(apply, &version) : find_prev(apply, key, kept->before);
@@ -199,7 +210,7 @@ void kv_event_read(struct rows *rows, struct arena *arena, struct event *event)
     struct apply reading = {.rows = rows, .arena = arena};
     struct slice key = slice_skip(event->path, event->kind->code <= KV_DELETED ? keys_path.size : 0);
     if (event->kind->code == KV_PUT)
-        event->data = read_put(&reading, key, event->revision, event->data);
+        event->data = read_put(&reading, key, event);
     else if (event->kind->code == KV_DELETED)
         event->data = read_deleted(&reading, key, event);
     event->shape = event->kind->shape ? event->kind->shape : event->kind->kept;

@@ -2,10 +2,12 @@
 #include "coord/primitive/kv/kv_revision.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "coord/history/dropped.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/kv/kv_count.h"
+#include "coord/primitive/kv/kv_last_change.h"
 
 uint64_t kv_revision(struct rows *rows, uint64_t index)
 {
@@ -14,7 +16,7 @@ uint64_t kv_revision(struct rows *rows, uint64_t index)
     struct slice row;
     if (rows_get(rows, key_slice(&key), &row)) /* The record has only numbers, so it needs no arena. */
         CHECK(record_decode(&kv_space_record, &space, row, NULL));
-    uint64_t revision = space.revision > space.base ? space.revision : space.base;
+    uint64_t revision = larger(larger(space.revision, space.skipped_to), space.base);
     return space.base && revision < index ? revision : index;
 }
 
@@ -73,6 +75,7 @@ void kv_level_raised(struct apply *apply, uint64_t old_level)
 {
     (void)old_level;
     if (!kv_space(apply).base) kv_revision_begin(apply);
+    kv_skip_dropped_change(apply);
     kv_count_begin(apply);
 }
 

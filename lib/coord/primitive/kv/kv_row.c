@@ -36,6 +36,8 @@ static const struct field space_fields[] = {
     FIELD(2, UINT, kv_space, revision, "revision"),
     FIELD(3, UINT, kv_space, keys, "keys"),
     FIELD(4, UINT, kv_space, base, "base", .level = 6),
+    FIELD(5, UINT, kv_space, kept, "kept", .level = 8),
+    FIELD(6, UINT, kv_space, skipped_to, "skipped_to", .level = 8),
 };
 const struct record kv_space_record = RECORD("kv_space", kv_space, space_fields);
 
