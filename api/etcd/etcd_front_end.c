@@ -4,6 +4,7 @@
 
 #include "api/etcd/gateway_transport.h"
 #include "api/etcd/grpc.h"
+#include "api/etcd/kv.h"
 #include "api/etcd/version.h"
 #include "api/etcd/watch_frame.h"
 #include "base/memory.h"
@@ -217,6 +218,7 @@ static void start(struct port *port, const struct api_settings *settings)
     shared->pages.api = port->api;
     const struct etcd_options *options = port->options;
     if (options && options->version) etcd_version = options->version;
+    etcd_kv_set_allowance(options ? options->txn_max_mb : 0);
     if (options && options->url)
         buffer_add_text(&shared->url, options->url);
     else if (port->listen)

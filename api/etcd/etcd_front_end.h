@@ -3,11 +3,14 @@
 #ifndef COORDD_API_ETCD_ETCD_FRONT_END_H
 #define COORDD_API_ETCD_ETCD_FRONT_END_H
 
+#include <stdint.h>
+
 struct api;
 
 struct etcd_options {
     const char *url;     /* by which clients reach the port; NULL derives it from the address */
     const char *version; /* NULL selects the default. */
+    uint64_t txn_max_mb; /* 0 selects the default. */
 };
 
 extern const struct front_end etcd_front_end;

@@ -29,6 +29,9 @@ struct etcd_keys etcd_keys_of(struct arena *arena, struct slice key, struct slic
 /* The result points to the item's key and value. */
 struct etcd_key_value etcd_key_value(const struct kv_item *item);
 
+/* Sets the allowance of transactions (coord/budget.h) before the API threads run. 0 derives it from the memory. */
+void etcd_kv_set_allowance(uint64_t mib);
+
 /* Receives the response message, which is valid only during the callback. An error finishes the RPC
  * instead. */
 typedef void etcd_kv_done(struct rpc *rpc, void *response, void *context);

@@ -1,6 +1,7 @@
 /* Validates the requests of the KV service and translates them into coordd's operations. */
 #include "api/etcd/kv_internal.h"
 
+#include "base/min_max.h"
 #include "coord/txn/txn.h"
 
 /* --- keys --- */
@@ -79,36 +80,49 @@ static struct rpc_status check_compare(const struct etcd_compare *compare)
     return RPC_SUCCESS;
 }
 
-_Static_assert(TXN_DEPTH_MAX == 4, "the message below names the limit");
+/* The size of a transaction. */
+struct extent {
+    size_t total; /* all compares and operations */
+    size_t depth;
+    size_t along_path; /* the highest sum of the longest lists of transactions that contain each other */
+};
 
-/* `total` counts the compares and operations so far. */
-static struct rpc_status check(const struct etcd_request_op *request, unsigned depth, size_t *total)
+/* `path` describes the transactions around the request. */
+static struct rpc_status check(const struct etcd_request_op *request, struct extent path,
+                               struct extent *whole)
 {
     const struct etcd_txn_request *txn = request->txn;
     if (request->range) return etcd_check_range(request->range);
     if (request->put) return check_put(request->put);
     if (request->delete_range) return request->delete_range->key.size ? RPC_SUCCESS : ETCD_EMPTY_KEY;
     if (!txn) return ETCD_KEY_NOT_FOUND; /* This is etcd's error for an empty operation. */
-    *total += txn->compare.count + txn->success.count + txn->failure.count;
-    if (txn->compare.count > TXN_LIST_MAX || txn->success.count > TXN_LIST_MAX ||
-        txn->failure.count > TXN_LIST_MAX || *total > TXN_TOTAL_MAX)
-        return ETCD_TOO_MANY_OPS;
-    if (depth > TXN_DEPTH_MAX)
-        return RPC_STATUS(INVALID_ARGUMENT, "coordd: transactions can be nested at most 4 deep");
+    size_t longest = larger(txn->compare.count, larger(txn->success.count, txn->failure.count));
+    if (longest > TXN_LIST_MAX) return ETCD_TOO_MANY_OPS;
+    path.depth++;
+    path.along_path += longest;
+    whole->total += txn->compare.count + txn->success.count + txn->failure.count;
+    whole->depth = larger(whole->depth, path.depth);
+    whole->along_path = larger(whole->along_path, path.along_path);
     struct rpc_status status = RPC_SUCCESS;
     const struct etcd_request_op *part;
     for (size_t i = 0; i < txn->compare.count && !status.code; i++)
         status = check_compare(&txn->compare.items[i]);
     for (size_t i = 0; !status.code && (part = etcd_operation_at(txn, i)); i++)
-        status = check(part, depth + 1, total);
+        status = check(part, path, whole);
     return status;
 }
 
-struct rpc_status etcd_check_operation(const struct etcd_request_op *request)
+enum { ETCD_MAX_TXN_OPS = TXN_ALLOWANCE_DEPTH_MAX - 1 }; /* etcd's default, which limits `along_path` */
+
+struct rpc_status etcd_check_operation(const struct etcd_request_op *request, bool has_allowance)
 {
-    size_t total = 0;
-    struct rpc_status status = check(request, 1, &total);
-    return !status.code && request->txn && etcd_has_duplicate(request->txn) ? ETCD_DUPLICATE_KEY : status;
+    struct extent whole = {0};
+    struct rpc_status status = check(request, whole, &whole);
+    if (status.code || !request->txn) return status;
+    bool fits_native = whole.total <= TXN_TOTAL_MAX && whole.depth <= TXN_DEPTH_MAX;
+    bool fits_etcd = has_allowance && whole.along_path <= ETCD_MAX_TXN_OPS;
+    if (!fits_native && !fits_etcd) return ETCD_TOO_MANY_OPS;
+    return etcd_has_duplicate(request->txn) ? ETCD_DUPLICATE_KEY : RPC_SUCCESS;
 }
 
 /* --- translation --- */

@@ -1,18 +1,79 @@
 /* The KV service. Each write or transaction is one call, and kv_range.c implements Range. */
 #include "api/etcd/kv_reading.h"
 
-#include "coord/operation.h"
+#include "base/memory_share.h"
+#include "base/min_max.h"
+#include "coord/level.h"
+#include "coord/txn/txn.h"
+
+/* The default keeps the longest transaction below half of the default election timeout. */
+enum { MIB = 1024 * 1024, DEFAULT_ALLOWANCE_MAX = 128 * MIB };
+
+static uint64_t configured_allowance;
+
+void etcd_kv_set_allowance(uint64_t mib)
+{
+    configured_allowance =
+        mib ? mib * MIB : lesser(memory_share(MEMORY_IN_FLIGHT) / 2, DEFAULT_ALLOWANCE_MAX);
+}
+
+static uint64_t allowance_of(struct rpc *rpc)
+{
+    return dispatcher_view(rpc_dispatcher(rpc))->level >= TXN_ALLOWANCE_LEVEL ? configured_allowance : 0;
+}
 
 struct continuation {
     etcd_kv_done *done;
     void *context;
 };
 
-static void applied(struct rpc *rpc, const struct call *call, void *context)
+static void deleted_in_txn(struct rpc *rpc, void *message, void *context)
 {
     const struct continuation *next = context;
+    const struct etcd_txn_response *txn = message;
+    struct etcd_delete_range_response response = *txn->responses.items[0].delete_range;
+    response.header = txn->header;
+    next->done(rpc, &response, next->context);
+}
+
+/* Repeats a deletion whose previous values were too large, because only a transaction has an allowance. */
+static void delete_in_txn(struct rpc *rpc, const struct kv_delete_prefix_args *args,
+                          struct continuation *next)
+{
+    struct etcd_delete_range_request range = {
+        .key = args->from, .range_end = args->to.size ? args->to : slice_of("", 1), .prev_kv = args->prev};
+    struct etcd_request_op operation = {.delete_range = &range};
+    etcd_kv_txn(rpc, &(struct etcd_txn_request){.success = {.items = &operation, .count = 1}}, deleted_in_txn,
+                next);
+}
+
+/* The native errors for the limits advise arguments that etcd's requests lack. */
+static void handle_failure(struct rpc *rpc, const struct call *call, struct continuation *next)
+{
+    struct call cause = etcd_kv_cause(call);
+    bool too_many = cause.response.outcome == OUTCOME_TOO_MANY_KEYS;
+    uint64_t allowance = allowance_of(rpc);
+    if (too_many && allowance && call->request.operation == kv_operation(KV_OP_DELETE_PREFIX)) {
+        delete_in_txn(rpc, call->request.args, next);
+        return;
+    }
+    if (too_many && call->request.operation == operation_txn)
+        cause.response.detail = SLICE("a range of the transaction is too large, so nothing was changed; use "
+                                      "smaller ranges, or finish the upgrade of the cluster");
+    else if (allowance && cause.response.outcome == OUTCOME_BUDGET_EXCEEDED)
+        cause.response.detail =
+            arena_printf(rpc_arena(rpc),
+                         "the request reads or changes too much data, so nothing was changed; split it, or "
+                         "raise the node's --etcd-txn-max-mb above %llu",
+                         (unsigned long long)(allowance / MIB));
+    rpc_fail_call(rpc, &cause);
+}
+
+static void applied(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct continuation *next = context;
     if (call->response.outcome != OUTCOME_OK && call->response.outcome != OUTCOME_CREATED) {
-        etcd_kv_fail(rpc, call);
+        handle_failure(rpc, call, next);
         return;
     }
     struct etcd_header header = rpc_header(rpc, call->response.revision);
@@ -38,7 +99,8 @@ static bool is_serializable(const struct etcd_txn_request *txn)
 static void submit_command(struct rpc *rpc, const struct etcd_request_op *request, etcd_kv_done *done,
                            void *context)
 {
-    struct rpc_status status = etcd_check_operation(request);
+    uint64_t allowance = request->txn ? allowance_of(rpc) : 0;
+    struct rpc_status status = etcd_check_operation(request, allowance != 0);
     if (status.code) {
         rpc_finish(rpc, status);
         return;
@@ -47,6 +109,7 @@ static void submit_command(struct rpc *rpc, const struct etcd_request_op *reques
     *next = (struct continuation){done, context};
     struct call *call = rpc_call_new(rpc, etcd_operation_of(request));
     etcd_set_args(&call->arena, request, call->request.args);
+    if (request->txn) ((struct txn_args *)call->request.args)->allowance = allowance;
     call->request.stale = is_serializable(request->txn);
     rpc_submit(rpc, call, applied, next);
 }

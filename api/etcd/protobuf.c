@@ -5,7 +5,10 @@
 
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_LENGTH = 2, WIRE_FIXED32 = 5 };
 
-enum { DEPTH_MAX = 32, FIELD_NUMBER_MAX = (1 << 29) - 1 };
+enum {
+    DEPTH_MAX = 258, /* etcd accepts 129 levels of transactions, and each takes two messages. */
+    FIELD_NUMBER_MAX = (1 << 29) - 1
+};
 
 /* --- decoding --- */
 

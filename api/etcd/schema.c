@@ -1,7 +1,7 @@
 #include "api/etcd/schema.h"
 
 /* An empty message takes two bytes of input and up to a hundred bytes as a struct, so the decoders work within a
- * budget. Its base is more than what the largest permitted transaction needs. */
+ * budget. Its base is more than what a transaction with three full lists needs. */
 enum { BUDGET_BASE = 768 * 1024, BUDGET_PER_INPUT_BYTE = 8 };
 
 size_t etcd_value_size(const struct etcd_field *field)

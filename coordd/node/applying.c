@@ -103,6 +103,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
                   (unsigned long long)entry->index);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);
+        apply.unawaited = !notify || !pending_awaits(node->pending, command.origin, command.request);
         uint64_t began_us = notify ? steady_us() : 0;
         if (notify && !rule_holds(&apply, RULE_ENTRY_BYTES))
             apply_unbounded(node, &apply, &command);

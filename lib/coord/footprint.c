@@ -46,8 +46,8 @@ struct footprint footprint_of(struct apply *reading, const struct operation *ope
     struct footprint footprint = {.reading = reading, .looks = looks};
     CHECK(reading || !looks);
     add(&footprint, operation, args);
-    footprint.rows = lesser(footprint.rows, BUDGET_ROWS);
-    footprint.returned_bytes = lesser(footprint.returned_bytes, MOVED_STOP);
+    footprint.rows = lesser(footprint.rows, budget_rows_max(footprint.allowance));
+    footprint.returned_bytes = lesser(footprint.returned_bytes, larger(MOVED_STOP, footprint.allowance));
     return footprint;
 }
 

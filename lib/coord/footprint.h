@@ -18,6 +18,7 @@ struct footprint {
     /* The remaining fields are for the hooks. */
     const struct operation *operation; /* The operation whose hook is running. */
     struct apply *reading;             /* NULL if the state must not be inspected. */
+    uint64_t allowance;                /* That of the transaction, or 0 (budget.h). */
     uint64_t looks;                    /* The rows that scans may still inspect. */
 };
 

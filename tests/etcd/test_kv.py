@@ -129,18 +129,6 @@ def test_a_range_is_one_snapshot_while_keys_change(node, client, prefix):
         thread.join()
 
 
-def test_too_large_a_deletion_or_result_changes_nothing(client, many, prefix):
-    assert "too_many_keys" in client.error("Txn", success=[delete(**prefix_range(b"/many/"))]).message
-    assert client.call("Range", **prefix_range(b"/many/"), count_only=True).count == len(many)
-    for i in range(6):
-        client.put(prefix + b"%d" % i, bytes(VALUE_MAX))
-    assert "8 MiB" in client.error("DeleteRange", **prefix_range(prefix), prev_kv=True).message
-    assert "4 MiB" in client.error("Txn", success=[put(prefix + b"x"), read(**prefix_range(prefix))]).message
-    heavy = [put(prefix + b"x")] + [read(**prefix_range(b"/many/"), count_only=True, min_mod_revision=1)] * 10
-    assert "budget_exceeded" in client.error("Txn", success=heavy).message
-    assert client.call("DeleteRange", **prefix_range(prefix)).deleted == 6
-
-
 @pytest.mark.campaign
 def test_a_deletion_takes_64000_keys_at_one_revision(cluster):
     keys = [b"/perf/%05d".ljust(130, b"k") % i for i in range(64001)]
@@ -156,14 +144,6 @@ def test_only_the_etcd_api_deletes_more_than_10000_keys_atomically(node, client,
     put_all(client, [(prefix + b"%d" % i, b"") for i in range(10001)])
     assert node.request("DELETE", "/v1/kv?prev=true&prefix=" + prefix.decode())[2]["code"] == "too_many_keys"
     assert client.call("DeleteRange", **prefix_range(prefix), prev_kv=True).deleted == 10001
-
-
-def test_rewriting_large_values_counts_against_the_budget(client, prefix):
-    keys = [prefix + b"%d" % i for i in range(7)]
-    for key in keys:
-        client.put(key, bytes(VALUE_MAX))
-    assert "budget_exceeded" in client.error("Txn", success=[put(key, ignore_value=True) for key in keys]).message
-    assert client.call("Txn", success=[put(key, ignore_value=True) for key in keys[:2]]).succeeded
 
 
 # --- sizes ---
@@ -232,9 +212,6 @@ def test_each_list_of_a_transaction_takes_1024_items(client, prefix):
     assert [client.call("Txn", **request).succeeded for _ in range(2)] == [True, False]
     request["failure"][0] = nested(success=[put(prefix)])
     assert client.error("Txn", **request).message == "etcdserver: too many operations in txn request"
-    deep = nested(success=[nested(success=[nested(success=[put(prefix)])])])
-    assert client.call("Txn", success=[deep]).succeeded
-    assert "4 deep" in client.error("Txn", success=[nested(success=[deep])]).message
 
 
 def test_duplicates_are_found_in_branches_that_do_not_run(client, prefix):

@@ -181,9 +181,9 @@ static bool count_items(const struct field *field, struct slice from, size_t *co
     return true;
 }
 
-/* Operations may hold operations. Released versions wrote as many into the log as fit into JSON, and could
- * not read them: now they are read, and none comes in that they could not read. */
-enum { DEPTH_MAX = 40 };
+/* Operations may hold operations. This exceeds the depth of any entry, including a transaction with
+ * TXN_ALLOWANCE_DEPTH_MAX levels. Below level 8, no entry may have more than 40. */
+enum { DEPTH_MAX = 140 };
 struct decoding {
     struct arena *arena;
     unsigned depth;

@@ -12,6 +12,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/event.h"
+#include "coord/footprint.h"
 #include "coord/level.h"
 #include "coord/legacy/details.h"
 #include "coord/journal/journal.h"
@@ -27,6 +28,7 @@ static const struct field txn_fields[] = {
           .about = "Operations to run if all conditions hold."),
     FIELD(3, OPERATIONS, txn_args, otherwise, "else", LIST_SIZE, .among = primitives,
           .about = "Operations to run if any condition does not hold."),
+    FIELD(4, UINT, txn_args, allowance, "allowance", .flags = FIELD_HIDDEN, .level = TXN_ALLOWANCE_LEVEL),
 };
 static const struct record txn_record = RECORD("txn_args", txn_args, txn_fields);
 
@@ -199,7 +201,7 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
                               size_t *count)
 {
     const struct operation_item *conditions = args->conditions.items;
-    if (depth > TXN_DEPTH_MAX)
+    if (depth > (apply->allowance ? TXN_ALLOWANCE_DEPTH_MAX : TXN_DEPTH_MAX))
         return slice_text(DETAIL(apply, OLD_TXN_DEPTH, "transactions can be nested at most 4 deep"));
     for (size_t i = 0; i < args->conditions.count; i++) {
         if (conditions[i].operation->kind != OPERATION_QUERY || !operation_in_txn(conditions[i].operation))
@@ -211,6 +213,7 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
     *count += args->conditions.count;
     struct slice why = senseless_branch(apply, args->then, depth, count);
     if (!why.size) why = senseless_branch(apply, args->otherwise, depth, count);
+    if (apply->allowance) return why;
     if (!why.size && rule_holds(apply, RULE_LONG_TXN_LISTS))
         return *count <= TXN_TOTAL_MAX
                    ? why
@@ -233,7 +236,7 @@ static const struct txn_refusal too_large, too_much;
 
 /* What was decided, in the order in which the transactions begin; and the size of the results so far. */
 struct decisions {
-    bool held[TXN_TOTAL_MAX + 1];
+    bool *held;
     size_t count, used, bytes;
 };
 
@@ -346,7 +349,7 @@ static const struct txn_refusal *run(struct apply *apply, const struct txn_args 
         bool answered = is_txn(&items[i]) ? run_nested(apply, &items[i], decisions, &results[i])
                                           : txn_run(apply, &items[i], &results[i], &replayed);
         if (!answered) results[i] = waits(apply, &items[i]);
-        if (!is_txn(&items[i])) decisions->bytes += size_of(apply, &results[i]);
+        if (!is_txn(&items[i]) && !apply->allowance) decisions->bytes += size_of(apply, &results[i]);
         if (decisions->bytes > results_max(apply)) return &too_large; /* the rest is not gathered first */
         if (budget_is_exceeded(apply)) return &too_much;
         const struct operation *operation = items[i].operation;
@@ -402,24 +405,22 @@ static void refuse(struct apply *apply, const struct txn_refusal *refusal)
         apply_answer(apply, OUTCOME_TXN_REFUSED, &refused_record, refusal);
 }
 
-static void txn(struct apply *apply, const void *arguments)
+static void transact(struct apply *apply, const struct txn_args *args)
 {
-    const struct txn_args *args = arguments;
     size_t count = 0;
     struct slice why = senseless(apply, args, 1, &count);
     if (why.size) {
         apply_invalid(apply, why);
         return;
     }
-    struct decisions decisions;
-    decisions.count = decisions.used = decisions.bytes = 0;
+    struct decisions decisions = {.held = arena_alloc(apply->arena, (count + 1) * sizeof(bool))};
     struct txn_result *result = arena_alloc(apply->arena, sizeof *result);
     apply->in_txn = true;
     const struct txn_refusal *refusal = decide(apply, args, &decisions);
     struct apply before = *apply;
     rows_savepoint(apply->rows);
     if (!refusal) refusal = run_within_quotas(apply, &before, args, &decisions, result);
-    if (!refusal && is_too_large(apply, result)) refusal = &too_large;
+    if (!refusal && !apply->allowance && is_too_large(apply, result)) refusal = &too_large;
     const struct operation_item *first = args->conditions.items;
     if (!refusal && args->conditions.count && first->operation->after_txn) {
         const struct answer *place = apply->answers.last;
@@ -440,6 +441,19 @@ static void txn(struct apply *apply, const void *arguments)
         refuse(apply, refusal);
     else
         apply_answer(apply, OUTCOME_OK, &done_record, result);
+}
+
+static void txn(struct apply *apply, const void *arguments)
+{
+    const struct txn_args *args = arguments;
+    apply->allowance = args->allowance;
+    transact(apply, args);
+    apply->allowance = apply->bytes_returned = 0;
+}
+
+static void txn_touches(struct footprint *footprint, const void *arguments)
+{
+    footprint->allowance += ((const struct txn_args *)arguments)->allowance;
 }
 
 /* --- behind another command --- */
@@ -493,6 +507,7 @@ static const struct operation operations[] = {
                 .result = &done_record,
                 .refusal = &refused_record,
                 .apply = txn,
+                .touches = txn_touches,
                 .about = "Runs several operations atomically, depending on conditions.",
                 .description =
                     "If every condition in `if` holds, the operations in `then` run; otherwise those in "

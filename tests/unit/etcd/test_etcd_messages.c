@@ -157,8 +157,8 @@ static const void *decode_nested_transactions(size_t levels)
 static void depth_is_limited(void **state)
 {
     (void)state;
-    assert_non_null(decode_nested_transactions(16));
-    assert_null(decode_nested_transactions(17));
+    assert_non_null(decode_nested_transactions(129));
+    assert_null(decode_nested_transactions(130));
     assert_true(error.too_complex);
 }
 

@@ -200,8 +200,8 @@ static void compare_range(struct apply *apply, const struct kv_compare_args *arg
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     struct kv_version version;
     struct slice key = {0};
-    uint64_t looks = UINT64_MAX, found = 0;
-    for (; found <= KEYS_MAX && !budget_is_exceeded(apply) &&
+    uint64_t looks = UINT64_MAX, found = 0, found_max = apply->allowance ? UINT64_MAX : KEYS_MAX;
+    for (; found <= found_max && !budget_is_exceeded(apply) &&
            kv_scan_next(apply, &scan, &looks, &key, &version);
          found++)
         if (!fits(apply, args, target, key, &version)) {
@@ -210,7 +210,7 @@ static void compare_range(struct apply *apply, const struct kv_compare_args *arg
         }
     if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
-    else if (found > KEYS_MAX)
+    else if (found > found_max)
         kv_refuse_limit(apply, KEYS_MAX,
                         slice_text(DETAIL(apply, OLD_COMPARE_SIZE,
                                           "the range has more than 10,000 keys; compare a smaller range")));

@@ -4,6 +4,7 @@
 #include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/legacy/details.h"
+#include "coord/primitive/kv/kv_results.h"
 
 static const struct field delete_prefix_fields[] = {
     FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", KV_KEY_SIZE,
@@ -46,6 +47,13 @@ struct amount {
     uint64_t keys, bytes;
 };
 
+/* Rejects a transaction that has exceeded its allowance, before it does the work. */
+static bool is_allowed(struct apply *apply)
+{
+    if (!apply->allowance || !budget_is_exceeded(apply)) return true;
+    return apply_reject(apply, OUTCOME_BUDGET_EXCEEDED, (struct slice){0});
+}
+
 /* Finds the first keys that fit into `room`, and whether there are more. Responds with an error and returns false
  * if one of them may not be deleted. */
 static bool survey(struct apply *apply, const struct kv_delete_prefix_args *args, struct amount room,
@@ -56,8 +64,10 @@ static bool survey(struct apply *apply, const struct kv_delete_prefix_args *args
     bool guards = kv_any_guard(apply);
     struct kv_version version;
     struct slice key;
-    uint64_t looks = UINT64_MAX, moved_max = apply->bytes_moved + MOVED_REJECT;
+    uint64_t looks = UINT64_MAX, moved_max = apply->bytes_moved + MOVED_REJECT + apply->allowance;
     while (kv_scan_next(apply, &scan, &looks, &key, &version)) {
+        if (apply->allowance) budget_spend(apply, key_weight(key) * BUDGET_KEY_DELETED);
+        if (!is_allowed(apply)) return false;
         result->more =
             result->deleted == room.keys || key.size > room.bytes || budget_moved_over(apply, moved_max);
         if (result->more) break;
@@ -89,6 +99,7 @@ static struct amount deleted_before(const struct apply *apply)
 /* Returns what this entry may still delete. */
 static struct amount room_of(const struct apply *apply, const struct kv_delete_prefix_args *args)
 {
+    if (apply->allowance) return (struct amount){UINT64_MAX, UINT64_MAX};
     struct amount before = deleted_before(apply), room = {0};
     if (before.keys < KV_DELETE_MAX) room.keys = KV_DELETE_MAX - before.keys;
     if (before.bytes < KV_DELETE_KEY_BYTES_MAX) room.bytes = KV_DELETE_KEY_BYTES_MAX - before.bytes;
@@ -133,7 +144,10 @@ static bool collect_prev(struct apply *apply, const struct kv_found *found,
     uint64_t bytes = 0;
     for (const struct kv_found *one = found; one; one = one->link.next)
         bytes += one->key.size + one->version.size;
-    if (bytes > KV_PREV_BYTES_MAX) {
+    kv_charge_results(apply, result->deleted, bytes);
+    if (!is_allowed(apply)) return false;
+    if (budget_omits_results(apply)) return true;
+    if (!apply->allowance && bytes > KV_PREV_BYTES_MAX) {
         kv_refuse_limit(apply, KV_PREV_BYTES_MAX,
                         SLICE("the previous keys and values exceed 8 MiB, so nothing was deleted; delete a "
                               "smaller range, or do not request them"));
@@ -141,11 +155,8 @@ static bool collect_prev(struct apply *apply, const struct kv_found *found,
     }
     struct kv_item *item = arena_alloc(apply->arena, result->deleted * sizeof *item);
     result->prev = (struct list){item, result->deleted};
-    for (; found; found = found->link.next, item++) {
-        *item = kv_item_of(found->key, &found->version);
-        item->value = kv_value(apply, item->key, item->revision);
-    }
-    budget_spend(apply, result->deleted * BUDGET_KEY_RETURNED);
+    for (; found; found = found->link.next, item++) *item = kv_item_of(found->key, &found->version);
+    kv_complete_results(apply, result->prev.items, result->prev.count);
     return true;
 }
 
@@ -179,7 +190,7 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
         return;
     }
     if (args->prev && !collect_prev(apply, found, result)) return;
-    budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
+    if (!apply->allowance) budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
     apply->kv.deleted_by_prefix += result->deleted;
     kv_delete_all(apply, found, result->deleted);
     result->first_revision = result->revision = apply->index;

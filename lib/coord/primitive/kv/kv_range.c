@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/primitive/kv/kv_count.h"
+#include "coord/primitive/kv/kv_results.h"
 #include "coord/primitive/kv/kv_time.h"
 #include "coord/txn/txn.h"
 #include "coord/thresholds.h"
@@ -185,9 +186,8 @@ static struct list selected_items(struct apply *apply, struct selection *selecti
         *item = selection->items[i];
         item->key = arena_copy(apply->arena, item->key);
         item->value_omitted = selection->args->keys_only;
-        item->value = item->value_omitted ? (struct slice){0} : kv_value(apply, item->key, item->revision);
     }
-    budget_spend(apply, selection->count * BUDGET_KEY_RETURNED);
+    kv_complete_results(apply, items, selection->count);
     return (struct list){items, selection->count};
 }
 
@@ -229,6 +229,7 @@ static uint64_t consider(struct apply *apply, struct selection *selection, struc
 static bool must_stop(const struct apply *apply, const struct selection *selection)
 {
     const struct kv_range_args *args = selection->args;
+    if (apply->allowance) return budget_is_exceeded(apply);
     if (apply->in_txn) return budget_is_exceeded(apply) || selection->key_bytes > TXN_ANSWER_MAX;
     if (args->order == KV_ORDER_KEY && is_full(selection)) return args->skip_count;
     return selection->key_bytes + selection->value_bytes >= PART_BYTES;
@@ -255,7 +256,7 @@ static void read_range(struct apply *apply, struct selection *selection, struct 
     /* A scan of the current state need not look for deleted keys. */
     if (args->continued && at >= kv_space(apply).revision) at = KV_NEWEST;
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at);
-    uint64_t looks = apply->in_txn ? BUDGET_ROWS + 1 : thresholds.page_keys;
+    uint64_t looks = apply->in_txn ? budget_rows_max(apply->allowance) + 1 : thresholds.page_keys;
     struct kv_version version;
     struct slice key;
     if (kv_range_descends(args)) kv_scan_reverse(apply->arena, &scan);
@@ -309,14 +310,16 @@ void kv_range(struct apply *apply, const void *arguments)
         read_range(apply, &selection, result, at);
     else if (kv_at(apply, args->key, at, &version))
         consider(apply, &selection, result, args->key, &version);
+    uint64_t bytes = selection.key_bytes + selection.value_bytes;
+    kv_charge_results(apply, selection.count, bytes);
     if (budget_is_exceeded(apply)) {
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
-    } else if (apply->in_txn && selection.key_bytes + selection.value_bytes > TXN_ANSWER_MAX) {
+    } else if (apply->in_txn && !apply->allowance && bytes > TXN_ANSWER_MAX) {
         kv_refuse_limit(apply, TXN_ANSWER_MAX,
                         SLICE("the keys and values of the range exceed 4 MiB; set limit or keys_only, or "
                               "read the range outside the transaction"));
     } else {
-        result->keys = selected_items(apply, &selection);
+        if (!budget_omits_results(apply)) result->keys = selected_items(apply, &selection);
         result->more = !args->count_only && result->matched > result->keys.count;
         result->revision = args->at ? args->at : apply->index;
         if (args->continued || result->cursor.size || (result->more && args->order == KV_ORDER_KEY))
