@@ -280,6 +280,12 @@ static void on_dispose(void *arg)
     gateway->request->guest = NULL;
 }
 
+static bool requires_leader(const h2o_req_t *req)
+{
+    ssize_t at = h2o_find_header_by_str(&req->headers, H2O_STRLIT("grpc-metadata-hasleader"), -1);
+    return at >= 0 && slice_is(slice_of_iovec(req->headers.entries[at].value), "true");
+}
+
 static void open_rpc(struct request *request, const struct request_head *head,
                      const struct rpc_method *method, bool waits)
 {
@@ -296,6 +302,7 @@ static void open_rpc(struct request *request, const struct request_head *head,
                                                              .connection = &connection->client,
                                                              .token = info.authorization,
                                                              .trace = info.trace,
+                                                             .require_leader = requires_leader(request->req),
                                                              .certificate = info.certificate});
     request_watch(request);
     deliver_requests(gateway);

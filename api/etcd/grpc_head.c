@@ -64,6 +64,8 @@ static enum rpc_library library_of(struct slice agent)
 {
     if (memmem(agent.data, agent.size, "grpc-go/", strlen("grpc-go/"))) return RPC_LIBRARY_GO;
     if (memmem(agent.data, agent.size, "grpc-c++/", strlen("grpc-c++/"))) return RPC_LIBRARY_CPP;
+    if (memmem(agent.data, agent.size, "grpc-java-", strlen("grpc-java-"))) return RPC_LIBRARY_JAVA;
+    if (memmem(agent.data, agent.size, "grpc-node-js/", strlen("grpc-node-js/"))) return RPC_LIBRARY_NODE;
     return RPC_LIBRARY_OTHER;
 }
 
@@ -87,7 +89,7 @@ void grpc_head_add(struct grpc_head *head, struct slice name, struct slice value
         head->library = library_of(value);
     } else if (slice_is(name, "grpc-encoding")) {
         head->gzip = slice_is(value, "gzip");
-    } else if (slice_is(name, "hasleader")) {
+    } else if (slice_is(name, "hasleader") || slice_is(name, "grpc-metadata-hasleader")) {
         head->require_leader = slice_is(value, "true");
     } else if (slice_is(name, "traceparent")) {
         set_text(&head->trace, value);

@@ -57,6 +57,15 @@ enum rpc_library rpc_client_library(const struct rpc *rpc)
     return rpc->library;
 }
 
+/* clientv3, jetcd and npm's etcd3 resume their watches on another node. */
+enum patience rpc_patience(const struct rpc *rpc)
+{
+    if (rpc->require_leader) return PATIENCE_NONE;
+    bool resumes = rpc->library == RPC_LIBRARY_GO || rpc->library == RPC_LIBRARY_JAVA ||
+                   rpc->library == RPC_LIBRARY_NODE;
+    return resumes ? PATIENCE_OUTAGE : PATIENCE_DOUBT;
+}
+
 void rpc_set_token(struct rpc *rpc, struct slice token)
 {
     struct slice scheme = SLICE("Bearer ");

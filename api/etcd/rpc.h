@@ -76,8 +76,10 @@ uint64_t rpc_address(const struct rpc *rpc);
 /* Returns the size of the client's credentials, which each call may copy. */
 size_t rpc_credential_size(const struct rpc *rpc);
 /* The client's gRPC library, according to its user agent. */
-enum rpc_library { RPC_LIBRARY_OTHER, RPC_LIBRARY_CPP, RPC_LIBRARY_GO };
+enum rpc_library { RPC_LIBRARY_OTHER, RPC_LIBRARY_CPP, RPC_LIBRARY_GO, RPC_LIBRARY_JAVA, RPC_LIBRARY_NODE };
 enum rpc_library rpc_client_library(const struct rpc *rpc);
+/* Returns how long the RPC's streams should stay on a node that has no leader. */
+enum patience rpc_patience(const struct rpc *rpc);
 /* Schedules the method's `timer`, and replaces an earlier time. A delay of UINT64_MAX cancels it. */
 void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms);
 /* While an RPC is paused, further requests and the half-close wait in the transport. With RPC_VITAL, an

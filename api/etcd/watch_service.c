@@ -204,6 +204,7 @@ struct call *watch_call_new(struct rpc *rpc, struct slice key, struct slice rang
                                  .from = arena_copy(&call->arena, keys.from),
                                  .to = arena_copy(&call->arena, keys.to)};
     call->request.form = watch_form;
+    call->request.patience = rpc_patience(rpc);
     return call;
 }
 

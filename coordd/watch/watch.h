@@ -88,10 +88,10 @@ uint64_t watches_next_ms(const struct watches *watches);
 /* Ends every stream with a final event, and rejects every call that is kept. */
 void watches_stop(struct watches *watches);
 /* Does the same while the node cannot keep up with the cluster. Hold streams remain until their session ends, and with
- * `keeps_stale` so do the long polls that accept stale data. */
+ * `keeps_stale` so do the long polls that accept stale data. Patient streams remain too. */
 void watches_withdraw(struct watches *watches, enum outcome outcome, const char *cause, bool keeps_stale);
-/* Like watches_withdraw, but keeps all long polls. */
-void watches_end_streams(struct watches *watches, const char *cause);
+/* Ends the streams that have exactly this patience. */
+void watches_end_streams(struct watches *watches, enum patience patience, const char *cause);
 
 struct watches_counts {
     size_t streams, live, kept; /* current counts */

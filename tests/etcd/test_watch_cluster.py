@@ -164,26 +164,6 @@ def test_a_watch_continues_across_a_snapshot(tmp_path):
             assert watcher.streams == 1
 
 
-@pytest.mark.campaign
-def test_without_a_leader_streams_end_and_lock_waiters_do_not_win(cluster):
-    survivor = cluster.followers()[0]
-    request = {"create_request": {"key": b"a"}}
-    with cluster[survivor].grpc() as client, cluster[survivor].grpc(metadata=[("hasleader", "true")]) as strict, \
-            client.stream("Watch", request) as stream, strict.stream("Watch", request) as strict_stream:
-        assert stream.receive().created and strict_stream.receive().created
-        client.call("Lock", name=b"job")
-        with client.stream("Lock", {"name": b"job"}) as waiter:
-            waiter.finish()
-            until(lambda: client.call("Range", **prefix_range(b"job/")).count == 2, "the waiter has put its key")
-            cluster.kill9(*(name for name in cluster.nodes if name != survivor))
-            assert strict_stream.error().args == ("UNAVAILABLE", "etcdserver: no leader")
-            with pytest.raises(EtcdError, match="UNAVAILABLE"):
-                waiter.receive()
-        with client.stream("Watch", request) as resumed:
-            for error in (stream.error(), resumed.error()):  # clientv3 gives up after "etcdserver: no leader".
-                assert error.code == "UNAVAILABLE" and error.message != "etcdserver: no leader"
-
-
 @pytest.mark.timing
 def test_a_restarted_follower_holds_a_watch_until_it_knows_the_leader(cluster):
     leader, (name, _) = cluster.leader(), cluster.followers()

@@ -133,9 +133,12 @@ static void end_waits(struct node *node, struct verdict verdict)
 void requests_reject_overdue(struct node *node)
 {
     struct verdict reads = readiness_of_service(node, SERVICE_READS),
-                   waits = readiness_of_service(node, SERVICE_WAITS),
-                   streams = readiness_of_service(node, SERVICE_OPEN_STREAMS);
-    if (streams.outcome != OUTCOME_OK) watches_end_streams(node->watches, streams.detail);
+                   waits = readiness_of_service(node, SERVICE_WAITS);
+    for (enum patience patience = PATIENCE_NONE; patience <= PATIENCE_DOUBT; patience++) {
+        struct verdict streams = readiness_of_streams(node, patience);
+        if (streams.outcome == OUTCOME_OK) break;
+        watches_end_streams(node->watches, patience, streams.detail);
+    }
     if (waits.outcome != OUTCOME_OK) {
         end_waits(node, waits);
     } else if (reads.outcome == OUTCOME_NO_LEADER || reads.outcome == OUTCOME_STARTING) {
