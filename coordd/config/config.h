@@ -34,6 +34,7 @@ struct config {
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,
         client_requests_per_second, client_bytes_per_second;
     uint64_t slow_request_ms;
+    uint64_t etcd_txn_max_mb; /* 0 if not set */
     uint64_t leader_priority;
     uint64_t max_level; /* 0 if not set */
     bool observer, repair, ui, zookeeper_require_auth;

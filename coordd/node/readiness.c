@@ -193,6 +193,22 @@ struct verdict readiness_of_service(struct node *node, enum service service)
     return faults ? verdict_of(node, faults, service, NULL) : (struct verdict){.outcome = OUTCOME_OK};
 }
 
+/* Removes the faults through which a stream waits. No stream waits if other nodes are known to do better. */
+static unsigned without_tolerated(const struct node *node, unsigned faults, enum patience patience)
+{
+    if (!faults || patience == PATIENCE_NONE || members_removed(node)) return faults;
+    if (patience == PATIENCE_DOUBT) faults &= ~(1u << FAULT_ISOLATED | 1u << FAULT_LONG_FULL);
+    return faults & 1u << FAULT_ISOLATED ? faults : faults & ~(1u << FAULT_LONG_NO_LEADER);
+}
+
+struct verdict readiness_of_streams(struct node *node, enum patience patience)
+{
+    unsigned faults = without_tolerated(node, faults_of(node), patience);
+    if (!faults) return (struct verdict){.outcome = OUTCOME_OK};
+    struct verdict verdict = verdict_of(node, faults, SERVICE_OPEN_STREAMS, NULL);
+    return verdict.outcome != OUTCOME_OK ? verdict : verdict_of(node, faults, SERVICE_WAITS, NULL);
+}
+
 static enum service service_of(const struct node *node, const struct call *call)
 {
     const struct operation *operation = call->work.operation;
@@ -208,7 +224,7 @@ static enum service service_of(const struct node *node, const struct call *call)
 
 struct verdict readiness_of_call(struct node *node, const struct call *call)
 {
-    unsigned faults = faults_of(node);
+    unsigned faults = without_tolerated(node, faults_of(node), call->request.patience);
     if (!faults) return (struct verdict){.outcome = OUTCOME_OK};
     enum service service = service_of(node, call);
     if (delegation_covers(node, call)) faults &= ~(1u << FAULT_LAGGING);

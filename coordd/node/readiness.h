@@ -3,6 +3,7 @@
 #ifndef COORDD_READINESS_H
 #define COORDD_READINESS_H
 
+#include "api/call/call_parts.h"
 #include "coord/outcome.h"
 #include "coordd/node/outage.h"
 
@@ -48,6 +49,8 @@ struct readiness {
  * to complete, which is what the health endpoints report. */
 bool readiness_check(struct node *node);
 struct verdict readiness_of_service(struct node *node, enum service service);
+/* Whether open streams with this patience can stay. If so, more patient ones can too. */
+struct verdict readiness_of_streams(struct node *node, enum patience patience);
 struct verdict readiness_of_call(struct node *node, const struct call *call);
 
 #endif

@@ -33,7 +33,7 @@ struct api_ports front_ends(const struct config *config)
 {
     static const struct http_options http = {openapi_json};
     static struct etcd_options etcd;
-    etcd = (struct etcd_options){config->etcd_advertise, config->etcd_version};
+    etcd = (struct etcd_options){config->etcd_advertise, config->etcd_version, config->etcd_txn_max_mb};
     static struct zookeeper_options zookeeper;
     zookeeper = (struct zookeeper_options){.timeout_min_ms = config->zookeeper_timeout_min_ms,
                                            .timeout_max_ms = config->zookeeper_timeout_max_ms,

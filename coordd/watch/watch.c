@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/primitive/kv/kv_last_change.h"
 #include "coord/primitive/kv/kv_revision.h"
 #include "coordd/watch/discovery.h"
 
@@ -29,6 +30,7 @@ static void free_watcher(struct watches *watches, struct watcher *watcher)
     CHAIN_REMOVE(&watcher->topic->watchers, watcher, of_topic);
     CHAIN_REMOVE(&watches->slots[watcher->number % WATCH_SLOTS], watcher, of_slot);
     watches->state_counts[watcher->state]--;
+    watches->patience_counts[watcher->patience]--;
     map_remove(&watches->watchers, watcher->number);
     struct reader *reader = watcher->topic->reader;
     topics_drop(&watches->topics, watcher->topic);
@@ -158,16 +160,18 @@ void watcher_caught_up(struct watches *watches, struct watcher *watcher)
         watcher_bookmark(watches, watcher, watches->view.applied);
 }
 
-void watches_end_streams(struct watches *watches, const char *cause)
+void watches_end_streams(struct watches *watches, enum patience patience, const char *cause)
 {
+    if (!watches->patience_counts[patience]) return;
     char why[256];
     snprintf(why, sizeof why, "%s; resume on another node, with since set to your last revision", cause);
     struct chunk *ends[STREAM_FORMS] = {0};
     for (size_t i = 0; i < WATCHER_STATES; i++)
         CHAIN_EACH (watcher, &watches->states[i], of_state) {
-            if (watcher->held && !watches->stopped) continue;
+            if (watcher->patience != patience || (watcher->held && !watches->stopped)) continue;
+            const char *text = watcher->keys ? cause : why; /* etcd's requests have no `since`. */
             struct chunk **end = &ends[watcher->form];
-            if (!*end) *end = watch_control("end", watches->view.applied, false, why, watcher->form);
+            if (!*end) *end = watch_control("end", watches->view.applied, false, text, watcher->form);
             watcher_end(watches, watcher, *end);
         }
     for (size_t i = 0; i < STREAM_FORMS; i++)
@@ -195,6 +199,8 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
     watcher->keys = request->keys;
     watcher->feed = request->feed;
     watcher->seen = call->work.since_given ? call->work.since : watches->view.applied;
+    watcher->patience = call->request.patience;
+    watches->patience_counts[watcher->patience]++;
     struct reader *reader = reader_of(watches, call->work.caller);
     reader->watchers++;
     watcher->topic = topics_hold(&watches->topics, &request->scopes[0], request->types, reader);
@@ -268,7 +274,7 @@ static void open_keys(struct watches *watches, struct call *call, const struct w
     }
     struct watcher *watcher = watcher_new(watches, call, request);
     pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, applied);
-    if (watcher->seen < floor) watcher->seen = floor;
+    if (watcher->seen < floor && !kv_change_is_kept(rows, watcher->seen + 1)) watcher->seen = floor;
     if (watcher->seen < applied) watcher_enter(watches, watcher, WATCHER_WAITING);
 }
 
@@ -461,13 +467,14 @@ void watches_stop(struct watches *watches)
 {
     watches->stopped = true;
     polls_refuse(watches, OUTCOME_SHUTTING_DOWN, "", false);
-    watches_end_streams(watches, "the node is shutting down");
+    for (enum patience patience = PATIENCE_NONE; patience <= PATIENCE_DOUBT; patience++)
+        watches_end_streams(watches, patience, "the node is shutting down");
 }
 
 void watches_withdraw(struct watches *watches, enum outcome outcome, const char *cause, bool keeps_stale)
 {
     polls_refuse(watches, outcome, cause, keeps_stale);
-    watches_end_streams(watches, cause);
+    watches_end_streams(watches, PATIENCE_NONE, cause);
 }
 
 struct watches_counts watches_counts(const struct watches *watches)

@@ -136,6 +136,7 @@ struct watcher {
     uint64_t number;
     enum watcher_state state;
     enum stream_form form;
+    enum patience patience;
     uint64_t seen;
     uint64_t resume_revision; /* the newest revision from which its client can resume */
     uint64_t unsent;          /* bytes for which the API thread has not yet returned credit */
@@ -223,6 +224,7 @@ struct watches {
     struct map watchers; /* by call number */
     struct watcher_chain states[WATCHER_STATES];
     size_t state_counts[WATCHER_STATES];
+    size_t patience_counts[PATIENCE_DOUBT + 1];
     uint64_t catchup_revision;
     struct watcher_chain slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
     unsigned slot;

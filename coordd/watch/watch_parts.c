@@ -2,6 +2,8 @@
  * turns. A part is one chunk with many events, and all watchers that need the same part share that chunk. */
 #include "coordd/watch/watch_outline.h"
 
+#include "coord/primitive/kv/kv_last_change.h"
+
 enum { PARTS_PER_TURN = 4096 };
 
 void parts_begin(struct watches *watches, struct watcher *watcher, uint64_t revision, size_t ordinal)
@@ -166,7 +168,8 @@ bool parts_step(struct watches *watches)
     size_t waiting = watches->state_counts[WATCHER_WAITING];
     for (size_t i = 0; i < PARTS_PER_TURN && head->first; i++) {
         struct watcher *watcher = head->first;
-        if (watcher->place.revision <= floor) {
+        if (watcher->place.revision <= floor &&
+            !(watcher->keys && kv_change_is_kept(watches->view.rows, watcher->place.revision))) {
             watcher_reset(watches, watcher, floor);
         } else if (!watcher_has_room(watcher)) {
             watcher_enter(watches, watcher, WATCHER_BLOCKED);
