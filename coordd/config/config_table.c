@@ -39,7 +39,7 @@ const struct config_row config_rows[] = {
         .unset = "--etcd-listen, with the machine's name in place of a wildcard address",
         .about = "URL by which etcd clients reach this node, such as https://n1.example.com:2379. Clients "
                  "that discover the cluster's members connect to it."),
-    ROW("etcd-txn-max-mb", NUMBER, etcd_txn_max_mb, "N", .unset = "by memory, from 16 to 256", .min = 16,
+    ROW("etcd-txn-max-mb", NUMBER, etcd_txn_max_mb, "N", .unset = "by memory, from 16 to 128", .min = 16,
         .max = 1024,
         .about = "MiB that one transaction of the etcd API can return. The number of keys that it can read "
                  "or change grows with this size. A node does nothing else while it runs a transaction."),
