@@ -467,6 +467,7 @@ static int exit_code_of(const struct response *response)
 {
     const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
     if (response->status == 401 || response->status == 403) return EXIT_DENIED;
+    if (response->other_cluster) return EXIT_NO_RESPONSE;
     if (facts && facts->outcome == OUTCOME_BAD_REQUEST && strstr(response->reason, "https://"))
         return EXIT_NO_RESPONSE; /* plain HTTP on a TLS port */
     for (size_t i = 0; facts && i < sizeof special_outcomes / sizeof *special_outcomes; i++)
@@ -487,6 +488,14 @@ int cli_failed(const struct cli_args *args, const struct response *response)
     cli_message(args, "%.*s%s", SLICE_ARGS(buffer_slice(&reason)), response_hint(response));
     buffer_free(&reason);
     return cli_exit_code(args, response);
+}
+
+bool cli_accept_new_cluster(struct cli_args *args, const struct response *response)
+{
+    if (!response->other_cluster) return false;
+    cli_message(args, "%s; starting again with that cluster", response->reason);
+    *args->cluster.id = 0;
+    return true;
 }
 
 struct client *cli_client(struct cli_args *args)

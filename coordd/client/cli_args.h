@@ -99,6 +99,9 @@ void cli_message(const struct cli_args *args, const char *format, ...) __attribu
 int cli_exit_code(const struct cli_args *args, const struct response *response);
 /* Prints why a request failed, and returns the exit code for that failure. */
 int cli_failed(const struct cli_args *args, const struct response *response);
+/* If response->other_cluster is set, this reports it, lets later requests use the new cluster, and returns true. The
+ * caller must then discard all its tokens, leases and revisions. */
+bool cli_accept_new_cluster(struct cli_args *args, const struct response *response);
 /* Calls client_open. Prints an error and returns NULL on failure. */
 struct client *cli_client(struct cli_args *args);
 

@@ -64,6 +64,7 @@ static void query(struct cli_args *args, const struct endpoint *endpoint, struct
                   struct witness *best)
 {
     args->cluster.endpoints = endpoint->text;
+    args->cluster.accepts_any = true;
     struct witness witness = {.client = cli_client(args)};
     if (!witness.client) return;
     struct request request = {.target = "/v1/cluster", .attempt_ms = ATTEMPT_MS, .until_ms = 1};

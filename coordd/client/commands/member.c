@@ -83,6 +83,8 @@ static bool join(struct run *run, struct client *client, uint64_t until_ms, stru
     }
     struct request request = {.method = "PUT", .target = target_text(&target), .until_ms = until_ms};
     bool joined = client_send(client, &request, response);
+    if (!*member->token && cli_accept_new_cluster(run->args, response))
+        joined = client_send(client, &request, response);
     if (target.size > size_for_old_nodes && !joined && response_may_lack_parameter(response)) {
         target.size = size_for_old_nodes;
         request.target = target_text(&target);
@@ -240,7 +242,10 @@ static enum renewal_result renew(struct run *run, struct client *client, uint64_
     if (must_leave(run)) return leave_early(run, client);
     if (run->shutting_down && !member->drained) drain(run, client);
     enum renewal_result renewal = send_heartbeat(run, client, until_ms, &response);
-    if (renewal == RENEWAL_LOST && response.status == 409) {
+    if (cli_accept_new_cluster(run->args, &response)) {
+        *member = (struct member){.args = member->args, .failure_reported = member->failure_reported};
+        renewal = join_late(run, client, until_ms);
+    } else if (renewal == RENEWAL_LOST && response.status == 409) {
         snprintf(run->lease.failure, sizeof run->lease.failure,
                  "another process has joined with the same ID");
     } else if (renewal == RENEWAL_LOST && must_leave(run)) {

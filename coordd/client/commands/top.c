@@ -178,6 +178,7 @@ int top_command(int argc, char **argv)
         cli_message(&args, "--every must be at least 100ms");
         return EXIT_USAGE;
     }
+    args.cluster.accepts_any = true;
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
     if (isatty(STDOUT_FILENO)) {

@@ -17,7 +17,8 @@ static const struct usage usage = {
             "/queues/mail, until it is stopped. Without PREFIX, it watches all objects.\n\n"
             "If a node fails, the watch resumes on another node without missing or repeating a change. Only "
             "the output of --initial may start again. If the history no longer reaches back far enough, it "
-            "prints a warning and continues with new changes.\n\n"
+            "prints a warning and continues with new changes. If the cluster is recreated, the watch starts "
+            "again from its first revision, or with --initial from a reset event.\n\n"
             "With PREFIX and COMMAND, it prints no events. It runs COMMAND at the start and after changes, "
             "one run at a time. A burst of changes causes one run, and a run that fails is retried.",
     .options = {{"since", "REVISION",
@@ -108,6 +109,18 @@ static void read_once(struct watch *watch, struct client *client, struct respons
     buffer_free(&target);
 }
 
+/* A command runs again, and --initial prints a reset and the new state. Otherwise the watch prints the new history. */
+static void restart(struct watch *watch)
+{
+    watch->initial = cli_option(watch->args, "initial");
+    watch->since_time = NULL;
+    watch->printed = 0;
+    snprintf(watch->since, sizeof watch->since, "%s", watch->initial || watch->args->has_command ? "" : "0");
+    if (!watch->initial) return;
+    puts(watch->args->json ? "{\"revision\":0,\"more\":false,\"type\":\"reset\"}" : "-  reset");
+    fflush(stdout);
+}
+
 static bool has_valid_options(const struct cli_args *args, uint64_t timeout_ms)
 {
     const char *since = cli_option(args, "since");
@@ -155,7 +168,9 @@ int watch_command(int argc, char **argv)
     for (bool connected = false;; connected = true) {
         read_once(&watch, client, &response);
         if (watch.done) break;
-        if (response.status == 410)
+        if (cli_accept_new_cluster(&args, &response))
+            restart(&watch);
+        else if (response.status == 410)
             watch.history_lost = true;
         else if (response.status != 200 &&
                  (!connected || response.permanent ||

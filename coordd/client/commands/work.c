@@ -132,7 +132,7 @@ static enum report_status report_task(struct run *run, struct client *client, co
     client_lease_set_timeouts(&run->lease, &request);
     if (strcmp(action, "release") != 0) request.until_ms = UINT64_MAX;
     bool done = client_send(client, &request, &response);
-    bool ended = response.status == 404 || response.status == 410;
+    bool ended = response.status == 404 || response.status == 410 || response.other_cluster;
     enum report_status report = done || ended                                     ? REPORT_OK
                                 : response.status >= 400 && response.status < 500 ? REPORT_REJECTED
                                                                                   : REPORT_FAILED;

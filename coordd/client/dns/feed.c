@@ -84,6 +84,7 @@ void dns_feed_confirm(struct dns_feed *feed, uint64_t until_ms)
 /* A 403 is not fatal, because a token may be meant for only the groups or only the elections. */
 void dns_feed_back_off(struct dns_feed *feed, const struct response *response)
 {
+    if (cli_accept_new_cluster(feed->args, response)) feed->pause_ms = EVENTS_PAUSE_MS;
     if (!feed->loaded && !feed->pause_ms && (response->permanent || response->status == 401))
         _exit(cli_failed(feed->args, response));
     bool denied = response->status == 401 || response->status == 403;

@@ -36,7 +36,8 @@ uint64_t dns_feed_relist_ms(size_t count);
 void dns_feed_flush(struct dns_feed *feed);
 /* Reports that the zone is complete, and may be served until the boot_ms time `until_ms`. */
 void dns_feed_confirm(struct dns_feed *feed, uint64_t until_ms);
-/* Reports a failure once, and pauses. It ends the process if the feed has never worked and retrying cannot help. */
+/* Reports a failure once, and pauses. It ends the process if the feed has never worked and retrying cannot help.
+ * After response->other_cluster, the caller must start again with a list. */
 void dns_feed_back_off(struct dns_feed *feed, const struct response *response);
 
 /* Returns a string field, or "" if it is missing or has a different type. */

@@ -120,7 +120,7 @@ static bool has_missed_changes(struct copy *copy)
 {
     json_t *earlier = copy->awaited, *versions = dns_feed_versions(copy->feed);
     bool wrong = earlier && versions && has_wrong_groups(copy, earlier, versions);
-    bool missed = wrong || is_behind(copy, earlier);
+    bool missed = wrong || copy->feed->response.other_cluster || is_behind(copy, earlier);
     bool awaits =
         !earlier && versions && (is_behind(copy, versions) || has_wrong_groups(copy, versions, versions));
     if (wrong) copy->revision = 0;
@@ -189,7 +189,8 @@ static bool can_list_groups(struct dns_feed *feed)
 
 static bool is_rejected(const struct copy *copy, const struct response *response)
 {
-    if (strcmp(response_string(response, "code"), "min_revision_ahead") == 0) return false;
+    if (response->other_cluster || strcmp(response_string(response, "code"), "min_revision_ahead") == 0)
+        return false;
     return copy->rejected || response->misdirected || response_may_lack_parameter(response) ||
            (response->status / 100 == 4 && response->status != 429);
 }

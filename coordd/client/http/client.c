@@ -187,6 +187,12 @@ static bool take_header(struct slice *line, const char *name)
     return true;
 }
 
+static void remember_cluster(struct cluster *cluster, struct slice id)
+{
+    if (!*cluster->id && !cluster->accepts_any && id.size < sizeof cluster->id)
+        snprintf(cluster->id, sizeof cluster->id, "%.*s", SLICE_ARGS(id));
+}
+
 static size_t on_header(char *data, size_t item_size, size_t size, void *context)
 {
     struct client *client = context;
@@ -196,6 +202,8 @@ static size_t on_header(char *data, size_t item_size, size_t size, void *context
         curl->setopt(client->easy, CURLOPT_FORBID_REUSE, 1L); /* the retry must reach another address */
     if (take_header(&line, "Coord-Node:"))
         client->from_node = true;
+    else if (take_header(&line, "Coord-Cluster:"))
+        remember_cluster(client->cluster, line);
     else if (take_header(&line, "Coord-Warning:"))
         snprintf(client->response->warning, sizeof client->response->warning, "%.*s", SLICE_ARGS(line));
     return size;
@@ -236,6 +244,7 @@ static struct curl_slist *headers_of(const struct client *client, const char *ke
         add_header(NULL, "Accept", request->accept ? request->accept : "application/json");
     list = add_header(list, "Authorization", token->size ? bearer : NULL);
     list = add_header(list, "Idempotency-Key", key);
+    list = add_header(list, "Coord-Cluster", *client->cluster->id ? client->cluster->id : NULL);
     list = add_header(list, "Coord-Fence", request->fence);
     list = curl->slist_append(list, "Content-Type:"); /* omit the header, because values are untyped */
     return curl->slist_append(list, "Expect:");       /* do not wait for 100 Continue */
@@ -550,6 +559,27 @@ static enum failure explain_failure(struct client *client, CURLcode code)
                : FAILURE_TRANSIENT;
 }
 
+/* A single node may have been started without its data while the others continue. Its rejection therefore counts as no
+ * response until all endpoints have been tried. */
+static void check_cluster(struct client *client)
+{
+    struct response *response = client->response;
+    struct endpoint *items = client->endpoints.items;
+    struct slice code = slice_text(response_string(response, "code"));
+    bool other = slice_is(code, "other_cluster"), all_missed = true;
+    bool expected = response->status && !other && !slice_is(code, "starting");
+    items[client->node_index].missed |= !client->cancelled;
+    for (size_t i = 0; i < client->endpoints.count; i++) {
+        items[i].missed &= !expected;
+        all_missed &= items[i].missed;
+    }
+    if (!other) return;
+    snprintf(response->reason, sizeof response->reason, "%s now belongs to a different cluster",
+             client_node(client));
+    response->other_cluster = all_missed;
+    if (!all_missed) response->status = 0;
+}
+
 static void new_idempotency_key(char key[33])
 {
     uint64_t random[2];
@@ -632,6 +662,7 @@ bool client_send(struct client *client, const struct request *request, struct re
     memset(client->retries, 0, client->endpoints.count * sizeof *client->retries);
     do {
         failure = explain_failure(client, attempt(client, keyed ? key : NULL));
+        check_cluster(client);
         if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;
         if (client->cancelled || client->streaming || !is_retryable(response) ||
             (request->no_retry_on_rejection && response_is_rejection(response)))

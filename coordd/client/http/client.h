@@ -12,6 +12,8 @@ struct json_t; /* jansson's JSON value */
 
 enum { CLIENT_RETRY_MS = 30000 }; /* how long to retry while nodes are busy or have no leader */
 
+enum { CLUSTER_ID_SIZE = 128 };
+
 struct cluster {
     /* A list such as "https://n1:7400,unix:/run/coordd.sock". NULL or "" means the node on this machine. */
     const char *endpoints;
@@ -21,8 +23,12 @@ struct cluster {
     const char *token_file; /* NULL: use COORDD_ACCESS_TOKEN from the environment, if it is set */
     struct secret token;    /* the last token read, kept because the file may be briefly missing */
     size_t preferred_node;  /* index of the endpoint to try first, normally the last one that responded */
-    bool reached;           /* a node has responded to this process */
-    uint64_t rejected_ms;   /* since when all nodes have rejected the client certificate; 0: they have not */
+    /* The first Coord-Cluster header received, or "". Every later request sends it, so that no token, lease or
+     * revision reaches a different cluster. */
+    char id[CLUSTER_ID_SIZE];
+    bool accepts_any;     /* `id` stays empty, because no request depends on an earlier response */
+    bool reached;         /* a node has responded to this process */
+    uint64_t rejected_ms; /* since when all nodes have rejected the client certificate; 0: they have not */
 };
 
 struct request {
@@ -60,6 +66,9 @@ struct response {
      * endpoint has failed with tls_failed or misdirected, or all nodes have rejected this client's certificate for
      * CLIENT_RETRY_MS. */
     bool permanent;
+    /* The status is 409, because every endpoint that responds belongs to a different cluster than before. All requests
+     * fail in this way until cli_accept_new_cluster is called. */
+    bool other_cluster;
     char reason[1024]; /* human-readable cause of a failure */
     char warning[512]; /* the Coord-Warning header, or "" */
 };

@@ -211,7 +211,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
     *granted = false;
     if (*waiting->lease.id) {
         *granted = request_grant(waiting, target, wait_ms, response);
-        bool lease_ended = response->status == 410 || !*waiting->lease.id;
+        bool lease_ended = response->status == 410 || response->other_cluster || !*waiting->lease.id;
         if (lease_ended || (is_unavailable(response) && !waiting->idempotent && !waiting->deadlocked))
             *waiting->lease.id = 0; /* start again with a new lease */
         proceed = *granted || lease_ended || response->status == 423 || response->status == 200;
@@ -220,6 +220,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
         proceed =
             client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner, response);
         waiting->connected |= proceed;
+        proceed |= cli_accept_new_cluster(waiting->args, response);
         explain_denied_lease(waiting, response);
     }
     if (proceed) waiting->outage_reported = false;
