@@ -277,7 +277,8 @@ def elect(node, name, value):
     return node.request("POST", f"/v1/elections/{name}/campaign", {"candidate": "a", "ttl": "1h", "value": value})[2]["token"]
 
 
-@pytest.mark.parametrize("watch", [PASS, stream({"type": "bookmark"}), response(403, "forbidden")], ids=["works", "silent", "rejected"])
+@pytest.mark.parametrize("watch", [PASS, stream({"type": "bookmark"}), response(403, "forbidden")],
+                         ids=["works", "silent", "rejected"])
 def test_changes_of_leaders_need_a_list_only_without_a_watch(node, tmp_path, watch):
     """With many elections, the periodic list is rare."""
     token = [elect(node, f"e%2F{number}", "10.0.0.1") for number in range(200)][0]

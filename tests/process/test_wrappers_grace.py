@@ -20,7 +20,8 @@ def test_renewals_continue_until_the_command_has_stopped(node: Node, client: Sta
     """The outer shell dies at SIGTERM. Four renewals take longer than both the TTL and the default grace period."""
     with Relay(node.port) as relay:
         check = ["--check", "false"] if cause == "check" else []
-        old = client("elect", "db", "--ttl=12s", "--grace=1h", *check, "--endpoints", relay.url, "--", "sh", "-c", 'sh -c "$0"; :', SLOW)
+        old = client("elect", "db", "--ttl=12s", "--grace=1h", *check, "--endpoints", relay.url, "--",
+                     "sh", "-c", 'sh -c "$0"; :', SLOW)
         pids(tmp_path, 1)
         new = client("elect", "db", "--ttl=5m", "--", "test", "-e", "flushed")
         if cause == "yield":

@@ -55,11 +55,12 @@ def test_haproxy(node: Node, ports: dict[str, int], tmp_path: Path) -> None:
     with Dns(tmp_path, [node.port], "--resolve-hosts") as dns:
         dns.expect("web.group", ["127.0.0.1"])
         site = re.findall(r"(?s)```haproxy\n(.*?)```", (GUIDE / "dns.md").read_text())[0].replace("7453", str(dns.port))
-        with Proxy("haproxy", tmp_path / "haproxy", site + "frontend front\n bind 127.0.0.1:PORT\n default_backend web\n") as proxy:
+        site += "frontend front\n bind 127.0.0.1:PORT\n default_backend web\n"
+        with Proxy("haproxy", tmp_path / "haproxy", site) as proxy:
             until(lambda: shares(proxy, 1)["stable"], "HAProxy has the first member", pause_s=0.2)
             for weight, expected in (1, range(1, 4)), (300, range(149, 155)):
                 join(node, "canary", f"127.0.0.1:{ports['canary']}", weight)
-                until(lambda: all(shares(proxy, 202)["canary"] in expected for _ in range(2)), f"the share of {weight}", pause_s=1)
+                until(lambda: all(shares(proxy, 202)["canary"] in expected for _ in range(2)), f"weight {weight}", pause_s=1)
 
 
 def test_nginx(node: Node, ports: dict[str, int], tmp_path: Path) -> None:
