@@ -221,6 +221,10 @@ extern const char *const fault_names[FAULT_KINDS];
     X(LEADER_GONE)                                                                                           \
     X(ONCE_BEGUN_AGAIN)                                                                                      \
     X(COUNTED)                                                                                               \
+    X(ZNODE_SESSION_EXPIRED)                                                                                 \
+    X(ZNODE_CONNECTION_FENCED)                                                                               \
+    X(ZNODE_MULTI_ROLLED_BACK)                                                                               \
+    X(ZNODE_TTL_PASSED)                                                                                      \
     X(LATCH_OPENED)                                                                                          \
     X(BARRIER_OPENED)                                                                                        \
     X(BARRIER_BROKEN)                                                                                        \

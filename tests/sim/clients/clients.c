@@ -3,6 +3,7 @@
  * when it takes too long. All others are processes (processes.c). */
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/discoverer.h"
+#include "tests/sim/clients/znode_users.h"
 
 #include "base/check.h"
 #include "coord/level.h"
@@ -60,6 +61,7 @@ void clients_open(void)
     relays_open();
     callers_open();
     discoverer_open();
+    znode_users_open();
 }
 
 void clients_stop(void)
@@ -274,6 +276,7 @@ void clients_step(void)
     holders_step();
     readers_step();
     discoverer_step();
+    znode_users_step();
     nesters_step();
     relays_step();
     callers_step();

@@ -33,8 +33,9 @@ static struct asker *asker_of(struct drawing *drawing)
 static const struct {
     const char *primitive;
     uint64_t weight;
-} weights[] = {{"lock", 24},  {"election", 10}, {"lease", 8},  {"kv", 12},     {"txn", 4},  {"watch", 2},
-               {"queue", 10}, {"schedule", 6},  {"group", 12}, {"journal", 1}, {"auth", 1}, {"cluster", 0}};
+} weights[] = {{"lock", 24}, {"election", 10}, {"lease", 8},    {"kv", 12},    {"txn", 4},
+               {"watch", 2}, {"queue", 10},    {"schedule", 6}, {"group", 12}, {"journal", 1},
+               {"auth", 1},  {"cluster", 0},   {"znode", 1}};
 enum { WEIGHT = 4 };
 
 static bool is_for_requests(const struct operation *operation)
@@ -175,8 +176,8 @@ static struct slice draw_special(struct asker *asker, const struct field *field)
     if (strcmp(field->name, "until") == 0) return draw_condition(arena);
     if (strcmp(field->name, "paths") == 0 ||
         (strcmp(asker->operation->name, "usage.get") == 0 && field->number == 1)) {
-        static const char *const others[] = {"/once/",  "/counters/", "/schedules/",
-                                             "/locks/", "/groups/",   "/elections/"};
+        static const char *const others[] = {"/once/",   "/counters/",  "/schedules/", "/locks/",
+                                             "/groups/", "/elections/", "/znodes/"};
         const char *parent = draw(2) ? "/kv/" : "/queues/";
         if (!draw(3)) parent = others[draw(sizeof others / sizeof *others)];
         return arena_printf(arena, "%s%c", parent, (char)('a' + draw(3)));

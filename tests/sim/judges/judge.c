@@ -15,6 +15,7 @@
 #include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_presence.h"
+#include "tests/sim/judges/judge_znodes.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
 #include "tests/support/rows_memory.h"
@@ -245,6 +246,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         judge_group_entry(&apply, &command);
         judge_queue_entry(&apply, &command);
         judge_small_entry(&apply);
+        judge_znodes_entry(&apply, &command);
         judge_access_entry(&apply, &command);
         judge_commit_entry(&apply, &command);
         judge_time_set(&command);
