@@ -20,6 +20,7 @@ import { queues } from "./pages/queues.js";
 import { schedules } from "./pages/schedules.js";
 import { storage } from "./pages/storage.js";
 import { resetWatch, watch } from "./pages/watch.js";
+import { znodes } from "./pages/znodes.js";
 import { href, route } from "./route.js";
 import { drawNow, forget, health, polling, read, redraw, refresh, run } from "./store.js";
 
@@ -36,6 +37,7 @@ const PAGES = [
   ["schedules", "Schedules", schedules],
   ["groups", "Groups", groups],
   ["keys", "Keys", keys],
+  ["znodes", "Znodes", znodes],
   ["more", "More", more],
   ["clients", "Clients", clients],
   ["storage", "Storage", storage],

@@ -47,6 +47,7 @@ export function hrefOfObject(path) {
   if (typeof path !== "string") return null;
   const [, kind, name = ""] = /^\/([^/]+)(?:\/(.*))?$/s.exec(path) ?? [];
   if (kind === "kv") return href("keys", name.endsWith("*") ? { prefix: name.slice(0, -1) } : { key: name });
+  if (kind === "znodes") return href(at`znodes/tree/${name.replace(/\/?\*$/, "")}`);
   const task = kind === "queues" && /^(.*)\/tasks\/(\d+)$/s.exec(name);
   if (task) return href(at`queues/${task[1]}/tasks/${task[2]}`);
   if (kind === "groups") return href(at`groups/${name.replace(/\/(members|shards|broadcasts)\/.*$/s, "")}`);

@@ -194,3 +194,18 @@ export async function aHungNodeIsReportedBeforeItsRequestsTimeOut(t) {
 export async function theOverviewShowsTheLinksBetweenTheNodes(t) {
   await see(await t.newTab(""), firstRow("Links"), "n1", /\d+ ms/);
 }
+
+export async function anEphemeralZnodeLeadsToItsSession(t) {
+  const { page } = await stage(t);
+  await click(page, "Znodes");
+  await see(page, panel("Children"), "--zookeeper-listen");
+  await t.stage("hold_znode", "/solr", "leader?<b>#1", "<i>host-7</i>");
+  await click(page, "solr");
+  await page.locator(`${firstRow("Children")} [data-label="Session"] a`).click();
+  await see(page, firstRow("Sessions"), "127.0.0.1");
+  await t.screenshot(page, "znode-sessions");
+  await click(page, "/solr/leader?<b>#1");
+  await see(page, panel("Data"), "<i>host-7</i>");
+  await see(page, firstRow("ACL"), "world:anyone", "read, write, create, delete, admin");
+  await t.screenshot(page, "znode");
+}

@@ -13,6 +13,8 @@ from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import Node
 from tests.support.npm import npm_install
 from tests.support.small_disk import fill, small_disk  # noqa: F401
+from tests.zookeeper.client import Client
+from tests.zookeeper.wire import Mode, create
 
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
@@ -35,9 +37,16 @@ class Stage(contextlib.ExitStack):
         self.directory, self.disk = directory, disk
 
     def start(self, *flags):
-        etcd = f"127.0.0.1:{free_ports(1)[0]}"
+        etcd_port, self.zookeeper_port = free_ports(2)
+        etcd = f"127.0.0.1:{etcd_port}"
+        flags += ("--zookeeper-listen", f"127.0.0.1:{self.zookeeper_port}", "--zookeeper-timeout-max", "10m")
         self.node = self.enter_context(Node(self.directory, "--etcd-listen", etcd, *flags, data=self.disk and self.disk / "data"))
         return {"base": f"http://127.0.0.1:{self.node.port}", "etcd": f"http://{etcd}"}
+
+    def hold_znode(self, parent: str, name: str, data: str) -> None:
+        client = self.enter_context(Client(self.zookeeper_port, 600_000))
+        client.call(create(parent))
+        client.call(create(f"{parent}/{name}", data.encode(), mode=Mode.EPHEMERAL))
 
     def fill_disk(self):
         fill(self.disk)
