@@ -5,7 +5,7 @@
 #
 # Other services of the same network use http://n1:7400, http://n2:7400 and http://n3:7400.
 # Where a port is taken, choose another: N1_PORT=7500 docker compose ...
-# docker-compose.secure.yml adds TLS and access control.
+# docker-compose.secure.yml adds TLS and access control, and docker-compose.zookeeper.yml the port for ZooKeeper clients.
 
 x-node: &node
   image: coordd # built, not pulled

@@ -55,6 +55,12 @@ def test_one_node_alone_at_another_port(engine):
         docker("rm", "-f", "-v", node)
 
 
+def test_the_zookeeper_port_can_be_added(engine, compose):
+    settings = compose("-f", str(compose.files[0].with_name("docker-compose.zookeeper.yml")), "config")
+    assert settings.count("COORDD_ZOOKEEPER_LISTEN") >= 3
+    assert "127.0.0.1:2183:2181" in settings and "127.0.0.1:7420:7400" in settings
+
+
 def test_ports_can_be_chosen(engine, compose, monkeypatch):
     monkeypatch.setenv("N1_PORT", "7500")
     assert "127.0.0.1:7500:7400" in compose("config")

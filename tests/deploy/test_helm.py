@@ -16,6 +16,7 @@ from tests.etcd.programs.kubernetes import PACKAGES, TOKEN, ApiServer
 from tests.etcd.programs.program import from_conda, run
 from tests.support.cluster import STEADY, free_ports
 from tests.support.node import TOP, Node, binary, until
+from tests.zookeeper.client import Client
 
 CHART = TOP / "deploy" / "helm" / "coordd"
 
@@ -51,11 +52,12 @@ def environment(container, name, ports, secrets):
         value = entry.get("value", name).replace("$(COORDD_NAME)", name).replace("/etc/coordd", str(secrets))
         value = value.replace("[$(POD_IP)]", "")
         variables[entry["name"]] = re.sub(
-            r"([\w.-]*):(7400|7401|2379)", lambda at: f"127.0.0.1:{ports.get(at[1].split('.')[0], ports[name])[at[2]]}", value)
+            r"([\w.-]*):(7400|7401|2379|2181)", lambda at: f"127.0.0.1:{ports.get(at[1].split('.')[0], ports[name])[at[2]]}", value)
     return variables
 
 
-@pytest.mark.parametrize("release, values", [("coordd", "etcd=true"), ("open-coordd", "tls=false,accessControl=false")])
+@pytest.mark.parametrize("release, values", [("coordd", "etcd=true"),
+                                             ("open-coordd", "tls=false,accessControl=false,zookeeper=true")])
 def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release, values):
     install(api, release, f"label=production,settings.ui=false,{values}")
     for name, content in get(api, "secret", release)["data"].items():
@@ -63,7 +65,8 @@ def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release,
         (tmp_path / name).chmod(0o440)
     (pod,) = get(api, "statefulset", release)["spec"]["template"]["spec"]["containers"]
     (job,) = get(api, "cronjob", f"{release}-backup")["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
-    ports = {f"{release}-{number}": dict(zip(("7400", "7401", "2379"), free_ports(3), strict=True)) for number in range(3)}
+    ports = {f"{release}-{number}": dict(zip(("7400", "7401", "2379", "2181"), free_ports(4), strict=True))
+             for number in range(3)}
 
     def execute(container, *command, **changes):
         variables = environment(container, f"{release}-0", ports, tmp_path) | changes
@@ -84,6 +87,10 @@ def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release,
         assert execute(pod, "coordd", "call", "lock.list", COORDD_TOKEN_FILE="").returncode == (4 if release == "coordd" else 0)
         done = execute(job, "coordd", *(argument.replace("/backups", str(tmp_path)) for argument in job["args"]))
         assert done.returncode == 0 and len(list(tmp_path.glob("*.backup"))) == 1, done.stderr
+        if "zookeeper" in values:
+            assert 2181 in [each["port"] for each in get(api, "service", release)["spec"]["ports"]]
+            with Client(ports[f"{release}-0"]["2181"]) as session:
+                assert session.timeout_ms
         assert "COORDD_" not in node.log_text(), "the node knows every variable"
 
 

@@ -20,6 +20,8 @@ existingSecret: ""
 certManager: {}
 # Serves the etcd v3 API on port 2379.
 etcd: false
+# Serves ZooKeeper's client protocol on port 2181.
+zookeeper: false
 # Admits clients only from this namespace and from namespaces with the label coordd-clients=true.
 networkPolicy: true
 # Of the clients' Service: SingleStack, PreferDualStack or RequireDualStack.

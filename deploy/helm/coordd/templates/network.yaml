@@ -8,7 +8,7 @@ spec:
   ipFamilyPolicy: {{ . }}
   {{- end }}
   selector: {{ $labels }}
-  ports: [{name: api, port: 7400}{{ if .Values.etcd }}, {name: etcd, port: 2379}{{ end }}]
+  ports: [{name: api, port: 7400}{{ if .Values.etcd }}, {name: etcd, port: 2379}{{ end }}{{ if .Values.zookeeper }}, {name: zookeeper, port: 2181}{{ end }}]
 ---
 # The nodes find each other by these names before they are ready.
 apiVersion: v1
@@ -29,7 +29,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - from: [{podSelector: {}}, {namespaceSelector: {matchLabels: {coordd-clients: "true"}}}]
-      ports: [{port: 7400}{{ if .Values.etcd }}, {port: 2379}{{ end }}]
+      ports: [{port: 7400}{{ if .Values.etcd }}, {port: 2379}{{ end }}{{ if .Values.zookeeper }}, {port: 2181}{{ end }}]
     - from: [{podSelector: {matchLabels: {{ $labels }}}}]
       ports: [{port: 7401}]
 {{- end }}

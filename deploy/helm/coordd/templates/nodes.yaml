@@ -18,6 +18,7 @@
   {{- $files := dict "tls-cert" "tls.pem" "tls-key" "tls.key" "tls-client-ca" "clients.pem" "peer-cert" "peer.pem" "peer-key" "peer.key" "peer-ca" "peers.pem" }}
   {{- range $setting, $file := $files }}{{ $_ := set $settings $setting (print "/etc/coordd/" $file) }}{{ end }}
 {{- end }}
+{{- if .Values.zookeeper }}{{ $_ := merge $settings (dict "zookeeper-listen" ":2181") }}{{ end }}
 {{- if .Values.etcd }}{{ $_ := merge $settings (dict "etcd-listen" ":2379" "etcd-advertise" (printf "%s://%s:2379" $scheme $host)) }}{{ end }}
 {{- with .Values.label }}{{ $_ := set $settings "label" (replace "$" "$$" .) }}{{ end }}
 apiVersion: policy/v1
@@ -69,6 +70,9 @@ spec:
             - {name: peers, containerPort: 7401}
             {{- if .Values.etcd }}
             - {name: etcd, containerPort: 2379}
+            {{- end }}
+            {{- if .Values.zookeeper }}
+            - {name: zookeeper, containerPort: 2181}
             {{- end }}
           resources: {{ toJson .Values.resources }}
           # A node verifies its data before it listens, so it gets a day to start.
