@@ -1,4 +1,4 @@
-/* The totals of znodes and their sessions. */
+/* The totals of znodes and ZooKeeper sessions. */
 #include "api/metrics/figures.h"
 #include "coord/primitive/znode/znode_transfer.h"
 
@@ -25,9 +25,10 @@ static const struct figure all[] = {
     {"znodes_ephemeral", "Number of ephemeral znodes.", .offset = offsetof(struct znodes, totals.ephemerals)},
     {"znode_data_bytes", "Total size of the data of all znodes.",
      .offset = offsetof(struct znodes, totals.data_bytes)},
-    {"znode_sessions", "Open sessions of znode clients in the cluster.",
+    {"znode_sessions", "Open ZooKeeper sessions in the cluster.",
      .offset = offsetof(struct znodes, totals.sessions)},
-    {"znode_events_total", "Changes of znodes and their sessions that this node has applied, by event type.",
+    {"znode_events_total",
+     "Changes of znodes and ZooKeeper sessions that this node has applied, by event type.",
      .offset = offsetof(struct znodes, events), .count = ZNODE_SESSION_ENDED, .label = "event",
      .events = znode_events},
     {0},
