@@ -18,7 +18,7 @@ static inline void guests_let_in(struct rows *rows, struct arena *arena)
 {
     struct slice may[] = {SLICE("read"), SLICE("use"), SLICE("manage")};
     struct access_rule rule = {SLICE("*"), {may, 3}};
-    struct policy_row policy = {{&rule, 1}, 1};
+    struct policy_row policy = {.rules = {&rule, 1}, .revision = 1};
     struct key a = key_with(KEY_POLICY, SLICE("cert:a")), b = key_with(KEY_POLICY, SLICE("cert:b"));
     struct apply apply;
     apply_begin(&apply, rows, arena, 1, 1, 0);
