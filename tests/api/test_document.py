@@ -221,7 +221,8 @@ def test_every_operation_says_what_is_missing(client, api, name):
                      "id": "00000000000000aa", "peer": "127.0.0.1:1", "lock": "a", "until": "revision:1", "progress": 1, "queue": "a",
                      "key": "a", "member": "m1", "reporter": "me", "participants": "a", "participant": "a", "vote": "yes", "parties": 1,
                      "count": 1, "rate": 1, "issuer": "a", "audience": "a", "keys": "[]", "paths": "/kv/none", "max_bytes": 1}
-            lists = {"results": [{"id": "m1"}], "members": []}  # in the body only
+            lists = {"results": [{"id": "m1"}], "members": [], "znodes": [{"path": "/a", "acl": [{}]}]}  # in the body only
+            known |= {"id": 1} if operation.startswith("znode.") else {}
             given = {key: (known | lists)[key] for key in described["x-required"] if key != missing}
             query, body = {k: v for k, v in given.items() if k in known}, {k: v for k, v in given.items() if k in lists}
             status, _, answer = client.request(method, somewhere(path) + ("?" + urlencode(query) if query else ""), body or None)

@@ -52,7 +52,8 @@ def environment(container, name, ports, secrets):
         value = entry.get("value", name).replace("$(COORDD_NAME)", name).replace("/etc/coordd", str(secrets))
         value = value.replace("[$(POD_IP)]", "")
         variables[entry["name"]] = re.sub(
-            r"([\w.-]*):(7400|7401|2379|2181)", lambda at: f"127.0.0.1:{ports.get(at[1].split('.')[0], ports[name])[at[2]]}", value)
+            r"([\w.-]*):(7400|7401|2379|2181)",
+            lambda at: f"127.0.0.1:{ports.get(at[1].split('.')[0], ports[name])[at[2]]}", value)
     return variables
 
 

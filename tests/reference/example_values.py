@@ -66,6 +66,7 @@ def index_in(operation, key, value):
     if isinstance(value, str) and LEASE.fullmatch(value):
         return int(value[1:], 16) >> LEASE_SHIFT
     named = key in INDEXES or (operation.startswith("group.") and key in GROUP_INDEXES)
+    named |= operation.startswith("znode.") and key in ("id", "import_id")
     return value if named and type(value) is int and value > 2 else None  # Smaller numbers are counts or shards.
 
 
@@ -105,7 +106,7 @@ def normalized(operation, example):
     renumbered = {index: FIRST_INDEX + rank for rank, index in enumerate(sorted(indexes - {None}))}
 
     def fixed(key, value):
-        if key in MEMBER:
+        if key in MEMBER and not operation.startswith("znode."):
             return MEMBER[key]
         if (index := index_in(operation, key, value)) is not None:
             return f"L{renumbered[index] << LEASE_SHIFT:x}" if isinstance(value, str) else renumbered[index]

@@ -15,7 +15,8 @@ from tests.reference import example_scenarios
 from tests.support.node import until
 
 # A cluster has only one import of znodes, so state_lists.py covers their operations instead.
-SCENARIOS = (*(each for each in example_scenarios.ON_ONE_NODE if each is not example_scenarios.znodes), example_scenarios.membership)
+SCENARIOS = (*(each for each in example_scenarios.ON_ONE_NODE if each is not example_scenarios.znodes),
+             example_scenarios.membership)
 COPIES = 128
 # These scenarios send megabytes in each copy. The cases with a large state have longer bursts of their large requests.
 FEWER_COPIES = {"keys": 24, "queues": 24, "access": 24, "leases": 48, "groups": 48, "membership": 1}
