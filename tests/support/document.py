@@ -279,7 +279,8 @@ def situation(client, name, operation="txn"):
             "participants": ["a"], "participant": "a", "vote": "yes", "parties": 1, "count": 1, "rate": 100, "rules": [],
             "group": name, "member": "m1", "number": sent, "reporter": "me", "results": [{"id": "m1", "ok": 1}],
             "members": [{"group": name, "id": "m1", "token": member}],
-            "queue": name, "schedule": name, "progress": 1, "every": "1h", "cron": "*/5 * * * *", "time_zone": "Europe/Berlin"} | znodes
+            "queue": name, "schedule": name, "progress": 1, "every": "1h", "cron": "*/5 * * * *",
+            "time_zone": "Europe/Berlin"} | znodes
 
 
 def of_operation(known, operation):
