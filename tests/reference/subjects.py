@@ -3,8 +3,8 @@
 from fnmatch import fnmatchcase
 
 ERRORS = {
-    "Requests": "bad_* *_too_large senseless route_not_found method_not_allowed not_acceptable cross_site other_cluster precondition_failed "
-                "duplicate_in_flight *idempotency*",
+    "Requests": "bad_* *_too_large senseless route_not_found method_not_allowed not_acceptable cross_site other_cluster "
+                "precondition_failed duplicate_in_flight *idempotency*",
     "Availability and capacity": "no_leader no_quorum outcome_unknown overloaded shutting_down starting node_unavailable "
                                  "too_many_requests storage_* quota_*",
     "Leases, fencing and waits": "lease_* fenced stale_token session_over wait_broken_off too_many_waiters",
