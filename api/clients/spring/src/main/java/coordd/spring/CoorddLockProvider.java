@@ -5,6 +5,7 @@ import coordd.Client;
 import coordd.CoorddException;
 import coordd.HeldException;
 import coordd.Operation;
+import coordd.Option;
 import coordd.RefusedException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
@@ -61,14 +62,15 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
         boolean needsExtension = ttl(configuration).compareTo(CoorddProperties.MAX_TTL) > 0;
         Duration ttl = needsExtension ? CoorddProperties.MAX_TTL : ttl(configuration);
         long start = System.nanoTime();
+        Option cluster = Option.sameCluster();
         long token;
         try {
-            token = Calls.await(client.callAsync(Api.lockAcquire(run.name).owner(owner).ttl(ttl))).token();
+            token = Calls.await(client.callAsync(Api.lockAcquire(run.name).owner(owner).ttl(ttl), cluster)).token();
         } catch (HeldException e) {
             return Optional.empty();
         }
         tokens.put(run, token);
-        Hold hold = new Hold(configuration, run, token);
+        Hold hold = new Hold(configuration, run, token, cluster);
         try {
             if (wasOvertaken(run.name, token, since(start), configuration.getLockAtLeastFor())) {
                 hold.release(Duration.ZERO);
@@ -118,12 +120,14 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
     private final class Hold extends AbstractSimpleLock {
         private final Run run;
         private final long token;
+        private final Option cluster;
         private final long grantedAt = System.nanoTime();
 
-        Hold(LockConfiguration configuration, Run run, long token) {
+        Hold(LockConfiguration configuration, Run run, long token, Option cluster) {
             super(configuration);
             this.run = run;
             this.token = token;
+            this.cluster = cluster;
         }
 
         @Override
@@ -134,7 +138,7 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
         @Override
         protected Optional<SimpleLock> doExtend(LockConfiguration next) {
             if (callIfHeld(Api.lockExtend(run.name, token, ttl(next)))) {
-                return Optional.of(new Hold(next, run, token));
+                return Optional.of(new Hold(next, run, token, cluster));
             }
             tokens.remove(run, token);
             return Optional.empty();
@@ -148,10 +152,10 @@ public class CoorddLockProvider implements ExtensibleLockProvider {
 
         private boolean callIfHeld(Operation<?> operation) {
             try {
-                Calls.await(client.callAsync(operation));
+                Calls.await(client.callAsync(operation, cluster));
                 return true;
             } catch (RefusedException e) {
-                if (!e.code().equals("stale_token")) {
+                if (!List.of("stale_token", "other_cluster").contains(e.code())) {
                     throw e;
                 }
                 LOG.log(System.Logger.Level.WARNING, "the lock {0} ended before its job; check lockAtMostFor", run.name);
