@@ -16,13 +16,12 @@ import org.springframework.integration.support.locks.LockRegistry;
 class Boot3Configuration {
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(HealthIndicator.class)
-    static class ForActuator {
-        @Bean
-        @ConditionalOnEnabledHealthIndicator("coordd")
-        @ConditionalOnMissingBean(name = "coorddHealthIndicator")
-        HealthIndicator coorddHealthIndicator(Client client, CoorddProperties properties) {
-            HealthCheck check = new HealthCheck(client, properties.healthTimeout());
-            return () -> check.failure().map(Health::down).orElseGet(Health::up).build();
+    static class ForActuator3 {
+        @Bean(HealthCheck.BEAN)
+        @ConditionalOnEnabledHealthIndicator(HealthCheck.NAME)
+        @ConditionalOnMissingBean(name = HealthCheck.BEAN)
+        HealthIndicator boot3Health(Client client, CoorddProperties properties) {
+            return () -> HealthCheck.run(client, properties, Health::up, Health::down).build();
         }
     }
 

@@ -31,13 +31,12 @@ public class CoorddAutoConfiguration {
 
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(HealthIndicator.class)
-    static class ForActuator {
-        @Bean
-        @ConditionalOnEnabledHealthIndicator("coordd")
-        @ConditionalOnMissingBean(name = "coorddHealthIndicator")
-        HealthIndicator coorddHealthIndicator(Client client, CoorddProperties properties) {
-            HealthCheck check = new HealthCheck(client, properties.healthTimeout());
-            return () -> check.failure().map(Health::down).orElseGet(Health::up).build();
+    static class ForActuator4 {
+        @Bean(HealthCheck.BEAN)
+        @ConditionalOnEnabledHealthIndicator(HealthCheck.NAME)
+        @ConditionalOnMissingBean(name = HealthCheck.BEAN)
+        HealthIndicator boot4Health(Client client, CoorddProperties properties) {
+            return () -> HealthCheck.run(client, properties, Health::up, Health::down).build();
         }
     }
 
