@@ -8,6 +8,7 @@ import pytest
 
 from tests.clients.driver import LANGUAGES, LIMIT_S, LONG, eventually
 from tests.clients.relay import HANG, LOSE, PASS, first, response, success
+from tests.support.node import Node
 
 DIRECT_CALLS = 4
 
@@ -307,3 +308,17 @@ def test_nodes_that_do_not_serve_batches(everyone):
         assert [busy.add(t.name).result()["value"] for _ in range(3)] == [1, 2, 3] and len(busy.items()) == 1
 
     everyone(a_frozen_node_is_left, queued_calls_end_with_their_timeout, an_old_node_is_not_asked_for_each_call)
+
+
+def test_a_batch_keeps_a_grant_out_of_another_cluster(everyone, tmp_path):
+    with Node(tmp_path) as other:
+        @everyone
+        def _(t):
+            busy = Busy(t)
+            held = busy.c.hold(name=t.name, ttl=LONG, wait=0)
+            assert busy.items() or t.driver.name == "python-blocking", t.name  # That driver acquires in a separate lane.
+            busy.relay.port = other.port
+            busy.relay.disconnect()
+            assert busy.add(t.name).result()["value"] == 1
+            assert "different cluster" in busy.c.send("put", key=t.name, value="", fence=held.id).error("lost")["message"]
+            assert busy.relay.matching("/v1/batch")[-1].headers["coord-cluster"], t.name
