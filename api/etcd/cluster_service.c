@@ -24,6 +24,7 @@ struct member_request {
     uint64_t id;
     bool stale;
     bool permitted; /* The caller may list the members, whatever the native API would decide. */
+    bool anonymous; /* The caller has no valid credential. */
     bool confirmed; /* A linearizable read has preceded the list. */
     bool repeated;  /* The change was refused once. */
     struct etcd_member *members;
@@ -155,6 +156,11 @@ static void submit_change(struct rpc *rpc, const struct member_request *request)
 static void listed(struct rpc *rpc, const struct call *call, void *context)
 {
     struct member_request *request = context;
+    if (call->response.outcome == OUTCOME_UNAUTHENTICATED && !request->anonymous) {
+        request->anonymous = true;
+        list(rpc);
+        return;
+    }
     if (call->response.outcome != OUTCOME_OK) {
         rpc_fail_call(rpc, call);
         return;
@@ -183,9 +189,10 @@ static void list(struct rpc *rpc)
 {
     struct member_request *request = rpc_state(rpc);
     struct call *call = rpc_call_new(rpc, operation_cluster_get);
-    /* Patroni lists the members before it authenticates. Only the operator's access control prevents that. */
+    /* Patroni lists the members before it authenticates, without a token or with an outdated one. Only the
+     * operator's access control prevents that. */
     static const struct caller native_anonymous;
-    if (call->request.caller->kind == CALLER_NOBODY) call->request.caller = &native_anonymous;
+    if (request->anonymous) call->request.caller = &native_anonymous;
     if (request->permitted) call->request.caller = &server;
     call->request.stale = request->stale;
     rpc_submit(rpc, call, listed, request);
@@ -204,8 +211,9 @@ static void identified(struct rpc *rpc, const struct call *call, void *context)
 
 static void start(struct rpc *rpc, struct member_request request)
 {
+    request.anonymous = !rpc_credential_size(rpc);
     *(struct member_request *)rpc_state(rpc) = request;
-    if (rpc_credential_size(rpc))
+    if (!request.anonymous)
         rpc_identify(rpc, identified);
     else
         list(rpc);

@@ -109,6 +109,8 @@ def test_auth_enable_protects_the_etcd_port_of_every_node_and_no_native_port(clu
         with anonymous.stream("Watch", create(key=b"app/a")) as stream:
             assert NO_TOKEN[1] in stream.receive().cancel_reason
         member = anonymous.call("MemberList").members[0].ID
+        outdated = node.gateway(token="from-etcd.17")
+        assert outdated.call("MemberList").members and outdated.error("MemberRemove", ID=member).args == INVALID_TOKEN
         assert anonymous.error("MemberRemove", ID=member).args == NO_TOKEN and outcome(app, "MemberRemove", ID=member) == DENIED
         assert app.call("AuthStatus").enabled and app.put(b"app/a") and outcome(app, "Put", key=b"b") == DENIED
         assert native(node, None, "POST", f"/v1/locks/{name}/acquire")[0] == 201
