@@ -132,7 +132,9 @@ int64_t bolt_writer_finish(struct bolt_writer *writer)
     meta.pages = writer->next_id;
     write_pages(writer, (struct page_head){.id = FREE_LIST_ID, .kind = FREE_LIST_PAGE}, SLICE(""));
     for (; meta.transaction < 2; meta.transaction++) {
-        meta.checksum = hash_bytes(HASH_BEGIN, slice_of(&meta, offsetof(struct meta, checksum)));
+        uint8_t covered[offsetof(struct meta, checksum)];
+        memcpy(covered, &meta, sizeof covered);
+        meta.checksum = hash_bytes(HASH_BEGIN, slice_of(covered, sizeof covered));
         write_pages(writer, (struct page_head){.id = meta.transaction, .kind = META_PAGE},
                     slice_of(&meta, sizeof meta));
     }
