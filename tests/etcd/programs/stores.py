@@ -1,9 +1,11 @@
 """Three coordd nodes and three etcd members behind one interface. Both use their default timeouts and flush every write."""
 
+import shutil
+
 from tests.etcd.client import EtcdError
 from tests.etcd.programs.program import Program, run
 from tests.etcd.servers import EtcdCluster, EtcdMember, Endpoint
-from tests.etcd.snapshots import restore, save
+from tests.etcd.snapshots import convert, restore, restore_for_etcd, save
 from tests.support.cluster import free_ports
 from tests.support.node import until
 
@@ -158,8 +160,11 @@ class Etcd(Store):
         member.program = Program(
             self.directory / f"etcd-{name}.log", "etcd", "--name", name, "--data-dir", name, "--listen-client-urls",
             member.etcd_url, "--advertise-client-urls", member.etcd_url, "--listen-peer-urls", member.peer_url,
-            "--initial-advertise-peer-urls", member.peer_url, "--bcrypt-cost", "4", "--initial-cluster",
-            ",".join(f"{other}={each.peer_url}" for other, each in self.members.items()))
+            "--initial-advertise-peer-urls", member.peer_url, "--bcrypt-cost", "4", "--initial-cluster", self.peers)
+
+    @property
+    def peers(self):
+        return ",".join(f"{name}={member.peer_url}" for name, member in self.members.items())
 
     def kill(self, name):
         if self.members[name].program:
@@ -191,11 +196,17 @@ class Etcd(Store):
 def move(etcd):
     """Follows the manual's steps. Returns coordd nodes with the data and the addresses of etcd, which have yet to start."""
     etcd.make_leader("n1")
-    etcd.kill("n2")
-    etcd.kill("n3")
-    with etcd.connect("n1") as client:
+    snapshot = etcd.directory / "snapshot.db"
+    with etcd.connect("n1") as client:  # A login needs the quorum.
+        etcd.kill("n2")
+        etcd.kill("n3")
         until(lambda: not client.call("Status").leader, "etcd has lost its quorum", pause_s=0.1)
-    snapshot = save(etcd.members["n1"], etcd.directory / "snapshot.db")
+        if etcd.login:
+            with client.stream("Snapshot", {}) as stream:
+                stream.finish()
+                snapshot.write_bytes(b"".join(part.blob for part in iter(stream.receive, None)))
+        else:
+            save(etcd.members["n1"], snapshot)
     etcd.kill("n1")
     (etcd.directory / "coordd").mkdir()
     store = Coordd(etcd.directory / "coordd")
@@ -204,3 +215,22 @@ def move(etcd):
         member.flags[member.flags.index("--etcd-listen") + 1] = f"127.0.0.1:{member.etcd_port}"
     restore(snapshot, store.members["n1"].data)
     return store
+
+
+def move_back(store, etcd):
+    """Follows the manual's steps, and starts the members of etcd again with the data of the coordd nodes."""
+    backup, snapshot = etcd.directory / "last.backup", etcd.directory / "converted.db"
+    store.make_leader("n1")
+    store.kill("n2")
+    store.kill("n3")
+    until(lambda: store.members["n1"].gateway().request("GET", "/health")[0] != 200, "the quorum is lost", pause_s=0.1)
+    run("curl", "-fsS", "-o", backup, f"http://127.0.0.1:{store.members['n1'].port}/v1/snapshot?consistency=stale")
+    store.kill("n1")
+    convert(backup, snapshot)
+    for name, member in etcd.members.items():
+        shutil.rmtree(etcd.directory / name)
+        restore_for_etcd(snapshot, etcd.directory / name, "--name", name, "--initial-cluster", etcd.peers,
+                         "--initial-advertise-peer-urls", member.peer_url)
+    for name in etcd.members:
+        etcd.launch(name)
+    until(lambda: all(map(etcd.serves, etcd.members)), "etcd serves requests", pause_s=0.1)

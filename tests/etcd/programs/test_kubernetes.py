@@ -6,7 +6,7 @@ import pytest
 
 from tests.etcd.programs.kubernetes import PACKAGES, ApiServer
 from tests.etcd.programs.program import Mirror, from_conda
-from tests.etcd.programs.stores import Coordd, contents
+from tests.etcd.programs.stores import Coordd, Etcd, contents, move, move_back
 from tests.support.authority import Authority
 from tests.support.kubernetes import EVENTS, MAPS, check_compaction, config_map, next_events
 
@@ -123,3 +123,22 @@ def test_tls_with_a_client_certificate_and_a_policy(programs, tmp_path):
             check_failovers(api, store)
             check_compaction(api)
             assert lists_from_cache(api) > 0 and "permission denied" not in api.output()
+
+
+def test_an_api_server_moves_from_etcd_and_back_without_a_restart(programs, tmp_path):
+    def write_and_list(name):
+        api.until(lambda: api.request("POST", MAPS, config_map(name))[0] in (201, 409), "a write succeeds")
+        return api.until(lambda: (response := api.request("GET", MAPS))[0] == 200 and response[1], "a list")
+
+    with Etcd(tmp_path) as etcd, ApiServer(programs, tmp_path, etcd.urls) as api:
+        api.wait_ready()
+        create_objects(api)
+        with move(etcd) as store:
+            write_and_list("x")
+            change_objects(api)
+            before = api("GET", MAPS)
+            move_back(store, etcd)
+        after = write_and_list("y")
+        assert names(after) == "a b c e f x y" and after["items"][:-1] == before["items"]
+        assert int(after["items"][-1]["metadata"]["resourceVersion"]) > int(before["metadata"]["resourceVersion"])
+        check_an_event_expires(api)

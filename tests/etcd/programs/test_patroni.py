@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.etcd.programs.program import Program, fetch, run
-from tests.etcd.programs.stores import Coordd
+from tests.etcd.programs.stores import Coordd, Etcd, move, move_back
 from tests.support.cluster import free_ports
 
 psycopg2 = pytest.importorskip("psycopg2", reason="patroni is not installed")
@@ -127,3 +127,22 @@ def test_a_switchover_with_access_control(guarded_store, start_patroni, use_prox
     bob.until(lambda: bob.is_a("primary") and ann.is_a("replica") and bob.sql("select pg_is_in_recovery()") == [False],
               "the members have swapped their roles")
     check_replication(bob, ann, "after")
+
+
+def test_a_move_from_etcd_and_back_keeps_the_password_and_the_leader_key(tmp_path, start_patroni):
+    with Etcd(tmp_path, access_control=True) as etcd:
+        password = etcd.add_user("patroni", "/service/")
+        ann, bob = start_pair(start_patroni, {"hosts": etcd.hosts, "username": "patroni", "password": password})
+        leader_key = etcd.call("Range", key=b"/service/db/leader").kvs[0]
+
+        def check(value):
+            ann.until(lambda: ann.is_a("primary") and ann.sql("select pg_is_in_recovery()") == [False], "ann is the primary")
+            check_configuration_change([ann, bob], value)
+            check_replication(ann, bob, value)
+
+        with move(etcd) as store:
+            check("5MB")
+            move_back(store, etcd)
+        assert b"5MB" in etcd.call("Range", key=b"/service/db/config").kvs[0].value
+        check("6MB")
+        assert etcd.call("Range", key=b"/service/db/leader").kvs[0] == leader_key
