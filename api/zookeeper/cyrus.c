@@ -29,7 +29,7 @@ static struct {
 
 static struct zk_sasl_settings settings;
 static char service[256], host[256], default_realm[256];
-static char file_error[512]; /* of the current step */
+static char cause[512]; /* of the current step's failure, or empty */
 static char plugin_name[] = "coordd";
 
 /* --- callbacks --- */
@@ -43,12 +43,14 @@ static int look_up_password(void *context, sasl_server_params_t *server, unsigne
     (void)context;
     if (flags & SASL_AUXPROP_AUTHZID) return SASL_OK;
     if (settings.users_file &&
-        zk_users_file_find(settings.users_file, slice_of(user, size), &password, file_error,
-                           sizeof file_error) &&
+        zk_users_file_find(settings.users_file, slice_of(user, size), &password, cause,
+                           sizeof cause) &&
         password.size) {
         server->utils->prop_set(server->propctx, SASL_AUX_PASSWORD, (const char *)password.data,
                                 (int)password.size);
         result = SASL_OK;
+    } else if (!*cause) {
+        snprintf(cause, sizeof cause, "the SASL user is not in --zookeeper-users-file");
     }
     buffer_free(&password);
     return result;
@@ -74,8 +76,16 @@ static int get_option(void *context, const char *plugin, const char *name, const
     return SASL_OK;
 }
 
-/* This silences syslog. It also accepts any authorization ID, because only the authenticated name is used. */
-static int succeed(void)
+/* Only the library's log has the reason for which Kerberos rejects a ticket. */
+static int keep_cause(void *context, int level, const char *message)
+{
+    (void)context;
+    if (level <= SASL_LOG_FAIL && !*cause) snprintf(cause, sizeof cause, "%s", message);
+    return SASL_OK;
+}
+
+/* Any ID will do, because only the authenticated name is used. */
+static int accept_authorization_id(void)
 {
     return SASL_OK;
 }
@@ -92,8 +102,8 @@ static bool find(void *handle, const char *name, void *slot)
 static bool load_library(char *error, size_t error_size)
 {
     static const sasl_callback_t callbacks[] = {{SASL_CB_GETOPT, CALLBACK(get_option), NULL},
-                                                {SASL_CB_LOG, succeed, NULL},
-                                                {SASL_CB_PROXY_POLICY, succeed, NULL},
+                                                {SASL_CB_LOG, CALLBACK(keep_cause), NULL},
+                                                {SASL_CB_PROXY_POLICY, accept_authorization_id, NULL},
                                                 {SASL_CB_LIST_END, NULL, NULL}};
     void *handle = dlopen("libsasl2.so.3", RTLD_NOW); /* Distributions differ in this number. */
     if (!handle) handle = dlopen("libsasl2.so.2", RTLD_NOW);
@@ -197,7 +207,7 @@ struct zk_sasl_step zk_cyrus_step(struct zk_cyrus *cyrus, struct slice token)
     const char *why = first ? begin(cyrus, token) : NULL, *input = (const char *)token.data, *output = NULL;
     unsigned size = 0;
     if (why) return zk_sasl_failure(why);
-    *file_error = 0;
+    *cause = 0;
     int result = first ? library.server_start(cyrus->connection, cyrus->kerberos ? "GSSAPI" : "DIGEST-MD5",
                                               input, (unsigned)token.size, &output, &size)
                        : library.server_step(cyrus->connection, input ? input : "", (unsigned)token.size,
@@ -205,7 +215,7 @@ struct zk_sasl_step zk_cyrus_step(struct zk_cyrus *cyrus, struct slice token)
     if (result == SASL_OK) return identify(cyrus, slice_of(output, size));
     if (result == SASL_CONTINUE)
         return (struct zk_sasl_step){.status = ZK_SASL_CONTINUES, .token = slice_of(output, size)};
-    buffer_add_text(&cyrus->text, *file_error ? file_error : library.errdetail(cyrus->connection));
+    buffer_add_text(&cyrus->text, *cause ? cause : library.errdetail(cyrus->connection));
     return (struct zk_sasl_step){.status = ZK_SASL_FAILED, .text = buffer_slice(&cyrus->text)};
 }
 
