@@ -33,6 +33,11 @@ void byte_socket_has_output(struct connection *connection)
     CHAIN_PREPEND(&connection->loop->writers, connection, writer);
 }
 
+bool byte_socket_is_full(const struct connection *connection)
+{
+    return connection->pending.size > 0;
+}
+
 static void on_writable(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;

@@ -55,6 +55,8 @@ enum { BYTE_SOCKET_TICK_MS = 5 * 1000 };
 bool byte_socket_open(struct connection *connection);
 /* Makes `output` run at the end of the pass. That happens anyway after `input`, `tick` and `shut`. */
 void byte_socket_has_output(struct connection *connection);
+/* Whether the socket has not taken all of the last output. */
+bool byte_socket_is_full(const struct connection *connection);
 /* Stops or resumes reading. Even an expiry barrier does not read a paused socket. */
 void byte_socket_set_paused(struct connection *connection, bool paused);
 

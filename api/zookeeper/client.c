@@ -114,7 +114,8 @@ void zk_client_input(struct zk_client *client, struct slice bytes)
         else
             take_request(client, framing, frame);
     }
-    zk_flow_update(client);
+    zk_flow_count_input(client);
+    if (client->phase == ZK_ENDED) release(client);
     zk_client_wake(client);
 }
 

@@ -43,8 +43,7 @@ static int look_up_password(void *context, sasl_server_params_t *server, unsigne
     (void)context;
     if (flags & SASL_AUXPROP_AUTHZID) return SASL_OK;
     if (settings.users_file &&
-        zk_users_file_find(settings.users_file, slice_of(user, size), &password, cause,
-                           sizeof cause) &&
+        zk_users_file_find(settings.users_file, slice_of(user, size), &password, cause, sizeof cause) &&
         password.size) {
         server->utils->prop_set(server->propctx, SASL_AUX_PASSWORD, (const char *)password.data,
                                 (int)password.size);

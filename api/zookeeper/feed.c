@@ -9,6 +9,7 @@
 #include "base/min_max.h"
 
 enum { MESSAGE_BOOKMARK = -1, MESSAGE_RIGHTS = -2 }; /* The other types are enum znode_event_kind. */
+enum { PASS_BYTES = 1024 * 1024 };
 
 /* --- on the node thread --- */
 
@@ -70,6 +71,7 @@ static void take_message(struct jute_reader *in)
 static void end(struct exchange *exchange, const struct problem *problem)
 {
     exchange_close(exchange);
+    zk_fifo_free(&zk_thread.messages);
     zk_orders_merge(&zk_thread.orders);
     CHAIN_EACH (client, &zk_thread.clients, link) {
         if (client->phase != ZK_CONNECTING && client->phase != ZK_CONNECTED) continue;
@@ -91,14 +93,22 @@ static void begin(struct exchange *exchange)
 
 static void take_chunks(struct exchange *exchange, struct chunk *const *chunks, size_t count, bool last)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct jute_reader in = {.rest = slice_of(chunks[i]->bytes, chunks[i]->size)};
-        while (in.rest.size) take_message(&in);
+    for (size_t i = 0; i < count; i++)
+        buffer_add(&zk_thread.messages.buffer, chunks[i]->bytes, chunks[i]->size);
+    if (last) end(exchange, NULL);
+}
+
+/* Each watcher gets a copy of an event. Between passes, those copies are written or counted. */
+void zk_feed_proceed(void)
+{
+    uint64_t limit = zk_thread.orders.offered_bytes + PASS_BYTES;
+    while (zk_thread.messages.buffer.size && zk_thread.orders.offered_bytes < limit) {
+        struct jute_reader in = {.rest = zk_fifo_bytes(&zk_thread.messages)};
+        size_t size = in.rest.size;
+        while (in.rest.size && zk_thread.orders.offered_bytes < limit) take_message(&in);
+        zk_fifo_consume(&zk_thread.messages, size - in.rest.size);
+        if (!in.rest.size) stream_written(&zk_thread.feed);
     }
-    if (last)
-        end(exchange, NULL);
-    else
-        stream_written(exchange);
 }
 
 bool zk_feed_ensure(void)

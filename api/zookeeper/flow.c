@@ -3,6 +3,7 @@
  * too far behind them is disconnected. It then restores its watches, as after any disconnect. */
 #include "api/zookeeper/port.h"
 
+#include "api/zookeeper/jute.h"
 #include "base/min_max.h"
 
 /* Some clients do not read while they write a request, so each direction has space for more than the largest one. */
@@ -52,6 +53,7 @@ static void evict(struct pool_reader *reader)
     metric_add(&zk_thread.loop->metrics->refused[REFUSED_BYTES], 1);
     zk_client_report(client, SLICE("the client reads its replies and events too slowly"));
     zk_client_end(client, ZK_END_LIMIT);
+    zk_fifo_free(&client->order.output);
     shutdown(h2o_socket_get_fd(client->connection.socket), SHUT_RDWR);
 }
 
@@ -64,10 +66,14 @@ static void count_bytes(struct zk_client *client, size_t bytes, size_t unread)
                     unread > POOL_SMALL_BYTES ? unread : 0);
 }
 
-static bool is_too_far_behind(const struct zk_client *client, size_t unread)
+/* A client whose socket is full loses early, so that memory remains for the requests of others. */
+static bool is_too_far_behind(struct zk_client *client)
 {
-    return client->order.watcher.watches.count && unread > BUFFERED_MAX &&
-           (unread > EVENTS_BEHIND_MAX || !pool_admits_more(pool(), POOL_OUTCOME, 0, 0, unread));
+    struct zk_order *order = &client->order;
+    order->event_bytes = lesser(order->event_bytes, zk_fifo_bytes(&order->output).size);
+    size_t behind = order->event_bytes + order->held.size;
+    enum pool_class class = byte_socket_is_full(&client->connection) ? POOL_LASTING : POOL_OUTCOME;
+    return behind > EVENTS_BEHIND_MAX || !pool_admits_more(pool(), class, 0, 0, behind);
 }
 
 void zk_flow_update(struct zk_client *client)
@@ -80,13 +86,60 @@ void zk_flow_update(struct zk_client *client)
     client->paused = paused;
     /* The call has a second copy of the run. */
     count_bytes(client,
-                client->framer.partial.capacity + order->queue.buffer.size + arena_size(&order->run.arena) +
-                    order->run.bytes + order->run.bodies.size + order->output.consumed + unread,
+                client->framer.partial.capacity + order->queue.buffer.size +
+                    2 * arena_size(&order->run.arena) + order->run.bodies.size + order->output.consumed +
+                    unread,
                 unread);
-    if (client->phase != ZK_ENDED && is_too_far_behind(client, unread)) evict(&client->reader);
+    if (client->phase != ZK_ENDED && is_too_far_behind(client)) evict(&client->reader);
+}
+
+/* Each connection reads once before it can pause, and very many of them could exhaust the memory with that. */
+void zk_flow_count_input(struct zk_client *client)
+{
+    size_t before = client->counted_bytes;
+    zk_flow_update(client);
+    if (client->counted_bytes <= before + POOL_SMALL_BYTES || !pool_is_short(pool(), POOL_OUTCOME)) return;
+    metric_add(&zk_thread.loop->metrics->refused[REFUSED_BYTES], 1);
+    zk_client_report(client, SLICE("the requests in progress use all of this node's memory for requests"));
+    zk_client_end(client, ZK_END_LIMIT);
+}
+
+/* --- memory for runs --- */
+
+static void set_starved(struct zk_client *client, bool starved)
+{
+    if (starved && !client->is_starved) CHAIN_APPEND(&zk_thread.starved, client, starved_link);
+    if (!starved && client->is_starved) CHAIN_REMOVE(&zk_thread.starved, client, starved_link);
+    client->is_starved = starved;
+}
+
+/* Queued requests may fill the budget, and only running them frees it. One connection at a time may therefore exceed it. */
+size_t zk_flow_admit_run(struct zk_client *client)
+{
+    enum { DECODED_GROWTH = 20, USUAL_RUN_BYTES = 64 * 1024 }; /* A multi of short parts grows most. */
+    struct slice queue = zk_fifo_bytes(&client->order.queue);
+    if (!queue.size || client->order.state != ZK_ORDER_IDLE) return 0;
+    size_t first = jute_read_bytes(&(struct jute_reader){.rest = queue}).size;
+    bool admitted = client == zk_thread.favored ||
+                    pool_admits(pool(), POOL_REQUEST,
+                                DECODED_GROWTH * larger(first, lesser(queue.size, USUAL_RUN_BYTES)));
+    set_starved(client, !admitted && first > POOL_TINY_BYTES);
+    return admitted ? ZNODE_WRITES_MAX : !client->is_starved;
+}
+
+bool zk_flow_next_turn(void)
+{
+    if (zk_thread.favored && zk_thread.favored->work.operation) return false;
+    zk_thread.favored = zk_thread.starved.first;
+    if (!zk_thread.favored) return false;
+    set_starved(zk_thread.favored, false);
+    zk_client_wake(zk_thread.favored);
+    return true;
 }
 
 void zk_flow_close(struct zk_client *client)
 {
+    set_starved(client, false);
+    if (zk_thread.favored == client) zk_thread.favored = NULL;
     count_bytes(client, 0, 0);
 }

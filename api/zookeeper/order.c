@@ -13,7 +13,9 @@ enum { RUN_BYTES_MAX = 60 * 1000 }; /* Only a single request may make a command 
 
 static void send_event(struct zk_order *order, enum zk_event_type type, int64_t zxid, struct slice path)
 {
+    size_t before = order->output.buffer.size;
     zk_write_event(type, zxid, path, &order->output.buffer);
+    order->event_bytes += order->output.buffer.size - before;
     order->orders->events_sent++;
 }
 
@@ -68,11 +70,13 @@ static void fire_held(struct zk_order *order, struct slice *held, uint64_t throu
     }
 }
 
-static void offer(struct zk_watch *watch, void *change)
+static void offer(struct zk_watch *watch, void *context)
 {
+    const struct zk_change *change = context;
     struct zk_order *order = CONTAINER_OF(watch->watcher, struct zk_order, watcher);
     if (order->offered == order->orders->serial) return;
     order->offered = order->orders->serial;
+    order->orders->offered_bytes += sizeof *change + change->path.size + change->acl.size;
     if (order->state != ZK_ORDER_IDLE || order->suspended) /* Rule 3 */
         hold(order, change);
     else

@@ -54,6 +54,7 @@ struct zk_order {
     struct buffer held; /* changes */
     uint64_t offered;   /* the serial number of the last change that concerned it */
     uint64_t revision;  /* the newest state that it has seen */
+    size_t event_bytes; /* It grows with each event in the output. The caller may lower it. */
     CHAIN_LINK(zk_order) link;
 };
 
@@ -66,6 +67,7 @@ struct zk_orders {
     struct zk_watch_table table;
     uint64_t revision; /* The feed sets this when it has passed on all changes up to that revision. */
     uint64_t serial, events_sent;
+    uint64_t offered_bytes; /* the sum of all changes that were passed to a connection */
     CHAIN(, zk_order) merging;
 };
 

@@ -25,8 +25,11 @@ struct zk_thread {
     struct zk_orders orders;
     struct client_connection own; /* for the calls that belong to no client's connection */
     struct exchange feed;
+    struct zk_fifo messages; /* from the feed's current write */
     CHAIN(, zk_client) clients, ready;
-    struct map sessions; /* the newest connection of each session */
+    CHAIN(, zk_client) starved; /* Their next request waits for memory... */
+    struct zk_client *favored;  /* ...and this one may exceed the budget for one run. */
+    struct map sessions;        /* the newest connection of each session */
     struct heap timers;
     uint64_t next_report_ms;
 };
@@ -69,11 +72,11 @@ struct zk_client {
     uint64_t stalled_ms; /* since when its work has been rejected, or 0 */
     bool closes;         /* The run in flight closes the session. */
     bool last_reply;     /* Its output ends with a reply after which the client gives up its session. */
-    bool paused, is_ready;
+    bool paused, is_ready, is_starved;
     size_t counted_bytes; /* in the pool */
     struct pool_reader reader;
     struct timer timer;
-    CHAIN_LINK(zk_client) link, ready_link;
+    CHAIN_LINK(zk_client) link, ready_link, starved_link;
 };
 
 static inline uint64_t zk_now_ms(void)
@@ -99,7 +102,13 @@ void zk_client_report(const struct zk_client *client, struct slice why);
 
 /* Counts the connection's memory, pauses or resumes its input, and disconnects it if it is too far behind. */
 void zk_flow_update(struct zk_client *client);
+/* The same after input, which disconnects the client if it has exceeded the node's last reserve. */
+void zk_flow_count_input(struct zk_client *client);
 bool zk_flow_is_backed_up(const struct zk_client *client);
+/* Returns how many requests the next run may have. After 0, the client is woken when it is its turn. */
+size_t zk_flow_admit_run(struct zk_client *client);
+/* Gives the next starved client its turn, and returns false if there is none or the previous turn has not ended. */
+bool zk_flow_next_turn(void);
 void zk_flow_close(struct zk_client *client);
 
 /* --- calls.c --- */
@@ -145,6 +154,8 @@ void zk_run_replied(struct zk_order *order, const struct zk_request *request);
 enum stream_form zk_feed_add_form(void);
 /* Opens the feed if necessary, and returns true if it is live. */
 bool zk_feed_ensure(void);
+/* Passes on as many of the feed's messages as one pass may. */
+void zk_feed_proceed(void);
 
 /* --- identity.c --- */
 

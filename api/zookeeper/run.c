@@ -24,6 +24,7 @@ void zk_run_cancel(struct zk_client *client)
 
 static void finish(struct zk_client *client, size_t answered)
 {
+    if (client == zk_thread.favored) zk_thread.favored = NULL;
     if (answered) client->stalled_ms = 0;
     client->singles -= lesser(client->singles, answered);
     client->order.run.answered = answered;
@@ -73,7 +74,7 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
     CHECK(result->replies.count && result->replies.count <= run->count);
     for (size_t i = 0; i < result->replies.count; i++)
         zk_reply_encode(&run->requests[i], &replies[i], zk_identity_ids(&client->identity), &run->bodies);
-    return run->bodies.size;
+    return client == zk_thread.favored ? 0 : run->bodies.size;
 }
 
 /* Each request counts against the client's rate, although they share a call. */
@@ -148,6 +149,7 @@ static void submit(struct zk_client *client, struct zk_run *run)
     info.body_size = run->bytes;
     call->request.stale = run->kind == ZK_RUN_READ;
     if (call->request.stale) call->request.min_revision = run->min_revision;
+    if (client == zk_thread.favored) call->request.covered_bytes = SIZE_MAX;
     set_outstanding(client, run->count);
     zk_call_submit(&client->work, &client->connection.client, &protocol, call, &info);
 }
@@ -164,8 +166,9 @@ static const struct zk_request *lost_watch(const struct zk_run *run)
 void zk_run_next(struct zk_client *client)
 {
     bool unauthenticated = zk_identity_is_missing(&client->identity);
-    struct zk_run *run =
-        zk_order_begin(&client->order, client->singles || unauthenticated ? 1 : ZNODE_WRITES_MAX);
+    size_t count_max = zk_flow_admit_run(client);
+    if (!count_max) return;
+    struct zk_run *run = zk_order_begin(&client->order, client->singles || unauthenticated ? 1 : count_max);
     if (!run) return;
     const struct zk_request *lost = lost_watch(run);
     if (lost) {

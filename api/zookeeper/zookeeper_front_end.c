@@ -84,13 +84,15 @@ static void open_thread(struct loop *loop, const struct port *port)
 
 static bool begin_pass(void)
 {
-    return zk_thread.ready.first != NULL;
+    return zk_thread.ready.first || zk_thread.messages.buffer.size ||
+           (zk_thread.starved.first && !zk_thread.favored);
 }
 
 static void end_pass(void)
 {
+    zk_feed_proceed();
     zk_orders_merge(&zk_thread.orders);
-    while (zk_thread.ready.first) zk_client_advance(zk_thread.ready.first);
+    while (zk_thread.ready.first || zk_flow_next_turn()) zk_client_advance(zk_thread.ready.first);
     metric_set(&zk_thread.counts->of[ZK_COUNT_CONNECTIONS], zk_thread.sessions.count);
     metric_set(&zk_thread.counts->of[ZK_COUNT_WATCHES], zk_thread.orders.table.count);
     metric_set(&zk_thread.counts->of[ZK_COUNT_EVENTS], zk_thread.orders.events_sent);
@@ -112,6 +114,7 @@ static void on_alarm(struct loop *loop)
 static void close_thread(void)
 {
     client_connection_close(&zk_thread.own);
+    zk_fifo_free(&zk_thread.messages);
     map_free(&zk_thread.sessions);
     heap_free(&zk_thread.timers);
 }
