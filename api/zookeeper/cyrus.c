@@ -12,19 +12,18 @@
 #include <unistd.h>
 
 #define FAIL(...) (snprintf(error, error_size, __VA_ARGS__), false)
-#define FUNCTION(name) __typeof__(sasl_##name) *(name)
 #define CALLBACK(function) ((int (*)(void))(void (*)(void))(function))
 
 static struct {
-    FUNCTION(server_init);
-    FUNCTION(auxprop_add_plugin);
-    FUNCTION(global_listmech);
-    FUNCTION(server_new);
-    FUNCTION(server_start);
-    FUNCTION(server_step);
-    FUNCTION(getprop);
-    FUNCTION(errdetail);
-    FUNCTION(dispose);
+    __typeof__(sasl_server_init) *server_init;
+    __typeof__(sasl_auxprop_add_plugin) *auxprop_add_plugin;
+    __typeof__(sasl_global_listmech) *global_listmech;
+    __typeof__(sasl_server_new) *server_new;
+    __typeof__(sasl_server_start) *server_start;
+    __typeof__(sasl_server_step) *server_step;
+    __typeof__(sasl_getprop) *getprop;
+    __typeof__(sasl_errdetail) *errdetail;
+    __typeof__(sasl_dispose) *dispose;
 } library;
 
 static struct zk_sasl_settings settings;
