@@ -11,7 +11,7 @@ from tests.support.node import READY, Node, until
 def test_a_node_is_live_while_it_verifies_its_data(tmp_path: Path) -> None:
     hang, (port, etcd_port) = tmp_path / "hang", free_ports(2)
     node = Node(tmp_path, "--listen", f"127.0.0.1:{port}", "--etcd-listen", f"127.0.0.1:{etcd_port}",
-                environment={"SHIM_HANG": str(hang)}, preload=os.environ["TEST_SHIM"])
+                "--zookeeper-listen", "127.0.0.1:0", environment={"SHIM_HANG": str(hang)}, preload=os.environ["TEST_SHIM"])
     with node:
         assert node.request("PUT", "/v1/kv/a", "value")[0] == 201
         node.stop()

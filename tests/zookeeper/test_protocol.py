@@ -2,21 +2,27 @@
 
 import re
 import socket
+import time
 from collections.abc import Callable
 
 import pytest
 
-from tests.support.node import until
+from tests.support.node import readable, until
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client, Event
 from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
-from tests.zookeeper.wire import CLOSE, PING, Change, Error, Long, Mode, Watches, create, delete, encode, exists, get_data, set_data
+from tests.zookeeper.wire import CLOSE, PING, Change, Error, Mode, Watches, create, delete, encode, exists, get_data, set_data
 
 
 def changes(client: Client) -> list[tuple[Change, str]]:
     client.call(wire.sync())
     events, client.events = client.events, []
     return [event[:2] for event in events]
+
+
+def remaining_ms(node: ZooKeeperNode, client: Client) -> int:
+    sessions = node.request("GET", "/v1/zookeeper/sessions")[2]["sessions"]
+    return next(each["expires_in_ms"] for each in sessions if each["session"] == f"L{client.session_id:x}")
 
 
 @pytest.mark.parametrize("wanted, granted", [(-1, 4000), (12_345, 12_345), (90_000, 40_000)])
@@ -27,7 +33,7 @@ def test_the_timeout_is_negotiated(node: ZooKeeperNode, wanted: int, granted: in
 
 def test_an_old_client_can_send_requests_right_behind_its_first_frame(node: ZooKeeperNode) -> None:
     with socket.create_connection(("127.0.0.1", node.zookeeper_port), timeout=PATIENCE_S) as connection:
-        connection.sendall(encode(encode((0, Long(2**62), 40_000, Long(0), bytes(16)))) + encode(encode((7, CLOSE))))
+        connection.sendall(encode(encode((0, wire.Long(2**62), 40_000, wire.Long(0), bytes(16)))) + encode(encode((7, CLOSE))))
         with connection.makefile("rb") as output:
             frames = wire.Reader(output.read())
     assert len(frames.buffer() or b"") == 36
@@ -46,11 +52,31 @@ def test_only_the_right_password_of_a_live_session_reattaches(node: ZooKeeperNod
 
 
 def test_a_silent_client_loses_its_session(own_node: Callable[..., ZooKeeperNode]) -> None:
-    node = own_node("--zookeeper-timeout-min", "2s")
+    node = own_node("--zookeeper-timeout-min", "5s")
     with node.session() as watcher, node.session(timeout_ms=1) as silent:
         silent.call(create("/holder", mode=Mode.EPHEMERAL))
-        assert silent.timeout_ms == 2000 and silent.wait_closed() == []
+        assert silent.timeout_ms == 5000 and silent.wait_closed() == []
         until(lambda: watcher.reply(exists("/holder")).error == Error.NO_NODE, "the znode is deleted", pause_s=0.05)
+
+
+def test_an_event_waits_for_a_renewal_that_is_overdue(node: ZooKeeperNode, client: Client, root: str) -> None:
+    """Any input would make the client trust its session for another two thirds of the timeout."""
+    with node.session(timeout_ms=15_000) as silent:
+        silent.pipeline([exists(root, watch=True), PING])
+        until(lambda: remaining_ms(node, silent) < 10_000, "a third of the timeout has passed", pause_s=0.2)
+        client.call(set_data(root, b""))
+        client.call(PING)
+        assert not readable(silent.socket)
+        silent.call(PING)
+        assert silent.next_event().path == root
+
+
+def test_the_timeout_counts_from_the_last_request(node: ZooKeeperNode, client: Client) -> None:
+    until(lambda: remaining_ms(node, client) < 39_000, "a second has passed", pause_s=0.1)
+    sent = time.monotonic()
+    client.call(exists("/"))
+    client.disconnect()
+    until(lambda: remaining_ms(node, client) + (time.monotonic() - sent) * 1000 > 39_900, "the session is renewed", 30, 0.1)
 
 
 def test_a_pipeline_takes_effect_in_order(client: Client, root: str) -> None:
@@ -76,7 +102,8 @@ def test_each_kind_of_watch(client: Client, root: str) -> None:
     assert changes(client) == [(Change.CHILDREN, root)] * 2
     client.pipeline([wire.add_watch(root, recursive=True), exists(child, watch=True), *writes])
     assert changes(client) == [(Change.CREATED, child), (Change.DATA, child), (Change.DELETED, child)]
-    assert [kind for kind in Watches if not client.reply(wire.check_watches(root, kind)).error] == [Watches.ANY, Watches.RECURSIVE]
+    kinds = [kind for kind in Watches if not client.reply(wire.check_watches(root, kind)).error]
+    assert kinds == [Watches.ANY, Watches.RECURSIVE]
 
 
 def test_restored_watches_report_what_they_missed(node: ZooKeeperNode, client: Client, root: str) -> None:
@@ -86,7 +113,8 @@ def test_restored_watches_report_what_they_missed(node: ZooKeeperNode, client: C
     client.pipeline([set_data(changed, b""), delete(deleted), create(created)])
     with node.reattach(client) as again:
         again.call(wire.set_watches(seen, [same, changed, deleted], [created, *absent], [root, same], persistent=[changed]))
-        assert changes(again) == [(Change.DATA, changed), (Change.DELETED, deleted), (Change.CREATED, created), (Change.CHILDREN, root)]
+        assert changes(again) == [(Change.DATA, changed), (Change.DELETED, deleted), (Change.CREATED, created),
+                                  (Change.CHILDREN, root)]
         again.pipeline([set_data(same, b""), set_data(changed, b""), create(absent[-1]), delete(created)])
         assert changes(again) == [(Change.DATA, same), (Change.DATA, changed), (Change.CREATED, absent[-1])]
 
@@ -101,7 +129,8 @@ def test_all_events_of_a_large_multi_precede_its_reply(client: Client, root: str
 def test_words_and_metrics(own_node: Callable[..., ZooKeeperNode]) -> None:
     node = own_node("--api-threads", "2", "--zookeeper-timeout-max", "90s")
     with node.session() as client:
-        client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True), exists("/b", watch=True), set_data("/a", b"")])
+        client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True), exists("/b", watch=True)])
+        client.call(set_data("/a", b""))
         client.call(PING)
         monitored = dict(line.split("\t") for line in node.word("mntr").splitlines())
         assert [monitored[f"zk_{name}"] for name in ("watch_count", "ephemerals_count", "num_alive_connections")] == ["1"] * 3
@@ -143,7 +172,8 @@ def test_a_former_connection_cannot_write(cluster: ZooKeeperCluster) -> None:
 
 def test_a_follower_keeps_its_clients_until_it_has_no_quorum(cluster: ZooKeeperCluster) -> None:
     leader, (first, second) = cluster.wait_leader(), cluster.followers()
-    assert "zk_synced_followers\t2\n" in cluster[leader].word("mntr") and "Mode: follower" in cluster[first].word("srvr")
+    until(lambda: "zk_synced_followers\t2\n" in cluster[leader].word("mntr") and "Mode: follower" in cluster[first].word("srvr"),
+          "the words report the roles", pause_s=0.1)
     with cluster[first].session() as client:
         client.pipeline([create("/a", mode=Mode.EPHEMERAL), exists("/a", watch=True)])
         cluster.kill9(leader)

@@ -496,6 +496,28 @@ static void large_values_stay_within_the_window_in_the_initial_state_and_its_eve
 #undef TEST
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_world)
 
+static void watch_feed(struct arena *arena, const void *arguments, struct watch_request *request)
+{
+    watch_thing(arena, arguments, request);
+    request->feed = true;
+}
+
+static void a_feed_gets_large_revisions_without_credit_or_a_further_turn(void **state)
+{
+    static const struct operation feed = {.kind = OPERATION_STREAM, .watch = watch_feed};
+    struct world *world = *state;
+    struct client client = {.next = told_count, .step = 1};
+    client.call = open_as(&client.stream, "", 0);
+    client.call->work.operation = &feed;
+    watches_open(world->watches, client.call);
+    tell_many(world, MANY);
+    uint64_t last = tell_many(world, MANY);
+    assert_int_equal(watches_counts(world->watches).live, 1);
+    deliver(world);
+    read_and_credit(world, &client);
+    assert_int_equal(client.complete, last);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -516,6 +538,7 @@ int main(void)
         TEST(a_large_event_waits_for_memory_and_a_small_one_does_not),
         TEST(above_the_budget_one_watcher_finishes_before_another_begins),
         TEST(large_values_stay_within_the_window_in_the_initial_state_and_its_events),
+        TEST(a_feed_gets_large_revisions_without_credit_or_a_further_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
