@@ -26,6 +26,7 @@ int delete_command(int argc, char **argv);
 int list_command(int argc, char **argv);
 int export_command(int argc, char **argv);
 int import_command(int argc, char **argv);
+int import_zookeeper_command(int argc, char **argv);
 int dns_command(int argc, char **argv);
 int watch_command(int argc, char **argv);
 int locks_command(int argc, char **argv); /* client/commands/lists.c */
