@@ -6,6 +6,7 @@
 #include "coordd/commands.h"
 #include "coordd/offline/backup_file.h"
 #include "coordd/offline/bolt.h"
+#include "coordd/offline/convert_zookeeper.h"
 #include "coordd/offline/validation.h"
 
 #include <errno.h>
@@ -21,6 +22,7 @@ static const struct target {
     bool (*convert)(struct conversion *conversion);
 } targets[] = {
     {"etcd", "A snapshot for `etcdutl snapshot restore`", convert_to_etcd},
+    {"zookeeper", "A data directory for ZooKeeper", convert_to_zookeeper},
 };
 enum { TARGETS = sizeof targets / sizeof *targets, OPEN_DIRECTORIES = 8 };
 
