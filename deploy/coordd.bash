@@ -2,7 +2,7 @@
 _coordd() {
     local word=${COMP_WORDS[COMP_CWORD]} program=${COMP_WORDS[0]} command=${COMP_WORDS[1]} known
     if [ "$COMP_CWORD" -eq 1 ]; then
-        known=$("$program" help 2>/dev/null | sed -n 's/^  \([a-z]\{1,\}\) .*/\1/p')
+        known=$("$program" help 2>/dev/null | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p')
     elif [[ $word == -* ]]; then
         known=$("$program" "$command" --help 2>/dev/null | sed -n 's/^  \(--[a-z-]\{1,\}\) .*/\1/p')
     elif [ "$command" = call ] && [ "$COMP_CWORD" -eq 2 ]; then

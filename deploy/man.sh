@@ -43,7 +43,7 @@ Its settings are in /etc/coordd/coordd.conf, and its data is in /var/lib/coordd.
 .SH COMMANDS
 END
 verbatim "$(printf '%s\n' "$overview" | sed -n '/^  /p')"
-for command in $(printf '%s\n' "$overview" | sed -n 's/^  \([a-z]\{1,\}\) .*/\1/p'); do
+for command in $(printf '%s\n' "$overview" | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p'); do
     [ "$command" != version ] || continue
     echo ".SS coordd $command"
     options=$(help_text "$command" --help)

@@ -48,7 +48,7 @@ def settings_page():
 
 
 def commands_page():
-    commands = re.findall(r"(?m)^  ([a-z]+)\b(?: \S+)*(?:  +(.*))?$", help_text())
+    commands = re.findall(r"(?m)^  ([a-z][a-z-]*)(?: \S+)*(?:  +(.*))?$", help_text())
     rows, sections = [], []
     connection = "".join(help_text("get").partition("Connection options:\n")[1:]).strip()
     for name, summary in commands:
