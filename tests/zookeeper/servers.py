@@ -66,6 +66,17 @@ class ZooKeeperCluster(Cluster):
     def hosts(self) -> str:
         return ",".join(node.hosts for node in self.nodes.values())
 
+    def kill_as_leader(self, name: str) -> None:
+        self.make_leader(name)
+        self.kill9(name)
+        self.wait_leader(but=name)
+        self.restart(name)
+
+    def kill_each_leader(self) -> None:
+        """Every client loses its connection at least once."""
+        for name in self.nodes:
+            self.kill_as_leader(name)
+
 
 class RealZooKeeper(Endpoint):
     """A ZooKeeper process whose data are in DIRECTORY/data. `settings` are further lines of zoo.cfg."""
@@ -77,6 +88,7 @@ class RealZooKeeper(Endpoint):
         (directory / "zoo.cfg").write_text("\n".join([
             "tickTime=2000", "maxClientCnxns=0", "admin.enableServer=false", "4lw.commands.whitelist=*", "forceSync=no",
             "preAllocSize=1024", "extendedTypesEnabled=true", "dataDir=./data", "clientPortAddress=127.0.0.1",
+            "authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider",
             f"clientPort={self.zookeeper_port}", f"DigestAuthenticationProvider.superDigest={digest_id(SUPERUSER)}", *settings]))
         # Containers would otherwise disappear at a moment that no test controls.
         command = ["java", *java.QUICK, "-Dznode.container.checkIntervalMs=86400000", "-cp", jars.class_path("zookeeper"),
