@@ -1,4 +1,4 @@
-"""Downloads ZooKeeper and the programs that use it from Maven Central."""
+"""Downloads ZooKeeper and the programs that use it from Maven Central, and compiles Java sources against them."""
 
 import fcntl
 import os
@@ -10,6 +10,7 @@ import pytest
 
 from tests.support import java
 from tests.support.cache import CACHE, digest, once
+from tests.support.node import TOP
 
 LOGGER = "org.slf4j:slf4j-simple:1.7.36"
 WITH_ZOOKEEPER = ["org.apache.curator:curator-recipes:5.9.0", "io.dropwizard.metrics:metrics-core:4.1.12.1",
@@ -63,3 +64,12 @@ def class_path(program: str) -> str:
                            cwd=directory, env=os.environ | {"MAVEN_OPTS": " ".join(java.QUICK)}, timeout=900, check=True)
 
     return (once(DOWNLOADS / f"{program}-{digest(pom, CACHE)}", download) / "jars").read_text()
+
+
+def compiled(program: str, *sources: Path) -> str:
+    """Returns a class path with these sources and the program. Its jars use annotations that they do not include."""
+    command = [*java.JAVAC, "-Xlint:-classfile", "-cp", class_path(program), *sources]
+    inputs = digest(command, [source.read_bytes() for source in sources])
+    classes = once(TOP / "build" / "java" / f"{program}-{inputs}",
+                   lambda directory: subprocess.run([*command, "-d", directory], timeout=900, check=True))
+    return f"{classes}:{class_path(program)}"
