@@ -1,0 +1,221 @@
+"""`coordd import-zookeeper` and `coordd convert --to zookeeper`, with a real ZooKeeper."""
+
+import contextlib
+import select
+import socket
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.support.authority import Authority, client_context
+from tests.support.cluster import free_ports
+from tests.support.node import binary
+from tests.zookeeper import wire
+from tests.zookeeper.client import PATIENCE_S, Client
+from tests.zookeeper.moving import coordd, environment, tree
+from tests.zookeeper.servers import SUPERUSER, Endpoint, RealZooKeeper, ZooKeeperNode
+from tests.zookeeper.wire import ALL, OPEN, READ, Error, Mode, create
+
+OWNER = "owner:secret"
+PRIVATE = [(ALL, "digest", wire.digest_id(OWNER))]
+NewNode = Callable[..., ZooKeeperNode]
+
+
+def owner(server: Endpoint) -> Client:
+    client = server.session()
+    client.call(wire.auth(OWNER))
+    return client
+
+
+def write(client: Client, *requests: wire.Request) -> None:
+    assert not any(reply.error for reply in client.pipeline(requests))
+
+
+@pytest.fixture
+def source(real_zookeeper: RealZooKeeper) -> Iterator[Client]:
+    """A client of ZooKeeper, whose znodes are deleted afterwards."""
+    with owner(real_zookeeper) as client:
+        yield client
+    with owner(real_zookeeper) as client:
+        write(client, *(wire.delete(path) for path in reversed(tree(client)) if path.split("/")[1] not in ("", "zookeeper")))
+
+
+class PausedImport:
+    """An import that reads through a relay. It has sent a first batch, and waits to read the last znode."""
+
+    LAST = "/a/b/c/last"
+
+    def __init__(self, stack: contextlib.ExitStack, server: Endpoint, target: ZooKeeperNode) -> None:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(PATIENCE_S)
+        self.process = stack.enter_context(subprocess.Popen(
+            [binary(), "import-zookeeper", f"127.0.0.1:{listener.getsockname()[1]}"], env=environment(target),
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        stack.callback(self.process.kill)
+        self.target = target
+        self.near = stack.enter_context(listener.accept()[0])
+        self.far = stack.enter_context(socket.create_connection(("127.0.0.1", server.zookeeper_port)))
+        self.held = self.relay(self.LAST.encode())
+        assert self.held, self.process.stdout.read()
+
+    def relay(self, stop_at: bytes = b"") -> bytes:
+        while True:
+            sender = select.select([self.near, self.far], [], [], PATIENCE_S)[0][0]
+            data = sender.recv(65536)
+            if not data or (stop_at and stop_at in data):
+                return data
+            (self.far if sender is self.near else self.near).sendall(data)
+
+    def resume(self, status: int) -> str:
+        self.far.sendall(self.held)
+        self.relay()
+        return self.wait(status)
+
+    def wait(self, status: int) -> str:
+        self.near.close()
+        output = self.process.communicate(timeout=PATIENCE_S)[0]
+        assert self.process.returncode == status, output
+        return output
+
+
+@pytest.fixture
+def paused(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode) -> Iterator[PausedImport]:
+    write(source, create("/early"), create("/a", bytes(500_000)), create("/a/b"), create("/a/b/c"), create(PausedImport.LAST))
+    with contextlib.ExitStack() as stack:
+        yield PausedImport(stack, real_zookeeper, own_node())
+
+
+def assert_rejects_sessions(node: ZooKeeperNode) -> None:
+    with pytest.raises(ConnectionError):
+        node.connect()
+
+
+def assert_same_tree(first: Endpoint, second: Endpoint) -> None:
+    with owner(first) as one, owner(second) as other:
+        assert tree(one) == tree(other)
+
+
+def test_a_tree_moves_in_and_back(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode, tmp_path: Path) -> None:
+    write(source, wire.set_data("/", b"root"), create("/null", None), create("/empty"), create("/zookeeper/extra"),
+          create('/ü "%?#\\', bytes(range(256))), create("/large", b"\1" * 1_048_000), create("/" + "p" * 4095),
+          create("/private", b"1", acl=PRIVATE), wire.set_data("/private", b"2"),
+          wire.set_acl("/private", [*PRIVATE, (0, "world", "anyone"), (READ, "ip", "192.0.2.0/24"), (READ, "x509", "CN=a")]),
+          *(create("/deep" * depth) for depth in range(1, 30)), create("/queue"), create("/queue-2"),
+          *[create("/queue/n", mode=Mode.SEQUENTIAL)] * 600, wire.delete("/queue/n0000000599"),
+          create("/queue/lock", mode=Mode.EPHEMERAL))
+    node = own_node()
+    output = coordd(node, "import-zookeeper", f"127.0.0.1:{free_ports(1)[0]},{real_zookeeper.hosts}",
+                    "--source-auth-file", "-", stdin=f"\ufeff{SUPERUSER}\r\n\r\n")
+    assert "znodes so far" in output and "/queue/lock is ephemeral" in output and "Ephemeral znodes left out: 1." in output
+    with owner(node) as client, owner(real_zookeeper) as original:
+        assert tree(client) == without_lock(tree(original))
+        name, stat = client.call(create("/queue/n", mode=Mode.SEQUENTIAL, stat=True))
+        assert name == "/queue/n0000000601" and stat.czxid > source.zxid
+        write(client, create("/container", mode=Mode.CONTAINER), create("/ttl", mode=Mode.TTL, ttl_ms=86_400_000),
+              create("/queue/lock", mode=Mode.EPHEMERAL))
+        expected = without_lock(tree(client))
+        coordd(node, "backup", tmp_path / "backup")
+    with node.reattach(source) as stale:
+        assert stale.timeout_ms == 0
+
+    (tmp_path / "back").mkdir()
+    output = coordd(node, "convert", tmp_path / "backup", tmp_path / "back" / "data", "--to", "zookeeper")
+    assert f"Wrote {len(expected)} znodes" in output and "ephemeral znodes (1)" in output and "extendedTypesEnabled" in output
+    with RealZooKeeper(tmp_path / "back") as back, owner(back) as returned, back.session() as stranger:
+        assert tree(returned) == expected
+        name, stat = returned.call(create("/queue/n", mode=Mode.SEQUENTIAL, stat=True))
+        assert name == "/queue/n0000000603" and stat.czxid > client.zxid
+        assert stranger.reply(wire.get_data("/private")).error == Error.NO_AUTH
+
+
+def without_lock(znodes: dict[str, tuple]) -> dict[str, tuple]:
+    """An ephemeral znode that is left out counts as deleted."""
+    del znodes["/queue/lock"]
+    data, stat, acl = znodes["/queue"]
+    return znodes | {"/queue": (data, stat._replace(cversion=stat.cversion + 1, children=stat.children - 1), acl)}
+
+
+@pytest.mark.parametrize("change, named", [
+    (wire.set_data("/early", b"1"), "/early"), (wire.set_acl("/early", OPEN + PRIVATE), "an ACL"), (wire.delete("/early"), "/"),
+    (create("/a/new"), "/a"), (wire.delete(PausedImport.LAST), PausedImport.LAST)])
+def test_a_change_fails_the_import(paused: PausedImport, source: Client, change: wire.Request, named: str) -> None:
+    source.call(change)
+    assert f"the source changed during the import ({named})" in paused.resume(status=1)
+    assert_rejects_sessions(paused.target)
+
+
+def test_a_new_session_is_no_change(paused: PausedImport, real_zookeeper: RealZooKeeper) -> None:
+    with real_zookeeper.session():
+        paused.resume(status=0)
+    assert_same_tree(paused.target, real_zookeeper)
+
+
+def test_an_interrupted_import_stays_hidden_and_can_be_repeated(paused: PausedImport, source: Client,
+                                                                real_zookeeper: RealZooKeeper, tmp_path: Path) -> None:
+    node = paused.target
+    source.call(wire.delete("/early"))
+    output = paused.wait(status=3)
+    assert "the server closed the connection" in output and "run this command again" in output
+    node.kill9()
+    node.start()
+    assert node.request("GET", "/v1/zookeeper")[2]["data_bytes"] >= 500_000
+    assert_rejects_sessions(node)
+    assert node.request("GET", "/v1/znodes/a")[0] == 409
+    coordd(node, "backup", tmp_path / "backup")
+    assert "incomplete" in coordd(node, "convert", tmp_path / "backup", tmp_path / "out", "--to", "zookeeper", status=1)
+    coordd(node, "import-zookeeper", real_zookeeper.hosts)
+    assert_same_tree(node, real_zookeeper)
+
+
+def test_a_second_import_replaces_the_first(paused: PausedImport, real_zookeeper: RealZooKeeper) -> None:
+    coordd(paused.target, "import-zookeeper", real_zookeeper.hosts)
+    paused.resume(status=1)
+    assert_same_tree(paused.target, real_zookeeper)
+
+
+@pytest.mark.parametrize("znode, status, message", [
+    (create("/private", acl=PRIVATE), 4, "denies reading /private"),
+    (create("/masked", acl=[*PRIVATE, (READ, "world", "anyone")]), 4, "digests in the ACL of /masked"),
+    (create("/" + "p" * 4096), 1, "has 4097 bytes, but the limit is 4096")])
+def test_a_znode_that_cannot_be_copied_fails_the_import(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode,
+                                                        znode: wire.Request, status: int, message: str) -> None:
+    source.call(znode)
+    node = own_node()
+    assert message in coordd(node, "import-zookeeper", real_zookeeper.hosts, status=status)
+    assert_rejects_sessions(node)
+
+
+def test_mistakes_leave_the_target_unchanged(real_zookeeper: RealZooKeeper, own_node: NewNode, tmp_path: Path) -> None:
+    node, hosts = own_node(), real_zookeeper.hosts
+    for arguments, status, message in [
+            ([f"{hosts}/kafka"], 2, "without a chroot"), ([f"127.0.0.1:{free_ports(1)[0]}"], 3, "Connection refused"),
+            ([f"127.0.0.1:{node.port}"], 3, "cannot read from ZooKeeper"), ([hosts, "--source-key", "key"], 2, "--source-cert"),
+            ([hosts, "--source-ca", tmp_path / "missing"], 2, "--source-ca"),
+            ([hosts, "--source-auth-file", "-"], 2, "USER:PASSWORD")]:
+        assert message in coordd(node, "import-zookeeper", *arguments, status=status, stdin="password")
+    coordd(node, "backup", tmp_path / "backup")
+    assert "no znodes" in coordd(node, "convert", tmp_path / "backup", tmp_path / "out", "--to", "zookeeper", status=1)
+    with node.connect() as client:
+        client.call(create("/mine"))
+        before = tree(client)
+        client.call(wire.CLOSE)
+    assert "znodes" in coordd(node, "import-zookeeper", hosts, status=1)
+    with node.connect() as client:
+        assert tree(client) == before
+
+
+def test_the_source_can_require_a_client_certificate(own_node: NewNode, tmp_path: Path) -> None:
+    authority, other = Authority(tmp_path, "ca"), Authority(tmp_path, "other")
+    certificate, key = authority.certificate("server", names="IP:127.0.0.1")
+    identity = authority.certificate("mover")
+    secured = own_node("--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", authority.ca)
+    with secured.session(tls=client_context(authority.ca, identity)) as client:
+        client.call(create("/a", acl=[(ALL, "x509", "CN=mover")]))
+    node, command = own_node(), ["import-zookeeper", "--source-cert", identity[0], "--source-key", identity[1], "--source-ca"]
+    assert "TLS handshake failed" in coordd(node, *command, other.ca, secured.hosts, status=3)
+    assert "mismatch" in coordd(node, *command, authority.ca, f"localhost:{secured.zookeeper_port}", status=3)
+    coordd(node, *command, authority.ca, secured.hosts)
+    with node.session() as client:
+        assert client.call(wire.get_children("/")) == ["a", "zookeeper"]
