@@ -20,6 +20,8 @@ ESLINT = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
 # go vet must compile etcd's library for these programs, so only the campaign checks them.
 ETCD_PROGRAMS = "tests/etcd/programs/recipes.go", "tests/etcd/programs/holder.go"
 RIVALS = "tests/bench/rivals"
+# These need hundreds of jars, so only the campaign compiles them, also with warnings as errors.
+ZOOKEEPER_PROGRAMS = "tests/zookeeper/programs/"
 
 
 def gofmt(top, _):
@@ -69,7 +71,7 @@ def actionlint(top, _):
 
 
 def javac(top, _):
-    names = sources(top, "java")
+    names = [name for name in sources(top, "java") if not name.startswith(ZOOKEEPER_PROGRAMS)]
     with tempfile.TemporaryDirectory() as classes:
         libraries = java.class_path(*java.JUNIT, *java.CURATOR, maven.spring_class_path())
         command = [*java.JAVAC, *libraries, "-Xstdout", "/dev/stdout", "-d", classes]
