@@ -89,6 +89,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CLUSTER_SECRET_DIFFERS] = {"cluster_secret_differs", "warning",
                                         "Give all members the same --cluster-secret-file. Until then, a "
                                         "member that restarts may be unable to connect."},
+    /* A schedule, a queue's `dead_letter` or a lease's `on_expire` has no effect, because the credential that
+     * set it has expired, was revoked or has lost a right. */
+    [FINDING_RIGHTS_LOST] = {"rights_lost", "warning",
+                             "Set it again with an access token that does not expire, or with a JWT whose "
+                             "binding has lasting_configuration."},
     /* A storage quota is at least 90% used. Writes that would exceed it fail. */
     [FINDING_QUOTA_FULL] =
         {"quota_full", "warning",
