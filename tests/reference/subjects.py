@@ -25,6 +25,7 @@ SETTINGS = {
                "log-keep-mb heartbeat-ms election-*",
     "Security": "tls-* *admin-token-file *cluster-secret-file peer-*",
     "etcd API": "etcd-*",
+    "ZooKeeper protocol": "zookeeper-*",
     "Capacity": "api-threads connections-* streams-* client-* idle-timeout",
     "Logging": "log-* slow-request",
 }
