@@ -837,19 +837,21 @@ type GroupMember struct {
 	Calls          *GroupMemberCalls `json:"calls"`
 	Sticky         bool              `json:"sticky"`
 	Starting       bool              `json:"starting"`
+	HealthReason   string            `json:"health_reason"`
 	Warning        string            `json:"warning,omitempty"`
 }
 
 type GroupHeartbeatArgs struct {
-	Group    string   `json:"group"`
-	ID       string   `json:"id"`
-	Token    int64    `json:"token"`
-	Load     *float64 `json:"load,omitempty"`
-	Health   string   `json:"health,omitempty"`
-	Inflight *float64 `json:"inflight,omitempty"`
-	Capacity *float64 `json:"capacity,omitempty"`
-	Metrics  any      `json:"metrics,omitempty"`
-	Stalled  *bool    `json:"stalled,omitempty"`
+	Group        string   `json:"group"`
+	ID           string   `json:"id"`
+	Token        int64    `json:"token"`
+	Load         *float64 `json:"load,omitempty"`
+	Health       string   `json:"health,omitempty"`
+	Inflight     *float64 `json:"inflight,omitempty"`
+	Capacity     *float64 `json:"capacity,omitempty"`
+	Metrics      any      `json:"metrics,omitempty"`
+	Stalled      *bool    `json:"stalled,omitempty"`
+	HealthReason string   `json:"health_reason,omitempty"`
 }
 
 type GroupHeartbeatResult struct {
@@ -869,15 +871,16 @@ type GroupHeartbeatResult struct {
 }
 
 type GroupHeartbeatsArgsMembersItem struct {
-	Group    string   `json:"group"`
-	ID       string   `json:"id"`
-	Token    int64    `json:"token"`
-	Load     *float64 `json:"load,omitempty"`
-	Health   string   `json:"health,omitempty"`
-	Inflight *float64 `json:"inflight,omitempty"`
-	Capacity *float64 `json:"capacity,omitempty"`
-	Metrics  any      `json:"metrics,omitempty"`
-	Stalled  *bool    `json:"stalled,omitempty"`
+	Group        string   `json:"group"`
+	ID           string   `json:"id"`
+	Token        int64    `json:"token"`
+	Load         *float64 `json:"load,omitempty"`
+	Health       string   `json:"health,omitempty"`
+	Inflight     *float64 `json:"inflight,omitempty"`
+	Capacity     *float64 `json:"capacity,omitempty"`
+	Metrics      any      `json:"metrics,omitempty"`
+	Stalled      *bool    `json:"stalled,omitempty"`
+	HealthReason string   `json:"health_reason,omitempty"`
 }
 
 type GroupHeartbeatsArgs struct {
@@ -2150,11 +2153,18 @@ type PolicyGetArgs struct {
 	MinRevision *int64 `json:"min_revision,omitempty"`
 }
 
+type KeyPermission struct {
+	Type     string `json:"type"`
+	Key      Bytes  `json:"key"`
+	RangeEnd Bytes  `json:"range_end"`
+}
+
 type Policy struct {
-	Name     string       `json:"name"`
-	Rules    []AccessRule `json:"rules"`
-	Revision int64        `json:"revision"`
-	Warning  string       `json:"warning,omitempty"`
+	Name            string          `json:"name"`
+	Rules           []AccessRule    `json:"rules"`
+	Revision        int64           `json:"revision"`
+	EtcdPermissions []KeyPermission `json:"etcd_permissions,omitempty"`
+	Warning         string          `json:"warning,omitempty"`
 }
 
 type PolicyListArgs struct {
@@ -3204,6 +3214,168 @@ type WaitResult struct {
 	Until    []WaitCondition `json:"until"`
 	Revision int64           `json:"revision"`
 	Warning  string          `json:"warning,omitempty"`
+}
+
+type ZnodeDeleteArgs struct {
+	Name      string `json:"name"`
+	Recursive *bool  `json:"recursive,omitempty"`
+}
+
+type ZnodesDeleted struct {
+	Deleted int64  `json:"deleted"`
+	More    bool   `json:"more"`
+	Warning string `json:"warning,omitempty"`
+}
+
+type ZnodeEndSessionArgs struct {
+	Session string `json:"session"`
+}
+
+type ZnodeSessionEnd struct {
+	Ended   bool   `json:"ended"`
+	Warning string `json:"warning,omitempty"`
+}
+
+type ZnodeGetArgs struct {
+	Name        string         `json:"name"`
+	Consistency string         `json:"consistency,omitempty"`
+	MinRevision *int64         `json:"min_revision,omitempty"`
+	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
+	Wait        *time.Duration `json:"wait,omitempty"`
+}
+
+type ZnodeStat struct {
+	Czxid    int64  `json:"czxid"`
+	Mzxid    int64  `json:"mzxid"`
+	Pzxid    int64  `json:"pzxid"`
+	Created  string `json:"created"`
+	Modified string `json:"modified"`
+	Version  int64  `json:"version"`
+	Cversion int64  `json:"cversion"`
+	Aversion int64  `json:"aversion"`
+	Session  string `json:"session"`
+	Size     int64  `json:"size"`
+	Children int64  `json:"children"`
+}
+
+type ZnodeAcl struct {
+	Permissions int64 `json:"permissions"`
+	Scheme      Bytes `json:"scheme"`
+	ID          Bytes `json:"id"`
+}
+
+type Znode struct {
+	Name    string     `json:"name"`
+	Kind    string     `json:"kind"`
+	Stat    *ZnodeStat `json:"stat"`
+	TTLMs   *int64     `json:"ttl_ms"`
+	Acl     []ZnodeAcl `json:"acl"`
+	Data    Bytes      `json:"data"`
+	Warning string     `json:"warning,omitempty"`
+}
+
+type ZnodeImportAbortArgs struct{}
+
+type ZnodeImport struct {
+	ID      *int64 `json:"id"`
+	More    bool   `json:"more"`
+	Warning string `json:"warning,omitempty"`
+}
+
+type ZnodeImportAddArgsZnodesItemAclItem struct {
+	Permissions *int64 `json:"permissions,omitempty"`
+	Scheme      string `json:"scheme,omitempty"`
+	ID          string `json:"id,omitempty"`
+}
+
+type ZnodeImportAddArgsZnodesItem struct {
+	Path     string                                `json:"path"`
+	Data     string                                `json:"data,omitempty"`
+	NullData *bool                                 `json:"null_data,omitempty"`
+	Acl      []ZnodeImportAddArgsZnodesItemAclItem `json:"acl"`
+	Czxid    *int64                                `json:"czxid,omitempty"`
+	Mzxid    *int64                                `json:"mzxid,omitempty"`
+	Pzxid    *int64                                `json:"pzxid,omitempty"`
+	CtimeMs  *int64                                `json:"ctime_ms,omitempty"`
+	MtimeMs  *int64                                `json:"mtime_ms,omitempty"`
+	Version  *int64                                `json:"version,omitempty"`
+	Aversion *int64                                `json:"aversion,omitempty"`
+	Sequence *int64                                `json:"sequence,omitempty"`
+}
+
+type ZnodeImportAddArgs struct {
+	ID     int64                          `json:"id"`
+	Znodes []ZnodeImportAddArgsZnodesItem `json:"znodes"`
+}
+
+type ZnodeTotals struct {
+	Zxid       int64  `json:"zxid"`
+	Znodes     int64  `json:"znodes"`
+	Ephemerals int64  `json:"ephemerals"`
+	Sessions   int64  `json:"sessions"`
+	DataBytes  int64  `json:"data_bytes"`
+	ImportID   *int64 `json:"import_id"`
+	Warning    string `json:"warning,omitempty"`
+}
+
+type ZnodeImportBeginArgs struct{}
+
+type ZnodeImportFinishArgs struct {
+	ID   int64  `json:"id"`
+	Zxid *int64 `json:"zxid,omitempty"`
+}
+
+type ZnodeListArgs struct {
+	Prefix      string         `json:"prefix,omitempty"`
+	Limit       *int64         `json:"limit,omitempty"`
+	Cursor      string         `json:"cursor,omitempty"`
+	Shallow     *bool          `json:"shallow,omitempty"`
+	Consistency string         `json:"consistency,omitempty"`
+	MinRevision *int64         `json:"min_revision,omitempty"`
+	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
+	Wait        *time.Duration `json:"wait,omitempty"`
+}
+
+type ZnodeItem struct {
+	Name string     `json:"name"`
+	Kind string     `json:"kind"`
+	Stat *ZnodeStat `json:"stat"`
+}
+
+type Znodes struct {
+	Znodes   []ZnodeItem `json:"znodes"`
+	Cursor   string      `json:"cursor"`
+	Revision int64       `json:"revision"`
+	Warning  string      `json:"warning,omitempty"`
+}
+
+type ZnodeSessionsArgs struct {
+	Limit       *int64 `json:"limit,omitempty"`
+	Cursor      string `json:"cursor,omitempty"`
+	Consistency string `json:"consistency,omitempty"`
+	MinRevision *int64 `json:"min_revision,omitempty"`
+}
+
+type ZnodeSession struct {
+	Session     string   `json:"session"`
+	Client      string   `json:"client"`
+	TimeoutMs   int64    `json:"timeout_ms"`
+	ExpiresInMs *int64   `json:"expires_in_ms"`
+	Created     string   `json:"created"`
+	Ephemerals  []string `json:"ephemerals"`
+}
+
+type ZnodeSessions struct {
+	Sessions []ZnodeSession `json:"sessions"`
+	Cursor   string         `json:"cursor"`
+	Warning  string         `json:"warning,omitempty"`
+}
+
+type ZnodeStatusArgs struct {
+	Consistency string `json:"consistency,omitempty"`
+	MinRevision *int64 `json:"min_revision,omitempty"`
 }
 
 type KvCompareArgs struct {
@@ -4594,4 +4766,84 @@ func (WaitArgs) OperationName() string {
 
 func (WaitArgs) NewResult() *WaitResult {
 	return new(WaitResult)
+}
+
+func (ZnodeDeleteArgs) OperationName() string {
+	return "znode.delete"
+}
+
+func (ZnodeDeleteArgs) NewResult() *ZnodesDeleted {
+	return new(ZnodesDeleted)
+}
+
+func (ZnodeEndSessionArgs) OperationName() string {
+	return "znode.end_session"
+}
+
+func (ZnodeEndSessionArgs) NewResult() *ZnodeSessionEnd {
+	return new(ZnodeSessionEnd)
+}
+
+func (ZnodeGetArgs) OperationName() string {
+	return "znode.get"
+}
+
+func (ZnodeGetArgs) NewResult() *Znode {
+	return new(Znode)
+}
+
+func (ZnodeImportAbortArgs) OperationName() string {
+	return "znode.import_abort"
+}
+
+func (ZnodeImportAbortArgs) NewResult() *ZnodeImport {
+	return new(ZnodeImport)
+}
+
+func (ZnodeImportAddArgs) OperationName() string {
+	return "znode.import_add"
+}
+
+func (ZnodeImportAddArgs) NewResult() *ZnodeTotals {
+	return new(ZnodeTotals)
+}
+
+func (ZnodeImportBeginArgs) OperationName() string {
+	return "znode.import_begin"
+}
+
+func (ZnodeImportBeginArgs) NewResult() *ZnodeImport {
+	return new(ZnodeImport)
+}
+
+func (ZnodeImportFinishArgs) OperationName() string {
+	return "znode.import_finish"
+}
+
+func (ZnodeImportFinishArgs) NewResult() *ZnodeTotals {
+	return new(ZnodeTotals)
+}
+
+func (ZnodeListArgs) OperationName() string {
+	return "znode.list"
+}
+
+func (ZnodeListArgs) NewResult() *Znodes {
+	return new(Znodes)
+}
+
+func (ZnodeSessionsArgs) OperationName() string {
+	return "znode.sessions"
+}
+
+func (ZnodeSessionsArgs) NewResult() *ZnodeSessions {
+	return new(ZnodeSessions)
+}
+
+func (ZnodeStatusArgs) OperationName() string {
+	return "znode.status"
+}
+
+func (ZnodeStatusArgs) NewResult() *ZnodeTotals {
+	return new(ZnodeTotals)
 }

@@ -95,10 +95,10 @@ export interface GroupConfig { ttl_ms: number; suspect_ms: number; phi: number; 
 export interface Group { group: string; alive: number; suspect: number; failed: number; left: number; leader: string | null; leader_token: number | null; guarded: number; guarded_since: string | null; config: GroupConfig | null; created: string | null; version: number; revision: number; ejected: number; half_open: number; guarded_for: "group" | "all" | null; former_leader: string | null; eligible: number; unhealthy: number; warning?: string }
 export interface GroupGetMemberArgs { group: string; id: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
 export interface GroupMemberCalls { picked: number; ok: number; failed: number; slow: number }
-export interface GroupMember { id: string; state: "alive" | "suspect" | "failed" | "left" | "recovered" | "draining" | null; address: string | null; weight: number; zone: string | null; version: string | null; tags: Array<string>; meta: unknown; load: number; health: "pass" | "warn" | "fail" | null; inflight: number; capacity: number; metrics: unknown; as_of: string | null; token: number; lease: string | null; expires_in_ms: number | null; ttl_ms: number; joined: string | null; since: string | null; eligible: boolean; guarded: boolean; leads: boolean; probation_until: string | null; ejected_until: string | null; flaps: number; breaker: "closed" | "open" | "half_open" | null; half_open_until: string | null; calls: GroupMemberCalls | null; sticky: boolean; starting: boolean; warning?: string }
-export interface GroupHeartbeatArgs { group: string; id: string; token: number; load?: number | undefined; health?: "pass" | "warn" | "fail" | undefined; inflight?: number | undefined; capacity?: number | undefined; metrics?: unknown | undefined; stalled?: boolean | undefined }
+export interface GroupMember { id: string; state: "alive" | "suspect" | "failed" | "left" | "recovered" | "draining" | null; address: string | null; weight: number; zone: string | null; version: string | null; tags: Array<string>; meta: unknown; load: number; health: "pass" | "warn" | "fail" | null; inflight: number; capacity: number; metrics: unknown; as_of: string | null; token: number; lease: string | null; expires_in_ms: number | null; ttl_ms: number; joined: string | null; since: string | null; eligible: boolean; guarded: boolean; leads: boolean; probation_until: string | null; ejected_until: string | null; flaps: number; breaker: "closed" | "open" | "half_open" | null; half_open_until: string | null; calls: GroupMemberCalls | null; sticky: boolean; starting: boolean; health_reason: string | null; warning?: string }
+export interface GroupHeartbeatArgs { group: string; id: string; token: number; load?: number | undefined; health?: "pass" | "warn" | "fail" | undefined; inflight?: number | undefined; capacity?: number | undefined; metrics?: unknown | undefined; stalled?: boolean | undefined; health_reason?: string | undefined }
 export interface GroupHeartbeatResult { group: string; id: string; token: number; state: "alive" | "suspect" | "failed" | "left" | "recovered" | "draining" | null; expires_in_ms: number | null; heartbeat_in_ms: number; version: number; draining: boolean; leads: boolean; broadcasts: number; leader_token: number | null; cluster_level: number | null; warning?: string }
-export interface GroupHeartbeatsArgsMembersItem { group: string; id: string; token: number; load?: number | undefined; health?: "pass" | "warn" | "fail" | undefined; inflight?: number | undefined; capacity?: number | undefined; metrics?: unknown | undefined; stalled?: boolean | undefined }
+export interface GroupHeartbeatsArgsMembersItem { group: string; id: string; token: number; load?: number | undefined; health?: "pass" | "warn" | "fail" | undefined; inflight?: number | undefined; capacity?: number | undefined; metrics?: unknown | undefined; stalled?: boolean | undefined; health_reason?: string | undefined }
 export interface GroupHeartbeatsArgs { members: ReadonlyArray<GroupHeartbeatsArgsMembersItem> }
 export interface GroupHeartbeatOk { group: string; id: string; expires_in_ms: number }
 export interface GroupHeartbeatGone { group: string; id: string; code: string }
@@ -241,7 +241,8 @@ export interface OnceListArgs { prefix?: string | undefined; limit?: number | un
 export interface OnceList { once: Array<Once>; cursor: string | null; revision: number; warning?: string }
 export interface PolicyDeleteArgs { name: string }
 export interface PolicyGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
-export interface Policy { name: string; rules: Array<AccessRule>; revision: number; warning?: string }
+export interface KeyPermission { type: "read" | "write" | "readwrite" | null; key: string | { base64: string }; range_end: string | { base64: string } }
+export interface Policy { name: string; rules: Array<AccessRule>; revision: number; etcd_permissions?: Array<KeyPermission>; warning?: string }
 export interface PolicyListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface Policies { policies: Array<Policy>; cursor: string | null; revision: number; warning?: string }
 export interface PolicyPutArgsRulesItem { path: string | Uint8Array; may: ReadonlyArray<string> }
@@ -342,6 +343,29 @@ export interface Usage { path: string | { base64: string }; bytes: number; count
 export interface WaitArgs { until: ReadonlyArray<string>; any?: boolean | undefined; wait?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface WaitCondition { condition: string; holds: boolean }
 export interface WaitResult { until: Array<WaitCondition>; revision: number; warning?: string }
+export interface ZnodeDeleteArgs { name: string | Uint8Array; recursive?: boolean | undefined }
+export interface ZnodesDeleted { deleted: number; more: boolean; warning?: string }
+export interface ZnodeEndSessionArgs { session: string }
+export interface ZnodeSessionEnd { ended: boolean; warning?: string }
+export interface ZnodeGetArgs { name: string | Uint8Array; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
+export interface ZnodeStat { czxid: number; mzxid: number; pzxid: number; created: string | null; modified: string | null; version: number; cversion: number; aversion: number; session: string | null; size: number; children: number }
+export interface ZnodeAcl { permissions: number; scheme: string | { base64: string }; id: string | { base64: string } }
+export interface Znode { name: string; kind: "persistent" | "ephemeral" | "container" | "ttl" | null; stat: ZnodeStat | null; ttl_ms: number | null; acl: Array<ZnodeAcl>; data: string | { base64: string } | null; warning?: string }
+export type ZnodeImportAbortArgs = Record<never, never>;
+export interface ZnodeImport { id: number | null; more: boolean; warning?: string }
+export interface ZnodeImportAddArgsZnodesItemAclItem { permissions?: number | undefined; scheme?: string | Uint8Array | undefined; id?: string | Uint8Array | undefined }
+export interface ZnodeImportAddArgsZnodesItem { path: string | Uint8Array; data?: string | Uint8Array | undefined; null_data?: boolean | undefined; acl: ReadonlyArray<ZnodeImportAddArgsZnodesItemAclItem>; czxid?: number | undefined; mzxid?: number | undefined; pzxid?: number | undefined; ctime_ms?: number | undefined; mtime_ms?: number | undefined; version?: number | undefined; aversion?: number | undefined; sequence?: number | undefined }
+export interface ZnodeImportAddArgs { id: number; znodes: ReadonlyArray<ZnodeImportAddArgsZnodesItem> }
+export interface ZnodeTotals { zxid: number; znodes: number; ephemerals: number; sessions: number; data_bytes: number; import_id: number | null; warning?: string }
+export type ZnodeImportBeginArgs = Record<never, never>;
+export interface ZnodeImportFinishArgs { id: number; zxid?: number | undefined }
+export interface ZnodeListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; shallow?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
+export interface ZnodeItem { name: string; kind: "persistent" | "ephemeral" | "container" | "ttl" | null; stat: ZnodeStat | null }
+export interface Znodes { znodes: Array<ZnodeItem>; cursor: string | null; revision: number; warning?: string }
+export interface ZnodeSessionsArgs { limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
+export interface ZnodeSession { session: string | null; client: string; timeout_ms: number; expires_in_ms: number | null; created: string | null; ephemerals: Array<string> }
+export interface ZnodeSessions { sessions: Array<ZnodeSession>; cursor: string | null; warning?: string }
+export interface ZnodeStatusArgs { consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
 export interface KvCompareArgs { key?: string | Uint8Array | undefined; prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; target?: "revision" | "version" | "value" | "exists" | "create_revision" | "lease" | undefined; result?: "equal" | "not_equal" | "greater" | "less" | undefined; revision?: number | undefined; version?: number | undefined; value?: string | Uint8Array | undefined; exists?: boolean | undefined; create_revision?: number | undefined; lease?: string | undefined }
 export interface KvRangeArgs { key?: string | Uint8Array | undefined; prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; at?: number | undefined; limit?: number | undefined; order?: "key" | "version" | "create_revision" | "revision" | "value" | undefined; descending?: boolean | undefined; keys_only?: boolean | undefined; count_only?: boolean | undefined; min_revision?: number | undefined; max_revision?: number | undefined; min_create_revision?: number | undefined; max_create_revision?: number | undefined; at_time?: string | number | Date | undefined }
 export interface QueueEnqueueManyArgsTasksItem { payload?: unknown | undefined; priority?: number | undefined; delay?: Duration | undefined; not_before?: string | number | Date | undefined; key?: string | undefined; group?: string | undefined; after?: ReadonlyArray<string> | undefined; on_dep_fail?: "cancel" | "run" | "hold" | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; deadline?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; dedup?: "live" | "waiting" | "off" | undefined; duplicate?: "existing" | "reject" | "replace" | undefined; headers?: { [name: string]: string } | undefined }
@@ -517,6 +541,16 @@ export interface Arguments {
   "txn": TxnArgs;
   "usage.get": UsageGetArgs;
   "wait": WaitArgs;
+  "znode.delete": ZnodeDeleteArgs;
+  "znode.end_session": ZnodeEndSessionArgs;
+  "znode.get": ZnodeGetArgs;
+  "znode.import_abort": ZnodeImportAbortArgs;
+  "znode.import_add": ZnodeImportAddArgs;
+  "znode.import_begin": ZnodeImportBeginArgs;
+  "znode.import_finish": ZnodeImportFinishArgs;
+  "znode.list": ZnodeListArgs;
+  "znode.sessions": ZnodeSessionsArgs;
+  "znode.status": ZnodeStatusArgs;
 }
 
 /** The result of each operation that can be called. */
@@ -686,4 +720,14 @@ export interface Results {
   "txn": Txn;
   "usage.get": Usage;
   "wait": WaitResult;
+  "znode.delete": ZnodesDeleted;
+  "znode.end_session": ZnodeSessionEnd;
+  "znode.get": Znode | null;
+  "znode.import_abort": ZnodeImport;
+  "znode.import_add": ZnodeTotals;
+  "znode.import_begin": ZnodeImport;
+  "znode.import_finish": ZnodeTotals;
+  "znode.list": Znodes | null;
+  "znode.sessions": ZnodeSessions;
+  "znode.status": ZnodeTotals;
 }

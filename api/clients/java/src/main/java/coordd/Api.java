@@ -1039,8 +1039,10 @@ public final class Api {
             GroupMemberCalls calls,
             boolean sticky,
             boolean starting,
+            @JsonName("health_reason") String healthReason,
             String warning) {
-        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, false, false, warning); }
+        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, false, false, null, warning); }
+        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, boolean sticky, boolean starting, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, sticky, starting, null, warning); }
     }
 
     /** The operation {@code group.heartbeat}. */
@@ -1056,6 +1058,7 @@ public final class Api {
         public GroupHeartbeatArgs capacity(double capacity) { return with("capacity", capacity); }
         public GroupHeartbeatArgs metrics(Object metrics) { return with("metrics", Json.of(metrics)); }
         public GroupHeartbeatArgs stalled(boolean stalled) { return with("stalled", stalled); }
+        public GroupHeartbeatArgs healthReason(String healthReason) { return with("health_reason", healthReason); }
     }
 
     public record GroupHeartbeatResult(
@@ -1085,6 +1088,7 @@ public final class Api {
         public GroupHeartbeatsArgsMembersItem capacity(double capacity) { return with("capacity", capacity); }
         public GroupHeartbeatsArgsMembersItem metrics(Object metrics) { return with("metrics", Json.of(metrics)); }
         public GroupHeartbeatsArgsMembersItem stalled(boolean stalled) { return with("stalled", stalled); }
+        public GroupHeartbeatsArgsMembersItem healthReason(String healthReason) { return with("health_reason", healthReason); }
     }
 
     /** The operation {@code group.heartbeats}. */
@@ -2651,11 +2655,19 @@ public final class Api {
         public PolicyGetArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
     }
 
+    public record KeyPermission(
+            String type,
+            Bytes key,
+            @JsonName("range_end") Bytes rangeEnd) {}
+
     public record Policy(
             String name,
             List<AccessRule> rules,
             long revision,
-            String warning) {}
+            @JsonName("etcd_permissions") List<KeyPermission> etcdPermissions,
+            String warning) {
+        public Policy(String name, List<AccessRule> rules, long revision, String warning) { this(name, rules, revision, null, warning); }
+    }
 
     /** The operation {@code policy.list}. */
     public static PolicyListArgs policyList() { return new PolicyListArgs(); }
@@ -3892,6 +3904,225 @@ public final class Api {
             List<WaitCondition> until,
             long revision,
             String warning) {}
+
+    /** The operation {@code znode.delete}. */
+    public static ZnodeDeleteArgs znodeDelete(String name) { return new ZnodeDeleteArgs().with("name", name); }
+    /** The operation {@code znode.delete}. */
+    public static ZnodeDeleteArgs znodeDelete(Bytes name) { return new ZnodeDeleteArgs().with("name", name); }
+
+    public static final class ZnodeDeleteArgs extends Arguments<ZnodeDeleteArgs> implements Operation<ZnodesDeleted> {
+        private ZnodeDeleteArgs() {}
+        @Override public String operationName() { return "znode.delete"; }
+        @Override public Class<ZnodesDeleted> resultType() { return ZnodesDeleted.class; }
+        public ZnodeDeleteArgs recursive(boolean recursive) { return with("recursive", recursive); }
+    }
+
+    public record ZnodesDeleted(
+            long deleted,
+            boolean more,
+            String warning) {}
+
+    /** The operation {@code znode.end_session}. */
+    public static ZnodeEndSessionArgs znodeEndSession(String session) { return new ZnodeEndSessionArgs().with("session", session); }
+
+    public static final class ZnodeEndSessionArgs extends Arguments<ZnodeEndSessionArgs> implements Operation<ZnodeSessionEnd> {
+        private ZnodeEndSessionArgs() {}
+        @Override public String operationName() { return "znode.end_session"; }
+        @Override public Class<ZnodeSessionEnd> resultType() { return ZnodeSessionEnd.class; }
+    }
+
+    public record ZnodeSessionEnd(
+            boolean ended,
+            String warning) {}
+
+    /** The operation {@code znode.get}. */
+    public static ZnodeGetArgs znodeGet(String name) { return new ZnodeGetArgs().with("name", name); }
+    /** The operation {@code znode.get}. */
+    public static ZnodeGetArgs znodeGet(Bytes name) { return new ZnodeGetArgs().with("name", name); }
+
+    public static final class ZnodeGetArgs extends Arguments<ZnodeGetArgs> implements Operation<Znode> {
+        private ZnodeGetArgs() {}
+        @Override public String operationName() { return "znode.get"; }
+        @Override public Class<Znode> resultType() { return Znode.class; }
+        public ZnodeGetArgs consistency(String consistency) { return with("consistency", consistency); }
+        public ZnodeGetArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+        public ZnodeGetArgs since(long since) { return with("since", since); }
+        public ZnodeGetArgs sinceTime(Instant sinceTime) { return with("since_time", sinceTime); }
+        public ZnodeGetArgs maxWait(Duration maxWait) { return with("wait", maxWait); }
+    }
+
+    public record ZnodeStat(
+            long czxid,
+            long mzxid,
+            long pzxid,
+            String created,
+            String modified,
+            long version,
+            long cversion,
+            long aversion,
+            String session,
+            long size,
+            long children) {}
+
+    public record ZnodeAcl(
+            long permissions,
+            Bytes scheme,
+            Bytes id) {}
+
+    public record Znode(
+            String name,
+            String kind,
+            ZnodeStat stat,
+            @JsonName("ttl_ms") Duration ttl,
+            List<ZnodeAcl> acl,
+            Bytes data,
+            String warning) {}
+
+    /** The operation {@code znode.import_abort}. */
+    public static ZnodeImportAbortArgs znodeImportAbort() { return new ZnodeImportAbortArgs(); }
+
+    public static final class ZnodeImportAbortArgs extends Arguments<ZnodeImportAbortArgs> implements Operation<ZnodeImport> {
+        private ZnodeImportAbortArgs() {}
+        @Override public String operationName() { return "znode.import_abort"; }
+        @Override public Class<ZnodeImport> resultType() { return ZnodeImport.class; }
+    }
+
+    public record ZnodeImport(
+            Long id,
+            boolean more,
+            String warning) {}
+
+    public static ZnodeImportAddArgsZnodesItemAclItem znodeImportAddZnodesItemAclItem() { return new ZnodeImportAddArgsZnodesItemAclItem(); }
+
+    public static final class ZnodeImportAddArgsZnodesItemAclItem extends Arguments<ZnodeImportAddArgsZnodesItemAclItem> {
+        private ZnodeImportAddArgsZnodesItemAclItem() {}
+        public ZnodeImportAddArgsZnodesItemAclItem permissions(long permissions) { return with("permissions", permissions); }
+        public ZnodeImportAddArgsZnodesItemAclItem scheme(String scheme) { return with("scheme", scheme); }
+        public ZnodeImportAddArgsZnodesItemAclItem scheme(Bytes scheme) { return with("scheme", scheme); }
+        public ZnodeImportAddArgsZnodesItemAclItem id(String id) { return with("id", id); }
+        public ZnodeImportAddArgsZnodesItemAclItem id(Bytes id) { return with("id", id); }
+    }
+
+    public static ZnodeImportAddArgsZnodesItem znodeImportAddZnodesItem(String path, List<ZnodeImportAddArgsZnodesItemAclItem> acl) { return new ZnodeImportAddArgsZnodesItem().with("path", path).with("acl", acl); }
+    public static ZnodeImportAddArgsZnodesItem znodeImportAddZnodesItem(Bytes path, List<ZnodeImportAddArgsZnodesItemAclItem> acl) { return new ZnodeImportAddArgsZnodesItem().with("path", path).with("acl", acl); }
+
+    public static final class ZnodeImportAddArgsZnodesItem extends Arguments<ZnodeImportAddArgsZnodesItem> {
+        private ZnodeImportAddArgsZnodesItem() {}
+        public ZnodeImportAddArgsZnodesItem data(String data) { return with("data", data); }
+        public ZnodeImportAddArgsZnodesItem data(Bytes data) { return with("data", data); }
+        public ZnodeImportAddArgsZnodesItem nullData(boolean nullData) { return with("null_data", nullData); }
+        public ZnodeImportAddArgsZnodesItem czxid(long czxid) { return with("czxid", czxid); }
+        public ZnodeImportAddArgsZnodesItem mzxid(long mzxid) { return with("mzxid", mzxid); }
+        public ZnodeImportAddArgsZnodesItem pzxid(long pzxid) { return with("pzxid", pzxid); }
+        public ZnodeImportAddArgsZnodesItem ctimeMs(long ctimeMs) { return with("ctime_ms", ctimeMs); }
+        public ZnodeImportAddArgsZnodesItem mtimeMs(long mtimeMs) { return with("mtime_ms", mtimeMs); }
+        public ZnodeImportAddArgsZnodesItem version(long version) { return with("version", version); }
+        public ZnodeImportAddArgsZnodesItem aversion(long aversion) { return with("aversion", aversion); }
+        public ZnodeImportAddArgsZnodesItem sequence(long sequence) { return with("sequence", sequence); }
+    }
+
+    /** The operation {@code znode.import_add}. */
+    public static ZnodeImportAddArgs znodeImportAdd(long id, List<ZnodeImportAddArgsZnodesItem> znodes) { return new ZnodeImportAddArgs().with("id", id).with("znodes", znodes); }
+
+    public static final class ZnodeImportAddArgs extends Arguments<ZnodeImportAddArgs> implements Operation<ZnodeTotals> {
+        private ZnodeImportAddArgs() {}
+        @Override public String operationName() { return "znode.import_add"; }
+        @Override public Class<ZnodeTotals> resultType() { return ZnodeTotals.class; }
+    }
+
+    public record ZnodeTotals(
+            long zxid,
+            long znodes,
+            long ephemerals,
+            long sessions,
+            @JsonName("data_bytes") long dataBytes,
+            @JsonName("import_id") Long importId,
+            String warning) {}
+
+    /** The operation {@code znode.import_begin}. */
+    public static ZnodeImportBeginArgs znodeImportBegin() { return new ZnodeImportBeginArgs(); }
+
+    public static final class ZnodeImportBeginArgs extends Arguments<ZnodeImportBeginArgs> implements Operation<ZnodeImport> {
+        private ZnodeImportBeginArgs() {}
+        @Override public String operationName() { return "znode.import_begin"; }
+        @Override public Class<ZnodeImport> resultType() { return ZnodeImport.class; }
+    }
+
+    /** The operation {@code znode.import_finish}. */
+    public static ZnodeImportFinishArgs znodeImportFinish(long id) { return new ZnodeImportFinishArgs().with("id", id); }
+
+    public static final class ZnodeImportFinishArgs extends Arguments<ZnodeImportFinishArgs> implements Operation<ZnodeTotals> {
+        private ZnodeImportFinishArgs() {}
+        @Override public String operationName() { return "znode.import_finish"; }
+        @Override public Class<ZnodeTotals> resultType() { return ZnodeTotals.class; }
+        public ZnodeImportFinishArgs zxid(long zxid) { return with("zxid", zxid); }
+    }
+
+    /** The operation {@code znode.list}. */
+    public static ZnodeListArgs znodeList() { return new ZnodeListArgs(); }
+
+    public static final class ZnodeListArgs extends Arguments<ZnodeListArgs> implements Operation<Znodes> {
+        private ZnodeListArgs() {}
+        @Override public String operationName() { return "znode.list"; }
+        @Override public Class<Znodes> resultType() { return Znodes.class; }
+        public ZnodeListArgs prefix(String prefix) { return with("prefix", prefix); }
+        public ZnodeListArgs limit(long limit) { return with("limit", limit); }
+        public ZnodeListArgs cursor(String cursor) { return with("cursor", cursor); }
+        public ZnodeListArgs shallow(boolean shallow) { return with("shallow", shallow); }
+        public ZnodeListArgs consistency(String consistency) { return with("consistency", consistency); }
+        public ZnodeListArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+        public ZnodeListArgs since(long since) { return with("since", since); }
+        public ZnodeListArgs sinceTime(Instant sinceTime) { return with("since_time", sinceTime); }
+        public ZnodeListArgs maxWait(Duration maxWait) { return with("wait", maxWait); }
+    }
+
+    public record ZnodeItem(
+            String name,
+            String kind,
+            ZnodeStat stat) {}
+
+    public record Znodes(
+            List<ZnodeItem> znodes,
+            String cursor,
+            long revision,
+            String warning) {}
+
+    /** The operation {@code znode.sessions}. */
+    public static ZnodeSessionsArgs znodeSessions() { return new ZnodeSessionsArgs(); }
+
+    public static final class ZnodeSessionsArgs extends Arguments<ZnodeSessionsArgs> implements Operation<ZnodeSessions> {
+        private ZnodeSessionsArgs() {}
+        @Override public String operationName() { return "znode.sessions"; }
+        @Override public Class<ZnodeSessions> resultType() { return ZnodeSessions.class; }
+        public ZnodeSessionsArgs limit(long limit) { return with("limit", limit); }
+        public ZnodeSessionsArgs cursor(String cursor) { return with("cursor", cursor); }
+        public ZnodeSessionsArgs consistency(String consistency) { return with("consistency", consistency); }
+        public ZnodeSessionsArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+    }
+
+    public record ZnodeSession(
+            String session,
+            String client,
+            @JsonName("timeout_ms") Duration timeout,
+            @JsonName("expires_in_ms") Duration expiresIn,
+            String created,
+            List<String> ephemerals) {}
+
+    public record ZnodeSessions(
+            List<ZnodeSession> sessions,
+            String cursor,
+            String warning) {}
+
+    /** The operation {@code znode.status}. */
+    public static ZnodeStatusArgs znodeStatus() { return new ZnodeStatusArgs(); }
+
+    public static final class ZnodeStatusArgs extends Arguments<ZnodeStatusArgs> implements Operation<ZnodeTotals> {
+        private ZnodeStatusArgs() {}
+        @Override public String operationName() { return "znode.status"; }
+        @Override public Class<ZnodeTotals> resultType() { return ZnodeTotals.class; }
+        public ZnodeStatusArgs consistency(String consistency) { return with("consistency", consistency); }
+        public ZnodeStatusArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+    }
 
     /** The operation {@code kv.compare}. */
     public static KvCompareArgs kvCompare() { return new KvCompareArgs(); }

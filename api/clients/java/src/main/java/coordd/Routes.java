@@ -169,6 +169,16 @@ final class Routes {
         new Route("txn", "POST", "/v1/txn", true, "", false, 0),
         new Route("usage.get", "GET", "/v1/usage", false, "", false, 0),
         new Route("wait", "GET", "/v1/wait", false, "", false, 60000),
+        new Route("znode.delete", "DELETE", "/v1/znodes/{name}", true, "", false, 0),
+        new Route("znode.end_session", "DELETE", "/v1/zookeeper/sessions/{session}", true, "", false, 0),
+        new Route("znode.get", "GET", "/v1/znodes/{name}", false, "", false, 0),
+        new Route("znode.import_abort", "DELETE", "/v1/zookeeper/import", true, "", false, 0),
+        new Route("znode.import_add", "POST", "/v1/zookeeper/import/add", true, "", false, 0),
+        new Route("znode.import_begin", "POST", "/v1/zookeeper/import", true, "", false, 0),
+        new Route("znode.import_finish", "POST", "/v1/zookeeper/import/finish", true, "", false, 0),
+        new Route("znode.list", "GET", "/v1/znodes", false, "", false, 0),
+        new Route("znode.sessions", "GET", "/v1/zookeeper/sessions", false, "", false, 0),
+        new Route("znode.status", "GET", "/v1/zookeeper", false, "", false, 0),
     };
 
     private Routes() {}
