@@ -62,7 +62,7 @@ final class MemberLists {
                 from.load(), to.health(), from.inflight(), from.capacity(), from.metrics(), from.asOf(), to.token(), to.lease(),
                 to.expiresIn(), to.ttl(), to.joined(), to.since(), to.eligible(), to.guarded(), to.leads(), to.probationUntil(),
                 to.ejectedUntil(), to.flaps(), to.breaker(), to.halfOpenUntil(), from.calls(), to.sticky(), to.starting(),
-                to.warning());
+                to.healthReason(), to.warning());
     }
 
     private static boolean isAt(List<Api.GroupMember> members, int at, String id) {
