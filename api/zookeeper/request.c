@@ -249,6 +249,15 @@ static enum zk_error read_body(struct jute_reader *in, struct arena *arena, stru
     }
 }
 
+/* A client sets a quota by creating znodes. Nothing would enforce it. */
+static bool sets_quota(const struct znode_request *request)
+{
+    const struct znode_request *parts = request->parts.items;
+    for (size_t i = 0; i < request->parts.count; i++)
+        if (sets_quota(&parts[i])) return true;
+    return request->verb == ZNODE_CREATE && slice_starts_with(request->path, SLICE("/zookeeper/quota/"));
+}
+
 void zk_request_reject(struct zk_request *request, enum zk_error error)
 {
     request->rejection = error;
@@ -262,6 +271,8 @@ void zk_request_parse(struct slice frame, struct arena *arena, struct zk_request
     request->xid = jute_read_int(&in);
     request->opcode = jute_read_int(&in);
     enum zk_error error = read_body(&in, arena, request);
+    request->sets_quota = sets_quota(&request->znode);
+    if (request->sets_quota) error = ZK_UNIMPLEMENTED;
     if (in.failed) error = ZK_MARSHALLING_ERROR;
     if (error) zk_request_reject(request, error);
     if (request->watch && (error || !znode_path_is_valid(request->path))) request->watch = 0;

@@ -31,6 +31,7 @@ struct zk_request {
     bool awaits_creation;            /* The restored watch was set on a missing znode... */
     int64_t seen_zxid;               /* ...or on the znode as it was at this zxid. */
     enum zk_error rejection;         /* If it is set, the request does not run. */
+    bool sets_quota;
     struct zk_reply {
         uint64_t zxid;
         enum zk_error error;

@@ -45,7 +45,9 @@ static struct slice explain(const struct zk_request *request)
 {
     if (request->opcode == ZK_OVERSIZED) return SLICE("a request is too large; a znode holds at most 1 MiB");
     if (request->opcode == ZK_RECONFIG)
-        return SLICE("reconfig is not supported; use `coordd cluster` instead");
+        return SLICE("reconfig is not supported; change the members through /v1/cluster instead");
+    if (request->sets_quota)
+        return SLICE("ZooKeeper's quotas are not supported; set a storage quota on /znodes/PATH instead");
     if (request->rejection == ZK_QUOTA_EXCEEDED)
         return SLICE("this node has no memory for more watches of this client");
     return request->rejection == ZK_UNIMPLEMENTED ? SLICE("a request has an unknown type")
