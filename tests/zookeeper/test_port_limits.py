@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.cluster import STEADY
 from tests.support.full_disk import figure
-from tests.support.mounts import mounted
+from tests.support.mounts import fill, founding, mounted
 from tests.support.node import until
-from tests.support.small_disk import fill
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
-from tests.zookeeper.servers import ZooKeeperNode
+from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
 from tests.zookeeper.wire import CLOSE, Error, Long, Mode, Op, Request, create, delete, encode, exists, get_data, set_data
 
 MIB = 2**20
@@ -30,6 +30,8 @@ BAD_REQUESTS = {
     "write in a read": (wire.multi_read(delete("/a")), Error.MARSHALLING),
     "unknown": (Request(999), Error.UNIMPLEMENTED),
     "reconfig": (Request(Op.RECONFIG, (None, "1", None, Long(-1))), Error.UNIMPLEMENTED),
+    "quota": (create("/zookeeper/quota/a"), Error.UNIMPLEMENTED),
+    "quota in a multi": (wire.multi(create("/zookeeper/quota/a")), Error.UNIMPLEMENTED),
     "not UTF-8": (Request(Op.CREATE, (b"/\xff", b"", wire.OPEN, 0)), Error.BAD_ARGUMENTS),
     "huge TTL": (create("/a", mode=Mode.TTL, ttl_ms=2**62), Error.BAD_ARGUMENTS),
     "large data": (create("/a", bytes(MIB + 1)), Error.BAD_ARGUMENTS),
@@ -158,6 +160,28 @@ def test_a_full_disk_lets_clients_connect_and_delete(tmp_path: Path) -> None:
         with node.session() as client:
             replies = client.pipeline([delete("/a"), create("/d"), exists("/a"), wire.multi(delete("/b")), CLOSE])
         assert [reply.error for reply in replies] == [Error.OK, Error.QUOTA_EXCEEDED, Error.NO_NODE, Error.OK, Error.OK]
+
+
+@pytest.mark.campaign
+def test_a_follower_whose_log_is_full_sends_its_watchers_away(tmp_path: Path) -> None:
+    cluster = ZooKeeperCluster(tmp_path, 3, *STEADY, "--zookeeper-timeout-max", "1h")
+    with mounted(tmp_path / "disk", "100m") as disk, contextlib.ExitStack() as stack:
+        cluster.make("n3", *founding(cluster), data=disk / "data")
+        stack.enter_context(cluster).make_leader("n1")
+        stack.callback(cluster.kill9, "n3")
+        writer, watcher = (stack.enter_context(cluster[name].session(timeout_ms=3_600_000)) for name in ("n1", "n3"))
+        watcher.reply(exists("/signal", watch=True))
+        fill(disk)
+        for number in range(200):
+            writer.call(create(f"/{number}", os.urandom(MIB)))
+            if "cannot append" in cluster["n3"].log_text():
+                break
+        assert "cannot append" in cluster["n3"].log_text()
+        assert watcher.wait_closed() == []
+        writer.call(create("/signal"))
+        with cluster["n2"].reattach(watcher) as moved:
+            moved.call(wire.set_watches(watcher.zxid, exist=["/signal"]))
+            assert moved.next_event().path == "/signal"
 
 
 def test_the_log_explains_a_low_cluster_level(own_node: Callable[..., ZooKeeperNode]) -> None:
