@@ -150,11 +150,13 @@ void znode_delete(struct apply *apply, const void *arguments)
     apply_answer(apply, OUTCOME_OK, &znode_deleted_record, result);
 }
 
-/* These operations are rare, so each is assumed to delete much. */
+/* A recursive delete is rare, so it is assumed to delete much. */
 void znode_deletion_touches(struct footprint *footprint, const void *arguments)
 {
-    (void)arguments;
-    footprint->rows += BUDGET_PAGE;
+    const struct name_args *args = arguments;
+    if (footprint->operation->apply == znode_delete && !args->recursive) return;
+    if (!footprint->reading || znode_tree_load(footprint->reading).totals.znodes)
+        footprint->rows += BUDGET_PAGE;
 }
 
 /* --- lists of znodes --- */
