@@ -39,6 +39,8 @@ enum {
 #define LOG_FULL_DETAIL "the disk is full on this node"
 #define NO_LEADER_DETAIL "no leader is available"
 
+/* A milder fault must not withhold more than a graver one. For example, a partitioned node serves stale reads, so a
+ * lagging one does too. */
 static const struct {
     unsigned withheld;
     enum outcome outcome;
@@ -55,7 +57,7 @@ static const struct {
     [FAULT_ISOLATED] = {SERVICE_WAITS, OUTCOME_NO_LEADER, NO_LEADER_DETAIL},
     [FAULT_EMPTY] = {CONSENSUS | LOCAL | SERVICE_RESCUE, OUTCOME_STARTING, NO_SESSION_DETAIL},
     [FAULT_NO_SESSION] = {SERVICE_WRITES | SERVICE_NEW_STREAMS, OUTCOME_STARTING, NO_SESSION_DETAIL},
-    [FAULT_LAGGING] = {CONSENSUS | LOCAL | SERVICE_WAITS, OUTCOME_NODE_UNAVAILABLE,
+    [FAULT_LAGGING] = {CONSENSUS | SERVICE_NEW_STREAMS | SERVICE_WAITS, OUTCOME_NODE_UNAVAILABLE,
                        "this node is too far behind the leader"},
     [FAULT_STUCK] = {SERVICE_WRITES, OUTCOME_NODE_UNAVAILABLE, "writes through this node do not complete"},
     [FAULT_CATCHING_UP] = {SERVICE_NEW_STREAMS, OUTCOME_STARTING, NO_SESSION_DETAIL},

@@ -2,6 +2,7 @@
 /* What a follower serves under each fault, and when it reports that it is ready. */
 #include "coordd/node/readiness.h"
 
+#include "coord/store/key.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
 
@@ -152,7 +153,11 @@ static void an_unsteady_link_does_not_hide_the_lag(void **state)
     assert_true(keeps_waits(node));
     run(node, PATIENCE_MS / 2, false);
     assert_false(keeps_waits(node));
-    assert_data_requests(node, OUTCOME_NODE_UNAVAILABLE);
+    assert_int_equal(verdict_on(node, "kv.put", false).outcome, OUTCOME_NODE_UNAVAILABLE);
+    assert_int_equal(verdict_on(node, "lock.renew", false).outcome, OUTCOME_NODE_UNAVAILABLE);
+    assert_int_equal(verdict_on(node, "kv.get", false).outcome, OUTCOME_NODE_UNAVAILABLE);
+    assert_int_equal(verdict_on(node, "watch.keys", false).outcome, OUTCOME_NODE_UNAVAILABLE);
+    assert_int_equal(verdict_on(node, "kv.get", true).outcome, OUTCOME_OK);
 }
 
 static void only_the_first_long_turn_is_excused(void **state)
@@ -209,6 +214,63 @@ static void waits_outlast_an_outage_and_the_election_after_it(void **state)
     assert_false(keeps_waits(node));
 }
 
+/* Each part of a node has degrees of harm, from none to the gravest. Together they reach every row of the table. */
+enum part { LINK, DISK, STATE, PROCESS, PARTS };
+enum { LINK_STUCK = 1, LINK_SLOW, LINK_CUT, LINK_DEGREES };
+enum { DISK_JUST_FULL = 1, DISK_FULL, DISK_LONG_FULL, DISK_DEGREES };
+enum { STATE_STARTING = 1, STATE_NO_SESSION, STATE_EMPTY, STATE_DEGREES };
+
+static unsigned withheld_at(struct node *node, const unsigned harm[PARTS])
+{
+    static const uint64_t full_for_ms[DISK_DEGREES] = {
+        [DISK_FULL] = FAKE_ELECTION_MS, [DISK_LONG_FULL] = SESSION_TTL_MS};
+    unsigned withheld = 0;
+    node->readiness.stuck = harm[LINK] == LINK_STUCK;
+    node->readiness.lagging = harm[LINK] == LINK_SLOW;
+    node->leader.unknown_since_ms = harm[LINK] == LINK_CUT;
+    node->disk.saving.blocked = harm[DISK] >= DISK_JUST_FULL;
+    node->readiness.blocked_since_ms = node->now_ms - full_for_ms[harm[DISK]];
+    node->request.session.id = harm[STATE] < STATE_STARTING;
+    node->request.session.requested_ms = harm[STATE] >= STATE_NO_SESSION;
+    node->request.session.until_ms = SESSION_TTL_MS;
+    node->rows = rows_memory_begun();
+    struct key session = key_numbered(KEY_SESSION, node->identity.node);
+    if (harm[STATE] != STATE_EMPTY) rows_set_number(node->rows, key_slice(&session), 1);
+    node->stopping = harm[PROCESS];
+    for (unsigned service = 1; service <= SERVICE_OPEN_STREAMS; service <<= 1) {
+        struct verdict verdict = readiness_of_service(node, service);
+        if (verdict.outcome != OUTCOME_OK && !verdict.postpones) withheld |= service;
+    }
+    rows_memory_free(node->rows);
+    node->rows = NULL;
+    return withheld;
+}
+
+static void a_milder_fault_never_withholds_more_than_a_graver_one(void **state)
+{
+    static const unsigned degrees[PARTS] = {LINK_DEGREES, DISK_DEGREES, STATE_DEGREES, 2};
+    struct node *node = *state;
+    node->now_ms += 10 * (uint64_t)SESSION_TTL_MS;
+    fake.raft.config.member_count = 3;
+    for (size_t i = 0; i < 3; i++)
+        fake.raft.config.members[i] = (struct raft_member){.node = i + 1, .membership = RAFT_VOTER};
+    for (unsigned number = 0; number < LINK_DEGREES * DISK_DEGREES * STATE_DEGREES * 2; number++) {
+        unsigned harm[PARTS];
+        for (unsigned part = 0, rest = number; part < PARTS; rest /= degrees[part++])
+            harm[part] = rest % degrees[part];
+        unsigned graver = withheld_at(node, harm);
+        assert_int_equal(graver != 0,
+                         harm[LINK] || harm[DISK] || harm[PROCESS] || harm[STATE] > STATE_STARTING);
+        for (unsigned part = 0; part < PARTS; part++) {
+            if (!harm[part]) continue;
+            harm[part]--;
+            unsigned excess = withheld_at(node, harm) & ~graver;
+            if (excess) fail_msg("case %u: less harm to part %u withholds %#x", number, part, excess);
+            harm[part]++;
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +288,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_isolated_node_keeps_only_stale_reads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_the_leader_does_not_hear_is_lagging, set_up, tear_down),
         cmocka_unit_test_setup_teardown(waits_outlast_an_outage_and_the_election_after_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_milder_fault_never_withholds_more_than_a_graver_one, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
