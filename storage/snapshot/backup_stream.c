@@ -26,7 +26,11 @@ struct backup_stream {
     struct memtable changes;
     int pipe[2];
     struct worker *worker;
-    _Atomic uint64_t size;
+    _Atomic uint64_t size, unread_bytes;
+    struct spool *_Atomic spool;
+    struct buffer piece; /* on its way into the pipe */
+    size_t piece_sent;
+    uint64_t sent_bytes;
     const char *_Atomic error;
     bool is_complete;
 };
@@ -40,22 +44,43 @@ struct pass {
     uint64_t chunks, rows, digest, bytes;
 };
 
-static void output(struct pass *pass, struct slice bytes)
+/* Writes the current piece and the spool into the pipe. If there is a spool, only the final call waits for the reader. */
+static void pump(struct backup_stream *stream, bool is_final)
 {
-    struct backup_stream *stream = pass->stream;
-    for (unsigned stalled_ms = 0; bytes.size && !stream->error;) {
-        ssize_t written =
-            pass->kind == SEND ? write(stream->pipe[1], bytes.data, bytes.size) : (ssize_t)bytes.size;
+    for (unsigned stalled_ms = 0; !stream->error;) {
+        struct slice rest = slice_skip(buffer_slice(&stream->piece), stream->piece_sent);
+        if (!rest.size) {
+            stream->piece.size = stream->piece_sent = 0;
+            if (!stream->spool || spool_is_empty(stream->spool)) return;
+            if (!spool_take(stream->spool, &stream->piece))
+                backup_stream_stop(stream, "cannot read a temporary file");
+            continue;
+        }
+        ssize_t written = write(stream->pipe[1], rest.data, rest.size);
         if (written > 0) {
-            bytes = slice_of(bytes.data + written, bytes.size - (size_t)written);
-            pass->bytes += (uint64_t)written;
+            stream->piece_sent += (size_t)written;
+            stream->sent_bytes += (size_t)written;
             stalled_ms = 0;
             continue;
         }
+        if (stream->spool && !is_final) return;
         poll(&(struct pollfd){.fd = stream->pipe[1], .events = POLLOUT}, 1, POLL_MS);
         stalled_ms += POLL_MS;
         if (stalled_ms >= STALL_MS) backup_stream_stop(stream, "the client has not read for a minute");
     }
+}
+
+static void output(struct pass *pass, struct slice bytes)
+{
+    struct backup_stream *stream = pass->stream;
+    pass->bytes += bytes.size;
+    if (pass->kind == MEASURE || stream->error) return;
+    stream->unread_bytes = stream->size - pass->bytes;
+    if (!stream->spool)
+        buffer_add_slice(&stream->piece, bytes);
+    else if (!spool_add(stream->spool, bytes))
+        backup_stream_stop(stream, "cannot write a temporary file");
+    pump(stream, false);
 }
 
 static void output_chunk(struct pass *pass)
@@ -121,7 +146,9 @@ static void run(void *context)
     struct backup_stream *stream = context;
     uint64_t size = run_pass(stream, MEASURE);
     if (!stream->error) stream->size = size;
-    stream->is_complete = run_pass(stream, SEND) == size && stream->size;
+    run_pass(stream, SEND);
+    pump(stream, true);
+    stream->is_complete = stream->sent_bytes == size && stream->size;
 }
 
 struct backup_stream *backup_stream_begin(const struct datadir *directory, struct state *state,
@@ -156,9 +183,15 @@ struct backup_progress backup_stream_progress(const struct backup_stream *stream
     bool has_ended = worker_done(stream->worker);
     return (struct backup_progress){.index = stream->place.index,
                                     .size = stream->size,
+                                    .unread_bytes = stream->unread_bytes,
                                     .pipe = stream->pipe[0],
                                     .has_ended = has_ended,
                                     .error = has_ended && !stream->is_complete ? stream->error : NULL};
+}
+
+void backup_stream_spool(struct backup_stream *stream, struct spool *spool)
+{
+    stream->spool = spool;
 }
 
 void backup_stream_stop(struct backup_stream *stream, const char *why)
@@ -173,6 +206,8 @@ void backup_stream_end(struct backup_stream *stream)
     if (stream->worker) worker_end(stream->worker);
     close(stream->pipe[0]);
     close(stream->pipe[1]);
+    spool_close(stream->spool);
+    buffer_free(&stream->piece);
     memtable_free(&stream->changes);
     free(stream);
 }

@@ -139,6 +139,8 @@ static void begin_stream(struct node *node)
     backups->stream = backup_stream_begin(node->directory, node->contents.state, &place, &error);
     backups->stream_call = backups->calls.first->number;
     backups->stream_shortage = shortage(node);
+    backups->stream_file_bytes = state_space(node->contents.state).file_bytes;
+    backups->stream_spools = false;
     if (!backups->stream) reject_unwritable(node, error);
 }
 
@@ -148,6 +150,17 @@ static void stop_stream_of(struct node *node, uint64_t number)
         backup_stream_stop(node->disk.backups.stream, "the request ended before the backup was sent");
 }
 
+static void spool_if_slow(struct node *node, uint64_t unread_bytes)
+{
+    struct backups *backups = &node->disk.backups;
+    if (backups->stream_spools || !unread_bytes) return;
+    struct spool *spool = ledger_grant_spool(node, backups->stream_file_bytes, unread_bytes);
+    if (!spool) return;
+    backup_stream_spool(backups->stream, spool);
+    backups->stream_spools = true;
+    backups->stream_shortage = SHORTAGE_NONE;
+}
+
 /* The state file grows while a stream reads it, so the stream must end before it harms other clients. */
 static void poll_stream(struct node *node)
 {
@@ -155,6 +168,7 @@ static void poll_stream(struct node *node)
     if (shortage(node) > backups->stream_shortage)
         backup_stream_stop(backups->stream, "the disk became full while the backup was being sent");
     struct backup_progress progress = backup_stream_progress(backups->stream);
+    spool_if_slow(node, progress.unread_bytes);
     struct call *call = backups->calls.first;
     bool is_waiting = call && call->number == backups->stream_call;
     if (is_waiting && progress.size && !progress.error) {

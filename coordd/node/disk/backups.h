@@ -26,6 +26,8 @@ struct backups {
     struct backup_stream *stream;         /* Replaces the snapshot if the disk has no space for one. */
     uint64_t stream_call;                 /* The number of its call, which waits until the size is known. */
     enum backup_shortage stream_shortage; /* The state of the disk when the stream began. */
+    uint64_t stream_file_bytes;           /* The size of the state file at that time. */
+    bool stream_spools;
 };
 
 /* Called when a read is ready to run. Takes the call and returns true if it requests a backup and this node

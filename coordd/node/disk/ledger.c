@@ -8,6 +8,7 @@
 #include "coordd/peers/peers.h"
 #include "coordd/process/log.h"
 #include "storage/disk.h"
+#include "storage/snapshot/spool.h"
 
 enum {
     /* A disk counts as full below two segments, and a few megabytes may be written between two checks. */
@@ -36,7 +37,9 @@ static void track_copies(struct node *node, struct state_space state)
     node->disk.ledger.reservations[SPACE_FOR_SNAPSHOT].bytes = state.file_bytes - state.free_bytes;
     track(node, SPACE_FOR_SNAPSHOT, disk->snapshot_receiver.incoming, false);
     track(node, SPACE_FOR_COMPACTION, disk->compacting.copy, false);
-    track(node, SPACE_FOR_BACKUP, disk->backups.snapshot, disk->backups.downloads);
+    bool spools = disk->backups.stream && disk->backups.stream_spools;
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) spools |= disk->snapshot_sender.members[i].spools;
+    track(node, SPACE_FOR_BACKUP, disk->backups.snapshot || spools, disk->backups.downloads);
 }
 
 /* A copy fills the disk faster than the periodic check would show. */
@@ -56,6 +59,17 @@ bool ledger_reserve(struct node *node, enum space_use use, uint64_t bytes)
     if (!has_free_now(node, needed)) return false;
     reservations[use].bytes = bytes;
     return true;
+}
+
+/* The growth stays until the next compaction, whereas a spool ends with its stream. */
+struct spool *ledger_grant_spool(struct node *node, uint64_t file_bytes, uint64_t unread_bytes)
+{
+    uint64_t tolerated = larger(RAFTLOG_SEGMENT_BYTES / 2, unread_bytes / 4);
+    uint64_t reserved = node->disk.ledger.reservations[SPACE_FOR_BACKUP].bytes;
+    if (state_space(node->contents.state).file_bytes <= file_bytes + tolerated ||
+        !ledger_reserve(node, SPACE_FOR_BACKUP, reserved + unread_bytes))
+        return NULL;
+    return spool_open(node->directory);
 }
 
 bool ledger_is_overdrawn(const struct node *node)

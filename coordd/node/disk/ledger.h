@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct node;
+struct spool;
 
 /* Each level includes the ones before it. */
 enum space_level {
@@ -16,6 +17,7 @@ enum space_level {
     SPACE_FULL,   /* The disk or the memory map of the state takes no more data. */
 };
 
+/* SPACE_FOR_BACKUP includes the spools of outgoing streams. */
 enum space_use { SPACE_FOR_BACKUP, SPACE_FOR_COMPACTION, SPACE_FOR_SNAPSHOT, SPACE_USES };
 
 struct reservation {
@@ -46,6 +48,9 @@ bool ledger_cluster_is_full(const struct node *node);
 
 /* Grants the space if it fits beside the other reservations. A reservation ends by itself with its copy. */
 bool ledger_reserve(struct node *node, enum space_use use, uint64_t bytes);
+/* Commits enlarge the state file, from `file_bytes`, while a stream reads it. Returns a spool for the stream's unread part
+ * once that is the cheaper choice and it fits, and otherwise NULL. */
+struct spool *ledger_grant_spool(struct node *node, uint64_t file_bytes, uint64_t unread_bytes);
 /* Whether the log and the state need the space that backups hold. */
 bool ledger_is_overdrawn(const struct node *node);
 /* Whether a state and a log of that size fit only in place of this node's. */

@@ -69,6 +69,7 @@ static void end_stream(const struct node *node, struct catch_up *member)
     if (!member->stream) return;
     snapshot_stream_end(member->stream);
     member->stream = NULL;
+    member->spools = false;
     member->resume_ms = node->now_ms + RETRY_MS;
 }
 
@@ -109,15 +110,27 @@ static bool takes_needed_space(const struct node *node, const struct catch_up *m
 {
     enum { GROWTH_BYTES = RAFTLOG_SEGMENT_BYTES / 2 };
     struct state_space space = state_space(node->contents.state);
+    if (member->spools && (snapshot_stream_has_failed(member->stream) || ledger_is_overdrawn(node)))
+        return true;
     if (!reads_state(member) || state_committed(node->contents.state).applied == member->index) return false;
     if (node->disk.committing.failed) return true;
     return space.file_bytes > member->file_bytes + GROWTH_BYTES &&
            (ledger_is_overdrawn(node) || space.file_bytes > space.map_bytes / 8 * 7);
 }
 
+static void spool_if_slow(struct node *node, struct catch_up *member)
+{
+    if (member->spools || !member->transfer.next || !reads_state(member)) return;
+    struct spool *spool =
+        ledger_grant_spool(node, member->file_bytes, snapshot_stream_unread_bytes(member->stream));
+    if (spool) snapshot_stream_spool(member->stream, spool);
+    member->spools = spool != NULL;
+}
+
 static void continue_stream(struct node *node, struct catch_up *member)
 {
     if (member->index + 1 >= node->view.first_index && !takes_needed_space(node, member)) {
+        spool_if_slow(node, member);
         send_chunks(node, member);
         return;
     }

@@ -19,6 +19,7 @@ struct catch_up {
     struct snapshot_stream *stream; /* If this is NULL, the remaining fields are unused. */
     uint64_t index, log_term;       /* The last entry that the snapshot covers. */
     uint64_t file_bytes;            /* The size of the state file when it began. */
+    bool spools;                    /* It has a spool. */
     struct transfer transfer;
 };
 

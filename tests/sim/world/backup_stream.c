@@ -18,6 +18,11 @@ struct backup_progress backup_stream_progress(const struct backup_stream *stream
     return (struct backup_progress){0};
 }
 
+void backup_stream_spool(struct backup_stream *stream, struct spool *spool)
+{
+    CHECK(stream && spool);
+}
+
 void backup_stream_stop(struct backup_stream *stream, const char *why)
 {
     CHECK(stream && why);

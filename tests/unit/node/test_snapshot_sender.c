@@ -105,6 +105,21 @@ static void a_stream_ends_before_the_state_fills_the_disk(void **state)
     assert_false(snapshot_sender_reads_state(node));
 }
 
+static void a_growing_state_moves_the_stream_into_a_spool_while_that_fits(void **state)
+{
+    struct catch_up *member = node->disk.snapshot_sender.members;
+    (void)state;
+    add_lagging_member();
+    put_megabytes(5);
+    snapshot_sender_acknowledged(
+        node, 2, &(struct wire_chunk_taken){node->status.term, member->index, 1, WIRE_TAKING});
+    while (snapshot_sender_reads_state(node)) snapshot_sender_send(node);
+    assert_true(member->stream && member->spools);
+    faults.free_bytes = 19 << 20;
+    snapshot_sender_send(node);
+    assert_null(member->stream);
+}
+
 static void the_log_is_kept_while_a_member_makes_progress(void **state)
 {
     enum { STEPS = 4 };
@@ -206,6 +221,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_larger_state_may_hold_a_longer_log, open_node, close_node),
         cmocka_unit_test_setup_teardown(the_held_log_leaves_half_of_the_free_space, open_node, close_node),
         cmocka_unit_test_setup_teardown(a_failed_commit_updates_the_free_space, open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_growing_state_moves_the_stream_into_a_spool_while_that_fits,
+                                        open_node, close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

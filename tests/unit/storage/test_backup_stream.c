@@ -30,17 +30,22 @@ static bool take(void *intake, uint64_t number, struct slice chunk)
     return snapshot_intake_chunk(intake, number, chunk) != INTAKE_BAD;
 }
 
-static void it_includes_earlier_changes_and_no_later_ones(void **state)
+static void check_backup(struct fixture *f, bool spools)
 {
-    struct fixture *f = *state;
     struct rows *rows = state_rows(f->from.contents.state);
-    make_rows(&f->from, 5000, 600);
+    make_rows(&f->from, 5000, spools ? 2000 : 600);
     change_rows(rows, 2, 5);
     rows_freeze(rows);
     change_rows(rows, 3, 7);
     uint64_t count = state_check(f->from.contents.state);
     struct backup_stream *stream = begin(f, rows_digest(rows));
     for (size_t size = 1; size <= 3; size++) make_rows(&f->from, 7000, size);
+    if (spools) {
+        while (!backup_stream_progress(stream).unread_bytes) sched_yield();
+        backup_stream_spool(stream, spool_open(f->from.directory));
+        while (backup_stream_progress(stream).unread_bytes && !backup_stream_progress(stream).has_ended)
+            sched_yield();
+    }
 
     assert_true(begin_receiving(f));
     struct backup_reader *reader = backup_reader_new(take, f->intake);
@@ -60,6 +65,16 @@ static void it_includes_earlier_changes_and_no_later_ones(void **state)
     backup_stream_end(stream);
 }
 
+static void it_includes_earlier_changes_and_no_later_ones(void **state)
+{
+    check_backup(*state, false);
+}
+
+static void with_a_spool_it_reads_all_rows_before_the_client_reads(void **state)
+{
+    check_backup(*state, true);
+}
+
 static void nothing_is_sent_if_the_digest_differs(void **state)
 {
     struct fixture *f = *state;
@@ -76,6 +91,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(it_includes_earlier_changes_and_no_later_ones, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_sent_if_the_digest_differs, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(with_a_spool_it_reads_all_rows_before_the_client_reads, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,11 @@
 // links: storage lib
-/* A stream carries the last commit to an intake, with bounded memory and without a file. */
+/* A stream carries the last commit to an intake, with bounded memory. */
 #include "storage/snapshot/backup.h"
 #include "storage/snapshot/snapshot_stream.h"
 #include "tests/unit/storage/snapshot_test.h"
 
+#include <signal.h>
+#include <sys/resource.h>
 #include <zstd.h>
 
 enum { MIB = 1024 * 1024 };
@@ -63,6 +65,37 @@ static void a_member_can_continue_with_any_uncompressed_chunk(void **state)
     snapshot_stream_end(stream); /* Its thread is reading. */
 }
 
+static void a_spool_releases_the_state_and_keeps_the_chunks(void **state)
+{
+    struct fixture *f = *state;
+    make_rows(&f->from, 40, SNAPSHOT_CHUNK_MAX / 2);
+    write_snapshot(f);
+    struct snapshot_stream *stream = begin_stream(f);
+    await_chunk(stream, 2, false);
+    snapshot_stream_spool(stream, spool_open(f->from.directory));
+    for (; snapshot_stream_reads_state(stream); sched_yield()) snapshot_stream_advance(stream, 2, MIB, false);
+    assert_false(snapshot_stream_chunk(stream, 18).size || exists(f->from.path, "snap/spool"));
+    for (uint64_t number = 2; number <= 41; number++)
+        assert_true(slice_equal(await_chunk(stream, number, false), chunk_of(f, number)));
+    snapshot_stream_end(stream);
+}
+
+static void an_unwritable_spool_fails_the_stream(void **state)
+{
+    struct fixture *f = *state;
+    struct rlimit usual;
+    make_rows(&f->from, 4, SNAPSHOT_CHUNK_MAX / 2);
+    struct snapshot_stream *stream = begin_stream(f);
+    snapshot_stream_spool(stream, spool_open(f->from.directory));
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &usual) == 0);
+    setrlimit(RLIMIT_FSIZE, &(struct rlimit){SNAPSHOT_CHUNK_MAX, usual.rlim_max});
+    for (; !snapshot_stream_has_failed(stream) && snapshot_stream_reads_state(stream); sched_yield())
+        snapshot_stream_advance(stream, 1, MIB, false);
+    setrlimit(RLIMIT_FSIZE, &usual);
+    assert_true(snapshot_stream_has_failed(stream));
+    snapshot_stream_end(stream);
+}
+
 static void invalid_compressed_chunks_are_rejected(void **state)
 {
     static const uint8_t value[BACKUP_CHUNK_MAX];
@@ -96,6 +129,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_member_can_continue_with_any_uncompressed_chunk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(invalid_compressed_chunks_are_rejected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_spool_releases_the_state_and_keeps_the_chunks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_unwritable_spool_fails_the_stream, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
