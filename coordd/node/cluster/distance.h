@@ -29,6 +29,13 @@ struct placement {
 void distance_add_sample(struct round_trip *trip, uint64_t took_ms, uint64_t applied_bytes);
 /* Returns the round trip to a peer, or 0 if it is unknown. */
 uint64_t distance_to_peer_ms(const struct node *node, uint64_t id);
+/* Returns what a round trip takes now, apart from the send queues. It follows a longer route even under load. */
+uint64_t distance_current_ms(const struct node *node, uint64_t from, uint64_t to);
+
+/* Returns the cost of a link between two different members, or UINT64_MAX if it is unusable. */
+typedef uint64_t link_cost(const struct node *node, uint64_t from, uint64_t to, uint64_t bytes);
+/* Returns the cost of the worst link that the member needs for a quorum, or 0 if it reaches none. */
+uint64_t distance_to_quorum(const struct node *node, uint64_t member, link_cost *cost, uint64_t bytes);
 /* Derives the placement of this node or of a peer from its links (links.h). */
 struct placement distance_placement(const struct node *node, uint64_t member);
 

@@ -14,7 +14,7 @@ static struct cluster_link measure(const struct node *node, uint64_t to)
                                  .rtt_ms = peer && connected ? peer->clock.round_trip.ms : 0,
                                  .last_rtt_ms = peer && connected ? peer->clock.round_trip.last_ms : 0,
                                  .queued_bytes = traffic.queued_bytes,
-                                 .bytes_per_s = link_rates_of(node, to),
+                                 .bytes_per_s = link_rates_of(node, node->identity.node, to),
                                  .reconnections = traffic.reconnections,
                                  .restarts = traffic.restarts,
                                  .sent_packets = traffic.sent_packets,
@@ -42,9 +42,13 @@ uint64_t links_fingerprint(const struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     uint64_t bits = node->status.change_index;
-    for (size_t i = 0; i < config->member_count; i++)
-        if (config->members[i].node != node->identity.node)
-            bits = bits << 1 | peers_state(node->peers, config->members[i].node).up;
+    for (size_t i = 0; i < config->member_count; i++) {
+        uint64_t to = config->members[i].node, rate = link_rates_of(node, node->identity.node, to);
+        if (to == node->identity.node) continue;
+        bits = bits << 1 | peers_state(node->peers, to).up;
+        bits = bits << 1 | (rate != 0);
+        bits = bits << 1 | (rate == LINK_RATE_PENDING);
+    }
     return bits << 1 | node->stopping;
 }
 

@@ -10,7 +10,7 @@ struct node;
 /* Returns the struct cluster_link items of a member, which are valid for this turn. The list is empty if the
  * member is disconnected or reports none. */
 struct list links_of(struct node *node, uint64_t id);
-/* Returns a number that changes when this node's report is urgent: a link has come or gone, or the shutdown has begun. */
+/* Returns a number that changes when this node's report is urgent: a link has come, gone or become slow, or the shutdown has begun. */
 uint64_t links_fingerprint(const struct node *node);
 void links_send(struct node *node, uint64_t to);
 

@@ -10,7 +10,6 @@
 
 enum {
     BULKY_BYTES = 8 * 1024,
-    LINK_BACKLOG_S = 2,
     SLOW_MS = 200,   /* A heavy command that is in flight for longer can make its lane rest. */
     REST_FACTOR = 8, /* The longest rest, as a multiple of the time that applying the command took. */
     REST_MS_MAX = 1000
@@ -26,10 +25,9 @@ static struct ticket *ticket_of(struct fair_item *item)
     return item ? CONTAINER_OF(item, struct ticket, item) : NULL;
 }
 
-void admission_set_link(struct node *node, size_t window_bytes, uint64_t bytes_per_s)
+void admission_set_link(struct node *node, size_t window_bytes)
 {
     node->request.admission.link_window_bytes = window_bytes;
-    node->request.admission.link_bytes_per_s = bytes_per_s;
 }
 
 static bool is_open(const struct node *node, const struct admission_lane *lane)
@@ -44,16 +42,16 @@ static void set_rejectable(struct node *node, struct ticket *ticket, bool reject
     struct admission *admission = &node->request.admission;
     if (ticket->rejectable == rejectable) return;
     const struct call_request *request = &ticket->call->request;
-    size_t *bytes = &lane_of(node, ticket)->waiting_bytes[request->large != 0];
+    size_t *bytes = &lane_of(node, ticket)->waiting_bytes, size = request->large ? 0 : request->size;
     ticket->rejectable = rejectable;
     if (rejectable) {
-        *bytes += request->size;
+        *bytes += size;
         struct ticket *older = admission->rejectable.last;
         while (older && older->requested_ms > ticket->requested_ms) older = older->by_age.previous;
         CHAIN_INSERT(&admission->rejectable, older, ticket, by_age);
     } else {
-        CHECK(*bytes >= request->size);
-        *bytes -= request->size;
+        CHECK(*bytes >= size);
+        *bytes -= size;
         CHAIN_REMOVE(&admission->rejectable, ticket, by_age);
     }
 }
@@ -111,6 +109,7 @@ static bool admit(struct node *node, struct ticket *ticket)
     ticket->charged_us = costs_estimate_us(node, &ticket->class);
     lane_of(node, ticket)->in_flight_us += ticket->charged_us;
     lane_of(node, ticket)->in_flight_bytes += ticket->call->request.size;
+    ticket->flight_bytes = lane_of(node, ticket)->in_flight_bytes;
     return true;
 }
 
@@ -166,12 +165,9 @@ static uint64_t overdue_ms(const struct admission *admission)
 }
 
 /* The API threads limit the memory of large requests. */
-static bool has_excess(const struct admission *admission, const struct admission_lane *lane)
+static bool has_excess(const struct admission_lane *lane)
 {
-    uint64_t rate = admission->link_bytes_per_s;
-    return fair_has_excess(&lane->waiting) ||
-           lane->waiting_bytes[false] > memory_share(MEMORY_RAFT_ENTRIES) / 2 ||
-           (rate && lane->waiting_bytes[false] + lane->waiting_bytes[true] > LINK_BACKLOG_S * rate);
+    return fair_has_excess(&lane->waiting) || lane->waiting_bytes > memory_share(MEMORY_RAFT_ENTRIES) / 2;
 }
 
 struct ticket *admission_excess(const struct node *node)
@@ -180,7 +176,7 @@ struct ticket *admission_excess(const struct node *node)
     for (size_t i = 0; i < LANES; i++) {
         const struct admission_lane *lane = &node->request.admission.lanes[i];
         struct fair_item *victim = fair_victim(&lane->waiting);
-        if (victim && has_excess(&node->request.admission, lane)) return ticket_of(victim);
+        if (victim && has_excess(lane)) return ticket_of(victim);
     }
     return NULL;
 }

@@ -30,6 +30,7 @@ struct ticket {
     struct cost_class class;
     uint64_t requested_ms, admitted_ms;
     uint64_t charged_us; /* Its share of the lane's window; 0 until it is admitted. */
+    size_t flight_bytes; /* What its lane had in flight when it was admitted, including itself. */
     enum command_lane lane;
     bool rejectable; /* It is in admission->rejectable. */
 };
@@ -41,17 +42,15 @@ struct admission {
         uint64_t in_flight_us;
         uint64_t rests_until_ms; /* It admits nothing before this time. */
         size_t in_flight_bytes;
-        size_t waiting_bytes[2]; /* Of the rejectable requests, indexed by whether they are `large`. */
+        size_t waiting_bytes; /* Of the rejectable requests that are not `large`. */
     } lanes[LANES];
     struct pool_queue starved; /* The commands that wait for the memory for their responses. */
     size_t link_window_bytes;
-    uint64_t link_bytes_per_s;
     CHAIN(, ticket) rejectable; /* The waiting commands that may be rejected, oldest first. */
 };
 
-/* Limits the bytes that each lane has in flight, apart from one command, and rejects the waiting commands that
- * would not drain in time at this rate. 0 means no limit. */
-void admission_set_link(struct node *node, size_t window_bytes, uint64_t bytes_per_s);
+/* Limits the bytes that each lane has in flight, apart from one command. 0 means no limit. */
+void admission_set_link(struct node *node, size_t window_bytes);
 /* Returns true if the command may be proposed now. Otherwise it waits. */
 bool admission_request(struct node *node, struct ticket *ticket, struct call *call);
 bool admission_has_next(const struct node *node);

@@ -2,139 +2,117 @@
 #include "coordd/node/request/link_window.h"
 
 #include "api/call/release.h"
-#include "base/check.h"
 #include "base/min_max.h"
-#include "coordd/node/cluster/distance.h"
 #include "coordd/node/context.h"
-#include "coordd/node/request/link_forecast.h"
+#include "coordd/peers/peers.h"
 
 enum {
-    SAMPLE_BYTES_MIN = LINK_WINDOW_MIN / 2, /* Less data measures the latency and not the rate. */
+    LARGE_BYTES = LINK_WINDOW_MIN / 2, /* The flight of less data shows only the latency. */
+    BAD_DELAY_MS = 1000,
     QUEUE_MARGIN = 3,
     GROWTH_MAX = 4,
-    SLOW_SAMPLES = 2,   /* One slow flight may be a pause or an election, which must not reject a burst. */
-    SLOW_FOR_MS = 1000, /* Nor must a few slow flushes or turns. */
-    COMMIT_FLUSHES = 3, /* An entry may also wait for a flush in progress, on two nodes. */
-    REMEMBER_MS = CALL_TIMEOUT_MS
+    COMMIT_FLUSHES = 3 /* An entry may also wait for a flush in progress, on two nodes. */
 };
 
-static bool is_saturated(const struct link_window *window)
+static uint64_t crossing_ms(const struct node *node, uint64_t from, uint64_t to, uint64_t bytes)
 {
-    return window->slow_count >= SLOW_SAMPLES && window->slow_ms >= SLOW_FOR_MS;
+    uint64_t rate = link_rates_of(node, from, to);
+    if (!rate) return 0;
+    bytes += from == node->identity.node ? peers_traffic(node->peers, to).queued_bytes
+                                         : peer_info_link(node, from, to)->queued_bytes;
+    return larger(bytes * 1000 / rate, 1);
 }
 
-static void publish(struct node *node)
+uint64_t link_window_forecast_ms(const struct node *node, uint64_t bytes)
 {
-    const struct link_window *window = &node->request.link_window;
-    CHECK(window->bytes >= LINK_WINDOW_MIN && window->bytes <= LINK_WINDOW_MAX);
-    admission_set_link(node, window->bytes, is_saturated(window) ? window->bytes_per_s : 0);
+    uint64_t self = node->identity.node, leader = node->status.leader;
+    if (!leader) return 0;
+    return crossing_ms(node, self, leader, bytes) +
+           larger(crossing_ms(node, leader, self, bytes),
+                  distance_to_quorum(node, leader, crossing_ms, bytes));
 }
 
-void link_window_refresh(struct node *node)
+static uint64_t trip_ms(const struct node *node, uint64_t from, uint64_t to, uint64_t bytes)
 {
-    struct link_window *window = &node->request.link_window;
-    if (node_is_alone(node)) {
-        window->bytes = window->slow_count = 0;
-        admission_set_link(node, 0, 0);
-    } else if (!window->bytes || node->now_ms >= window->sampled_ms + window->flight_ms + REMEMBER_MS) {
-        window->bytes = LINK_WINDOW_INITIAL;
-        window->slow_count = 0;
-        publish(node);
-    }
-}
-
-struct link_mark link_window_mark(const struct node *node)
-{
-    return (struct link_mark){node->request.link_window.delivered_bytes, node->now_ms};
+    (void)bytes;
+    return from == to ? 0 : distance_current_ms(node, from, to);
 }
 
 /* Returns how long a command of this node takes if the links are empty. */
 static uint64_t undisturbed_ms(const struct node *node)
 {
-    uint64_t flush_ms = node->disk.saving.flush_us / 1000,
-             quorum_ms = distance_placement(node, node->identity.node).quorum_ms;
-    uint64_t leader_ms = node->leader.term ? 0 : distance_to_peer_ms(node, node->status.leader);
+    uint64_t leader = node->status.leader, flush_ms = node->disk.saving.flush_us / 1000;
     const struct raft_config *config = raft_config_in_force(node->raft);
     for (size_t i = 0; i < config->member_count; i++)
         flush_ms = larger(flush_ms, peer_info_of(node, config->members[i].node).flush_ms);
-    return leader_ms + larger(leader_ms, quorum_ms) + COMMIT_FLUSHES * flush_ms;
+    return trip_ms(node, node->identity.node, leader, 0) + distance_to_quorum(node, leader, trip_ms, 0) +
+           COMMIT_FLUSHES * flush_ms;
 }
 
-static void take_sample(struct link_window *window, uint64_t bytes, uint64_t flight_ms, uint64_t base_ms)
-{
-    uint64_t target_ms = base_ms + LINK_QUEUE_MS, bytes_per_s = bytes * 1000 / flight_ms + 1;
-    uint64_t fitting = lesser(bytes * target_ms / flight_ms, GROWTH_MAX * bytes);
-    bool filled = bytes >= window->bytes;
-    /* A quick flight may not have used the whole window. */
-    if (flight_ms > target_ms || fitting > window->bytes)
-        window->bytes = lesser(larger(fitting, LINK_WINDOW_MIN), LINK_WINDOW_MAX);
-    window->bytes_per_s =
-        window->slow_count ? larger(bytes_per_s, (window->bytes_per_s + bytes_per_s) / 2) : bytes_per_s;
-    /* A flight that did not fill the window shows how much the clients sent, and not what the links carry. */
-    if (flight_ms <= base_ms + LINK_QUEUE_MS / 2) {
-        window->slow_count = 0;
-    } else if (filled) {
-        window->slow_ms = flight_ms + (window->slow_count ? window->slow_ms : 0);
-        window->slow_count++;
-    }
-    window->flight_ms = flight_ms;
-}
-
-void link_window_applied(struct node *node, struct link_mark mark, size_t bytes)
+void link_window_refresh(struct node *node)
 {
     struct link_window *window = &node->request.link_window;
-    CHECK(mark.delivered_bytes <= window->delivered_bytes);
-    window->delivered_bytes += bytes;
-    window->newest = mark;
-    window->applied_ms = node->now_ms;
+    if (node->now_ms < window->expires_ms) return;
+    window->previous_ms = window->expected_ms = 0;
+    admission_set_link(node, node_is_alone(node) ? 0 : LINK_WINDOW_INITIAL);
 }
 
-/* Samples do not overlap, so each one reflects the window that the previous one has set. Of the commands that
- * were sent together, only the last one shows the rate. */
+void link_window_applied(struct node *node, const struct ticket *ticket)
+{
+    struct link_window *window = &node->request.link_window;
+    if (ticket->flight_bytes < LARGE_BYTES) return;
+    window->flight_bytes = ticket->flight_bytes;
+    window->flight_ms = larger(node->now_ms - ticket->admitted_ms, 1);
+    window->total_ms = node->now_ms - ticket->requested_ms;
+}
+
+/* Without a slow link, a delay has another cause, and the window keeps growing. It stops only at a bad delay, because a
+ * proxy can hide a queue. */
 void link_window_sample(struct node *node)
 {
     struct link_window *window = &node->request.link_window;
-    const struct proposal *next = node->request.proposals.sent.first;
-    struct link_mark mark = window->newest;
-    uint64_t carried = window->delivered_bytes - mark.delivered_bytes;
-    if (!window->bytes || carried < SAMPLE_BYTES_MIN || mark.delivered_bytes < window->sampled_bytes) return;
-    if (next && next->mark.sent_ms == mark.sent_ms) return;
-    take_sample(window, carried, larger(window->applied_ms - mark.sent_ms, 1), undisturbed_ms(node));
-    window->sampled_bytes = window->delivered_bytes;
-    window->sampled_ms = window->applied_ms;
-    publish(node);
-}
-
-static uint64_t deadline_ms(const struct call *call)
-{
-    return call->work.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS;
+    uint64_t bytes = window->flight_bytes, flight_ms = window->flight_ms;
+    window->flight_bytes = 0;
+    if (!bytes || !node->status.leader || node_is_alone(node)) return;
+    bool is_slow = link_window_forecast_ms(node, 0) > 0;
+    uint64_t base_ms = undisturbed_ms(node), limit_ms = base_ms + (is_slow ? LINK_QUEUE_MS : BAD_DELAY_MS);
+    uint64_t current = node->request.admission.link_window_bytes;
+    uint64_t fitting = larger(bytes * (base_ms + LINK_QUEUE_MS) / flight_ms, lesser(bytes, current) * 5 / 4);
+    fitting = lesser(fitting, lesser(bytes * limit_ms / flight_ms, GROWTH_MAX * bytes));
+    /* A quick flight may not have used the whole window. */
+    if (flight_ms > limit_ms || fitting > current)
+        admission_set_link(node, lesser(larger(fitting, LINK_WINDOW_MIN), LINK_WINDOW_MAX));
+    uint64_t usual_ms = lesser(flight_ms, window->previous_ms); /* One long flight may be a pause. */
+    window->expected_ms = 2 * usual_ms - lesser(usual_ms, base_ms);
+    window->previous_ms = flight_ms;
+    window->expires_ms = node->now_ms + flight_ms + CALL_TIMEOUT_MS;
+    if (window->total_ms > base_ms + BAD_DELAY_MS) window->hindered_ms = node->now_ms;
 }
 
 /* The reports of the queues are up to a second old, and other nodes add to them meanwhile. A large command therefore
- * needs a margin, which also keeps the queues short for the small ones. */
-static bool exceeds_forecast(struct node *node, const struct call *call)
+ * needs a margin, which also keeps the queues short for the small ones. One that has waited long for the window competes
+ * with many others, and will not be quicker than the last of them. */
+static bool would_time_out(const struct node *node, const struct call *call, uint64_t bytes)
 {
-    if (link_forecast_ms(node, call->request.size) <= LINK_QUEUE_MS) return false;
-    /* A request in JSON can be several times as large as its entry. */
-    node->payload.size = 0;
-    record_encode(call->work.operation->args, call->work.args, &node->payload);
-    size_t bytes = node->payload.size;
-    uint64_t ms = link_forecast_ms(node, bytes);
-    if (bytes >= SAMPLE_BYTES_MIN) ms += QUEUE_MARGIN * link_forecast_ms(node, 0);
-    return node->now_ms + undisturbed_ms(node) + ms > deadline_ms(call);
-}
-
-/* A command that has hardly waited is sent, because a retry would have no better chance. */
-static bool exceeds_last_flight(const struct node *node, const struct call *call)
-{
-    const struct link_window *window = &node->request.link_window;
-    if (!is_saturated(window) || call->request.size < SAMPLE_BYTES_MIN) return false;
-    return node->now_ms > call->work.arrived_ms + LINK_QUEUE_MS &&
-           node->now_ms + window->flight_ms * 3 / 2 > deadline_ms(call);
+    uint64_t ms = link_window_forecast_ms(node, bytes);
+    uint64_t waited_ms = node->now_ms - lesser(call->work.arrived_ms, node->now_ms);
+    if (ms <= LINK_QUEUE_MS) ms = 0;
+    if (ms && bytes >= LARGE_BYTES) ms += larger(QUEUE_MARGIN * link_window_forecast_ms(node, 0), waited_ms);
+    if (ms) ms += undisturbed_ms(node);
+    if (bytes >= LARGE_BYTES && waited_ms > BAD_DELAY_MS)
+        ms = larger(ms, node->request.link_window.expected_ms);
+    return ms && waited_ms + ms > call->request.wait_ms + CALL_TIMEOUT_MS;
 }
 
 bool link_window_is_too_late(struct node *node, const struct call *call)
 {
-    return (exceeds_forecast(node, call) || exceeds_last_flight(node, call)) &&
-           !command_releases(call->work.operation, call->work.args);
+    if (!would_time_out(node, call, call->request.size) ||
+        command_releases(call->work.operation, call->work.args))
+        return false;
+    /* A request in JSON can be several times as large as its entry. */
+    node->payload.size = 0;
+    record_encode(call->work.operation->args, call->work.args, &node->payload);
+    if (!would_time_out(node, call, node->payload.size)) return false;
+    node->request.link_window.hindered_ms = node->now_ms;
+    return true;
 }

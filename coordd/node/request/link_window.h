@@ -1,15 +1,12 @@
-/* Tells admission control how many bytes of commands the links to a quorum can carry.
+/* Keeps this node's commands from overfilling the links on their route: to the leader, from there to a quorum, and back.
  *
- * A node measures how many bytes of its clients' commands it applies during the flight of one of them. That
- * covers a follower's link to the leader, the leader's links to a quorum and the traffic of the other nodes,
- * without any message. The window is what this rate delivers in the time of an undisturbed commit plus
- * LINK_QUEUE_MS. The links thus stay busy, and the excess waits where it can still be rejected. */
+ * Admission control keeps at most a window of bytes in flight. The window grows with its use. While a link of the route
+ * is slow (cluster/link_rates.h), it shrinks until commands queue for about LINK_QUEUE_MS. The links thus stay busy, and
+ * the excess waits where it can still be rejected. */
 #ifndef COORDD_NODE_REQUEST_LINK_WINDOW_H
 #define COORDD_NODE_REQUEST_LINK_WINDOW_H
 
-#include "api/call/mailbox.h"
-
-struct node;
+#include "coordd/node/request/admission.h"
 
 enum {
     LINK_QUEUE_MS = 150,
@@ -18,28 +15,22 @@ enum {
     LINK_WINDOW_MAX = 16 * 1024 * 1024
 };
 
-/* Taken when a command is sent. */
-struct link_mark {
-    uint64_t delivered_bytes, sent_ms;
-};
-
 struct link_window {
-    uint64_t bytes;
-    uint64_t delivered_bytes;           /* The total size of the applied requests. */
-    uint64_t sampled_bytes, sampled_ms; /* That total at the last sample, and its time. */
-    struct link_mark newest;            /* Of the command that was applied last, at applied_ms. */
-    uint64_t applied_ms;
-    uint64_t slow_count, slow_ms;    /* How many consecutive samples show a queue, and for how long. */
-    uint64_t bytes_per_s, flight_ms; /* Their smoothed rate, and the last one's duration. */
+    uint64_t expires_ms;
+    uint64_t flight_bytes, flight_ms, total_ms; /* Of the last applied command, until it has been sampled. */
+    uint64_t hindered_ms;                       /* When a command was last too late, or badly delayed. */
+    uint64_t previous_ms;                       /* The last sampled flight. */
+    uint64_t expected_ms;                       /* The next one, if the delay doubles. */
 };
 
-/* Call this before a command requests admission. It discards outdated measurements. */
+/* Call this before a command requests admission. It resets an outdated window. */
 void link_window_refresh(struct node *node);
-struct link_mark link_window_mark(const struct node *node);
-void link_window_applied(struct node *node, struct link_mark mark, size_t bytes);
+void link_window_applied(struct node *node, const struct ticket *ticket);
 /* Call this in each turn before admitting commands. */
 void link_window_sample(struct node *node);
-/* Whether a command would probably time out in flight, with an unknown outcome. */
+/* Returns how long that many bytes would spend on the slow links of the route, or 0 if there are none. */
+uint64_t link_window_forecast_ms(const struct node *node, uint64_t bytes);
+/* Whether a command must be rejected, because it would probably time out in flight, with an unknown outcome. */
 bool link_window_is_too_late(struct node *node, const struct call *call);
 
 #endif

@@ -186,7 +186,6 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     CHAIN_REMOVE(&node->request.proposals.queued, proposal, link);
     proposal->term = term;
     proposal->position = position;
-    proposal->mark = link_window_mark(node);
     proposal->session = node->request.session.id;
     CHAIN_APPEND(&node->request.proposals.sent, proposal, link);
     map_put(&node->request.proposals.by_number, proposal->number, proposal);
@@ -405,7 +404,7 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
     struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
     if (!proposal || proposal->session != origin) return;
     node->request.proposals.activity_ms = node->now_ms;
-    if (proposal->call) link_window_applied(node, proposal->mark, proposal->call->request.size);
+    if (proposal->call) link_window_applied(node, &proposal->ticket);
     if (proposal->position) fail_rejected_before(node, proposal);
     drop(node, proposal);
 }

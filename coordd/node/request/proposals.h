@@ -33,7 +33,6 @@ struct proposal {
     uint64_t position;    /* The position in the stream; 0 if this node was the leader. */
     size_t bytes;         /* Its share of stream_bytes. */
     struct ticket ticket; /* Only a client's command needs admission. */
-    struct link_mark mark;
     struct arena arena;
 };
 

@@ -238,68 +238,6 @@ static void unexpectedly_large_responses_take_bounded_memory_and_are_all_served(
     for (size_t i = 0; i < QUERIES; i++) assert_int_equal(calls[i]->response.outcome, OUTCOME_OK);
 }
 
-/* --- the link window --- */
-
-/* Sends one window of commands over a link of that rate. */
-static void fly(uint64_t bytes_per_s)
-{
-    link_window_refresh(&follower);
-    struct link_mark mark = link_window_mark(&follower);
-    size_t bytes = follower.request.admission.link_window_bytes;
-    follower.now_ms += bytes * 1000 / bytes_per_s;
-    link_window_applied(&follower, mark, bytes);
-    link_window_sample(&follower);
-}
-
-static void the_window_follows_the_rate_of_the_links(void **state)
-{
-    (void)state;
-    const struct admission *admission = &follower.request.admission;
-    for (int i = 0; i < 4; i++) fly(1000000000);
-    assert_int_equal(admission->link_window_bytes, LINK_WINDOW_MAX);
-    fly(1000000);
-    assert_int_equal(admission->link_bytes_per_s, 0); /* It may have been a pause. */
-    fly(1000000);
-    assert_in_range(admission->link_bytes_per_s, 990000, 1010000);
-    assert_in_range(admission->link_window_bytes, 990 * LINK_QUEUE_MS, 1010 * LINK_QUEUE_MS);
-    fly(1000000000);
-    assert_int_equal(admission->link_bytes_per_s, 0);
-}
-
-static void a_command_that_would_time_out_in_flight_is_not_sent(void **state)
-{
-    (void)state;
-    for (int i = 0; i < 2; i++) fly(LINK_WINDOW_MIN / 3);
-    struct call call = *new_call(&follower, "kv.put", "key=k value=v");
-    call.request.size = LINK_WINDOW_MIN;
-    assert_false(link_window_is_too_late(&follower, &call));
-    follower.now_ms += 2500;
-    assert_true(link_window_is_too_late(&follower, &call));
-}
-
-/* The flights take as long as on a busy machine or an erratic disk, whatever their size. */
-static void fly_late(size_t count, size_t bytes)
-{
-    while (count--) {
-        link_window_refresh(&follower);
-        struct link_mark mark = link_window_mark(&follower);
-        follower.now_ms += 200;
-        link_window_applied(&follower, mark, bytes);
-        link_window_sample(&follower);
-    }
-}
-
-static void only_a_lasting_queue_sets_a_rate_that_rejects_bursts(void **state)
-{
-    (void)state;
-    fly_late(20, 40000);
-    assert_int_equal(follower.request.admission.link_bytes_per_s, 0);
-    fly_late(3, 200000);
-    assert_int_equal(follower.request.admission.link_bytes_per_s, 0);
-    fly_late(3, 200000);
-    assert_true(follower.request.admission.link_bytes_per_s);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -313,9 +251,6 @@ int main(void)
         TEST(rejecting_a_granted_hold_stream_ends_the_session),
         TEST(a_large_response_is_not_repeated_while_it_may_be_on_its_way),
         TEST(unexpectedly_large_responses_take_bounded_memory_and_are_all_served),
-        TEST(the_window_follows_the_rate_of_the_links),
-        TEST(a_command_that_would_time_out_in_flight_is_not_sent),
-        TEST(only_a_lasting_queue_sets_a_rate_that_rejects_bursts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

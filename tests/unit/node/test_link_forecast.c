@@ -1,9 +1,9 @@
 // links: node_fake support
 /* The rates of slow links, and the commands that a node rejects because of them. */
-#include "coordd/node/request/link_forecast.h"
+#include "coordd/node/request/link_window.h"
 #include "tests/unit/node/leader_world.h"
 
-enum { RATE = 10000, INTERVAL_BYTES = RATE * LINK_RATE_INTERVAL_MS / 1000, BACKLOG = 100 * RATE };
+enum { STEP_MS = 500, RATE = 10000, INTERVAL_BYTES = RATE * STEP_MS / 1000, BACKLOG = 100 * RATE };
 
 static struct node follower;
 
@@ -26,17 +26,17 @@ static uint64_t pass(size_t intervals, uint64_t delivered_bytes, uint64_t queued
     while (intervals--) {
         fake.network.traffic.delivered_bytes += delivered_bytes;
         fake.network.traffic.queued_bytes = queued_bytes;
-        follower.now_ms += LINK_RATE_INTERVAL_MS;
+        follower.now_ms += STEP_MS;
         link_rates_tick(&follower);
     }
-    return link_rates_of(&follower, world.leader.identity.node);
+    return link_rates_of(&follower, follower_id(), world.leader.identity.node);
 }
 
 static void a_pause_or_light_traffic_sets_no_rate(void **state)
 {
     (void)state;
     assert_int_equal(pass(10, INTERVAL_BYTES, 100), 0);
-    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), 0);
+    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
     assert_int_equal(pass(10, 0, BACKLOG), 0);
     assert_int_equal(pass(1, BACKLOG, 0), 0);
 }
@@ -47,7 +47,7 @@ static void a_rate_lasts_until_the_link_is_faster_or_it_is_outdated(void **state
     assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
     assert_int_equal(pass(1, BACKLOG, 0), 0);
     assert_int_equal(pass(40, INTERVAL_BYTES, BACKLOG), RATE);
-    assert_int_equal(pass(LINK_RATE_KEPT_MS / LINK_RATE_INTERVAL_MS - 1, 100, 0), RATE);
+    assert_int_equal(pass(LINK_RATE_KEPT_MS / STEP_MS - 1, 100, 0), RATE);
     assert_int_equal(pass(1, 100, 0), 0);
 }
 
@@ -63,7 +63,7 @@ static void slow_start_on_a_long_link_sets_no_rate(void **state)
     (void)state;
     peer_info_update_links(&follower, world.leader.identity.node, &(struct wire_links){0});
     peer_info_set_clock(&follower, 0, &(struct peer_clock){.round_trip.ms = 300});
-    assert_int_equal(pass(6, INTERVAL_BYTES, BACKLOG), 0);
+    assert_int_equal(pass(6, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
     assert_int_equal(pass(1, INTERVAL_BYTES, BACKLOG), RATE);
 }
 
@@ -82,13 +82,13 @@ static void only_the_links_that_a_command_needs_count(void **state)
     struct cluster_link fast = {.connected = true, .queued_bytes = BACKLOG};
     struct cluster_link slow = {.connected = true, .queued_bytes = RATE, .bytes_per_s = RATE};
     report(fast, slow);
-    assert_int_equal(link_forecast_ms(&follower, RATE), 0);
+    assert_int_equal(link_window_forecast_ms(&follower, RATE), 0);
     report((struct cluster_link){0}, slow);
-    assert_int_equal(link_forecast_ms(&follower, RATE), 2000);
+    assert_int_equal(link_window_forecast_ms(&follower, RATE), 2000);
     report(slow, fast);
-    assert_int_equal(link_forecast_ms(&follower, RATE), 2000);
+    assert_int_equal(link_window_forecast_ms(&follower, RATE), 2000);
     pass(3, INTERVAL_BYTES, RATE);
-    assert_int_equal(link_forecast_ms(&follower, RATE), 4000);
+    assert_int_equal(link_window_forecast_ms(&follower, RATE), 4000);
 }
 
 static bool rejects_put(int value_bytes, size_t request_bytes)
@@ -122,6 +122,57 @@ static void a_command_that_cannot_cross_in_time_is_rejected(void **state)
     assert_false(link_window_is_too_late(&follower, waiter));
 }
 
+static void a_large_command_that_has_waited_needs_a_margin_on_a_slow_route(void **state)
+{
+    (void)state;
+    struct slice words = arena_printf(&world.arena, "key=k value=%0*d", LINK_WINDOW_MIN, 0);
+    struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
+    struct cluster_link slow = {.connected = true, .bytes_per_s = BACKLOG / 4}, fast = {.connected = true};
+    call->request.size = LINK_WINDOW_MIN;
+    report(slow, slow);
+    assert_false(link_window_is_too_late(&follower, call));
+    follower.now_ms += 2500;
+    assert_true(link_window_is_too_late(&follower, call));
+    report(fast, fast);
+    assert_false(link_window_is_too_late(&follower, call));
+}
+
+/* Sends full windows, which take a fixed time plus the time for their bytes. Returns the resulting window. */
+static size_t fly(size_t count, uint64_t fixed_ms, uint64_t bytes_per_ms)
+{
+    while (count--) {
+        link_window_refresh(&follower);
+        struct ticket ticket = {.admitted_ms = follower.now_ms,
+                                .flight_bytes = follower.request.admission.link_window_bytes};
+        follower.now_ms += fixed_ms + ticket.flight_bytes / bytes_per_ms;
+        link_window_applied(&follower, &ticket);
+        link_window_sample(&follower);
+    }
+    return follower.request.admission.link_window_bytes;
+}
+
+static void only_a_queue_limits_the_window(void **state)
+{
+    (void)state;
+    struct cluster_link slow = {.connected = true, .bytes_per_s = BACKLOG};
+    assert_int_equal(fly(22, 400, UINT64_MAX), LINK_WINDOW_MAX);
+    assert_in_range(fly(2, 0, 1000), 990000, 1010000); /* A proxy hides this queue. */
+    report(slow, slow);
+    assert_in_range(fly(1, 0, 1000), 990 * LINK_QUEUE_MS, 1010 * LINK_QUEUE_MS);
+}
+
+static void a_hidden_queue_rejects_late_commands_but_one_pause_does_not(void **state)
+{
+    (void)state;
+    struct slice words = arena_printf(&world.arena, "key=k value=%0*d", LINK_WINDOW_MIN, 0);
+    struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
+    call->request.size = LINK_WINDOW_MIN;
+    fly(1, 2000, UINT64_MAX);
+    assert_false(link_window_is_too_late(&follower, call));
+    fly(1, 1500, UINT64_MAX);
+    assert_true(link_window_is_too_late(&follower, call));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -133,6 +184,9 @@ int main(void)
         TEST(slow_start_on_a_long_link_sets_no_rate),
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
+        TEST(a_large_command_that_has_waited_needs_a_margin_on_a_slow_route),
+        TEST(only_a_queue_limits_the_window),
+        TEST(a_hidden_queue_rejects_late_commands_but_one_pause_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -199,14 +199,12 @@ static void a_slow_link_limits_large_commands_and_lets_small_ones_pass(void **st
 {
     struct node *node = &world.leader;
     struct call *put = new_call(node, "kv.put", "key=a value=x");
-    size_t rejected = 0;
     (void)state;
     put->request.size = put->request.large = 100000;
-    admission_set_link(node, 250000, 500000);
+    admission_set_link(node, 250000);
     assert_int_equal(request_many(put, 0, 20), 3);
     assert_int_equal(request_many(new_call(node, "kv.put", "key=b value=x"), 20, 1), 1);
-    for (struct ticket *ticket; (ticket = admission_excess(node)); rejected++) admission_end(node, ticket);
-    assert_int_equal(rejected, 7);
+    assert_null(admission_excess(node));
     end_all(1);
     assert_ptr_equal(admission_next(node), &tickets[3]);
     assert_null(admission_next(node));
