@@ -66,7 +66,10 @@ bool node_misconfigured(const struct node *node)
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     node->payload.size = 0;
-    wire_encode(kind, data, &node->payload);
+    if (kind == WIRE_REPORT) /* Every member supports the cluster's level. */
+        wire_encode_report(data, node->cluster.levels.cluster, &node->payload);
+    else
+        wire_encode(kind, data, &node->payload);
     enum peer_lane lane = wire_is_bulk(kind, node->payload.size) ? PEER_BULK : PEER_URGENT;
     return peers_send_on(node->peers, to, lane, buffer_slice(&node->payload));
 }

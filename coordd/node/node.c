@@ -142,6 +142,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     cluster_request_tick(node);
     levels_tick(node);
     link_rates_tick(node);
+    fitness_tick(node);
     reports_broadcast(node);
     requests_retry_postponed(node);
     foreign_peers_tick(node);

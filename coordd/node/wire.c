@@ -314,6 +314,23 @@ static const struct field links_fields[] = {
 };
 static const struct record links_record = RECORD("wire_links", wire_links, links_fields);
 
+static const struct field report_fields[] = {
+    FIELD(1, UINT, wire_report, term, "term"),
+    FIELD(2, BOOL, wire_report, hindered, "hindered"),
+    FIELD(3, BOOL, wire_report, stalled, "stalled"),
+    FIELD(4, BOOL, wire_report, wants_echoes, "wants_echoes"),
+    FIELD(5, UINT, wire_report, quorum_bytes_per_s, "quorum_bytes_per_s"),
+    FIELD(6, BOOL, wire_report, was_unfit, "was_unfit"),
+};
+static const struct record report_record = RECORD("wire_report", wire_report, report_fields);
+
+static const struct field echo_fields[] = {
+    FIELD(1, UINT, wire_echo, sent_ms, "sent_ms"),
+    FIELD(2, BOOL, wire_echo, is_reply, "is_reply"),
+    FIELD(3, TEXT, wire_echo, padding, "padding"),
+};
+static const struct record echo_record = RECORD("wire_echo", wire_echo, echo_fields);
+
 static const struct field symptoms_fields[] = {
     FIELD(1, BYTES, wire_symptoms, report, "report"),
     FIELD(2, BYTES, wire_symptoms, counts, "counts"),
@@ -344,6 +361,12 @@ void wire_encode(enum wire_kind kind, const void *data, struct buffer *out)
     CHECK(record);
     buffer_add_byte(out, (uint8_t)kind);
     record_encode(record, data, out);
+}
+
+void wire_encode_report(const struct wire_report *report, uint64_t level, struct buffer *out)
+{
+    buffer_add_byte(out, WIRE_REPORT);
+    record_encode_at(&report_record, report, level, out);
 }
 
 enum wire_kind wire_take_kind(struct slice *body)

@@ -4,7 +4,7 @@
  * Records are decoded strictly, so the record of a released kind must never change: an older node would
  * drop the frame. New data goes into a new kind, which older nodes safely ignore. It can also go into a
  * record that a frame carries (arguments or results), which is encoded for the receiver's feature level
- * (peer_info_level). */
+ * (peer_info_level). A new fact about a member goes into struct wire_report. */
 #ifndef COORDD_WIRE_H
 #define COORDD_WIRE_H
 
@@ -164,6 +164,23 @@ struct wire_links {
     struct list links; /* struct cluster_link, without the names */
 };
 
+/* This record can grow: give a new field its `level`, and it is sent once the cluster has that level. */
+struct wire_report {
+    /* See cluster/fitness.h for these fields. */
+    uint64_t term;
+    bool hindered, stalled; /* The sender's writes are delayed by slow links, or do not complete at all. */
+    bool wants_echoes;      /* The leader asks the other voters to test their links to each other. */
+    uint64_t
+        quorum_bytes_per_s; /* The rate at which the sender has reached a quorum without the leader, or 0. */
+    bool was_unfit;         /* It has recently given up leadership because of its links. */
+};
+
+struct wire_echo {
+    uint64_t sent_ms;
+    bool is_reply;
+    struct slice padding;
+};
+
 struct wire_etcd_url {
     struct slice url;
 };
@@ -249,6 +266,8 @@ const struct record *wire_record(enum wire_kind kind);
 /* Whether a frame of that size travels in the bulk lane. */
 bool wire_is_bulk(enum wire_kind kind, size_t size);
 void wire_encode(enum wire_kind kind, const void *data, struct buffer *out);
+/* Omits the fields that a receiver of that feature level does not know. */
+void wire_encode_report(const struct wire_report *report, uint64_t level, struct buffer *out);
 /* Removes the kind from the front of `body` and returns it. Returns 0 if the kind is missing or unknown. */
 enum wire_kind wire_take_kind(struct slice *body);
 

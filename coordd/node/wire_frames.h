@@ -97,5 +97,11 @@ FRAME(WIRE_LOADS_REQUEST, 43, member_loads_record, BULK, MEMBERS, member_loads_r
 FRAME(WIRE_LOADS, 44, member_loads_record, BULK, MEMBERS,
       discovery_loads_receive(node->watches, &node->turn, data))
 
+/* --- from feature level 8 on --- */
+
+FRAME(WIRE_REPORT, 45, report_record, URGENT, MEMBERS, peer_info_update_report(node, from, data))
+/* Two followers test the link between them (cluster/fitness.h). */
+FRAME(WIRE_ECHO, 46, echo_record, BULK, MEMBERS, fitness_receive_echo(node, from, data))
+
 #undef FRAME
 #endif

@@ -5,6 +5,7 @@
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/bootstrap.h"
 #include "coordd/node/cluster/cluster_request.h"
+#include "coordd/node/cluster/fitness.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/health.h"
 #include "coordd/node/cluster/incarnation.h"
@@ -27,6 +28,7 @@ struct cluster_module {
     struct cluster_requests requests;
     struct peer_infos peer_infos;
     struct link_rates link_rates;
+    struct fitness fitness;
     struct reports reports;
     struct repair repair;
     struct quorum quorum;

@@ -82,6 +82,13 @@ struct peer_info peer_info_of(const struct node *node, uint64_t id)
     return found;
 }
 
+struct wire_report peer_info_report(const struct node *node, uint64_t id)
+{
+    const struct peer_info *peer = peer_info_find(node, id);
+    return peer && node->now_ms < peer->reported_ms + PEER_INFO_SILENT_MS ? peer->report
+                                                                          : (struct wire_report){0};
+}
+
 uint64_t peer_info_level(const struct node *node, uint64_t to)
 {
     const struct peer_info *peer = peer_info_find(node, to);
@@ -117,7 +124,11 @@ void peer_info_greeted(struct node *node, uint64_t id)
     struct peer_clock clock = peer->clock;
     /* These two describe the last report, which belongs to the old link. */
     clock.steady_ms = clock.received_ms = 0;
-    *peer = (struct peer_info){.node = id, .greeted_ms = node->now_ms, .clock = clock};
+    *peer = (struct peer_info){.node = id,
+                               .greeted_ms = node->now_ms,
+                               .clock = clock,
+                               .report = peer->report,
+                               .reported_ms = peer->reported_ms};
     peer->priority = LEADER_PRIORITY_DEFAULT; /* Older versions report none. */
 }
 
@@ -170,6 +181,13 @@ void peer_info_update_links(struct node *node, uint64_t id, const struct wire_li
         links->items[i] = ((const struct cluster_link *)report->links.items)[i];
         links->items[i].to = (struct slice){0}; /* It points into the frame. */
     }
+}
+
+void peer_info_update_report(struct node *node, uint64_t id, const struct wire_report *report)
+{
+    struct peer_info *peer = slot_of(node, id);
+    peer->report = *report;
+    peer->reported_ms = node->now_ms;
 }
 
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock)

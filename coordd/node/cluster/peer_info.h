@@ -27,7 +27,7 @@ struct peer_clock {
     struct round_trip round_trip;
 };
 
-/* A greeting resets everything but the clock, because the peer may have restarted as a different version. */
+/* A greeting resets everything but the clock and the report, because the peer may have restarted as a different version. */
 struct peer_info {
     uint64_t node;
     uint64_t greeted_ms;
@@ -43,6 +43,8 @@ struct peer_info {
     struct cluster_health health;
     char reached_limit[CLUSTER_LIMIT_MAX + 1], busiest[CLUSTER_CLIENT_MAX + 1];
     struct peer_clock clock;
+    struct wire_report report;
+    uint64_t reported_ms;
     uint64_t priority;
     char version[VERSION_SIZE];
     char etcd_url[CLUSTER_ETCD_URL_MAX + 1];
@@ -66,6 +68,8 @@ const struct peer_info *peer_info_find(const struct node *node, uint64_t id);
 struct peer_info peer_info_of(const struct node *node, uint64_t id);
 /* Returns what a peer last reported about its link to another node, or NULL. */
 const struct cluster_link *peer_info_link(const struct node *node, uint64_t from, uint64_t to);
+/* Returns a struct of zeroes if the peer has sent no report recently. */
+struct wire_report peer_info_report(const struct node *node, uint64_t id);
 /* Returns the feature level for which records that go to this peer are encoded. */
 uint64_t peer_info_level(const struct node *node, uint64_t to);
 /* Returns a member that this node reaches through a proxy that terminates TLS, or NULL. */
@@ -84,6 +88,7 @@ void peer_info_update_etcd_url(struct node *node, uint64_t id, const struct wire
 void peer_info_update_free_space(struct node *node, uint64_t id, const struct wire_free_space *space);
 void peer_info_update_health(struct node *node, uint64_t id, const struct cluster_health *health);
 void peer_info_update_links(struct node *node, uint64_t id, const struct wire_links *report);
+void peer_info_update_report(struct node *node, uint64_t id, const struct wire_report *report);
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock);
 
 #endif

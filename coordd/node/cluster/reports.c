@@ -94,6 +94,8 @@ void reports_broadcast(struct node *node)
     if (!reports->began_ms) reports->began_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) reports_send(node, config->members[i].node);
+    struct wire_report report = fitness_report(node);
+    node_broadcast(node, WIRE_REPORT, &report);
     if (node->settings.figures)
         figures_set_links(node->settings.figures, links_of(node, node->identity.node));
     digests_send(node); /* An earlier frame may have been lost. */

@@ -35,7 +35,7 @@ void lease_handoff_tick(struct node *node)
     bool transferring = raft_transferring(node->raft);
     if (!node->leader.term || (!transferring && node->apply.index > handoff->sent_at_index)) {
         handoff->sent_at_index = 0;
-    } else if (transferring && !handoff->sent_at_index) {
+    } else if (transferring && !handoff->sent_at_index && !succession_is_draining(node)) {
         handoff->sent_at_index = status.last_index;
         send_remaining_ttls(node, &status);
     } else if (!transferring && handoff->sent_at_index == status.last_index) {

@@ -10,6 +10,7 @@
 
 enum {
     CHECK_MS = 50,
+    DRAIN_MS = 20000,
     TENURE_MS = 60000, /* How long a node that can lead keeps a leadership that it has received. */
     NEARER_MS = 10     /* A voter is much nearer if it saves this much, and half of the rest. */
 };
@@ -23,6 +24,9 @@ static const struct {
     [MOTIVE_PRIORITY] = {"priority", "transferring leadership to a node with a higher priority", 5000, 60000},
     [MOTIVE_SLOW] = {"disk_slow", "the disk is slow: transferring leadership to a node with a faster disk", 0,
                      60000},
+    [MOTIVE_UNFIT] = {"links_slow",
+                      "writes are slow or stuck: transferring leadership to a node with better links", 0,
+                      30000},
     /* The delay lets an operator who asked for this leader see it lead for a moment. */
     [MOTIVE_CLOCK] = {"clock_wrong",
                       "the clock is wrong: transferring leadership to a node with a correct clock", 3000,
@@ -35,6 +39,7 @@ struct candidate {
     uint64_t id, match;
     uint64_t flush_ms; /* 0 if it is unknown. */
     struct placement place;
+    bool unstable;
     enum motive motive;
 };
 
@@ -54,9 +59,11 @@ static enum motive motive_for(const struct node *node, const struct placement *o
     const struct disk_health *disk = &node->disk.health;
     if (peer_info_is_full(node, node->identity.node)) return MOTIVE_FULL;
     if (node->time.clock.wrong) return MOTIVE_CLOCK;
+    if (fitness_prefers(node, other->id)) return MOTIVE_UNFIT;
     if (disk->slow && other->flush_ms && other->flush_ms <= disk->median_ms / 2) return MOTIVE_SLOW;
     if (is_slow(other) || other->place.unreached > own->unreached || other->place.priority < own->priority)
         return MOTIVE_NONE;
+    if (other->unstable) return MOTIVE_NONE;
     if (other->place.priority > own->priority) return MOTIVE_PRIORITY;
     return is_much_nearer(&other->place, own) ? MOTIVE_DISTANT : MOTIVE_NONE;
 }
@@ -65,6 +72,7 @@ static bool is_better(const struct candidate *one, const struct candidate *other
 {
     if (one->motive != other->motive) return one->motive > other->motive;
     if (is_slow(one) != is_slow(other)) return is_slow(other);
+    if (one->unstable != other->unstable) return other->unstable;
     if (one->place.priority != other->place.priority) return one->place.priority > other->place.priority;
     if (is_much_nearer(&other->place, &one->place)) return false;
     return is_much_nearer(&one->place, &other->place) || one->match > other->match;
@@ -89,8 +97,12 @@ static struct candidate best_candidate(const struct node *node)
         if (member &&
             quorum_decide(&facts, QUORUM_TRANSFER, (size_t)(member - facts.config.members)) != QUORUM_SAFE)
             continue;
-        struct candidate each = {peers[i].node, peers[i].match, peer.flush_ms,
-                                 distance_placement(node, peers[i].node), MOTIVE_NONE};
+        struct candidate each = {peers[i].node,
+                                 peers[i].match,
+                                 peer.flush_ms,
+                                 distance_placement(node, peers[i].node),
+                                 fitness_is_unstable(node, peers[i].node),
+                                 MOTIVE_NONE};
         each.motive = motive_for(node, &own, &each);
         if (!best.id || is_better(&each, &best)) best = each;
     }
@@ -118,11 +130,34 @@ void succession_begin_turn(struct node *node, uint64_t busy_ms)
     node->leader.succession.turn_ms = busy_ms;
 }
 
+bool succession_is_draining(const struct node *node)
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = node->leader.succession.heir ? raft_peers(node->raft, peers) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (peers[i].node == node->leader.succession.heir)
+            return peers[i].match < raft_status(node->raft).last_index;
+    return false;
+}
+
+/* An attempt lasts for one election timeout, in which a slow link may not deliver its queue. The next attempt follows in
+ * the same turn, before any new entry is appended. */
+static bool continue_transfer(struct node *node)
+{
+    struct succession *succession = &node->leader.succession;
+    bool continues = succession->heir && node->now_ms < succession->unfit_ms + DRAIN_MS &&
+                     raft_transfer(node->raft, succession->heir) == RAFT_ACCEPTED;
+    if (continues) succession->reason = motives[MOTIVE_UNFIT].reason;
+    if (!continues || !succession_is_draining(node)) succession->heir = 0;
+    return continues;
+}
+
 void succession_check(struct node *node)
 {
     struct succession *succession = &node->leader.succession;
     if (node->now_ms < succession->check_ms || raft_transferring(node->raft)) return;
     succession->check_ms = node->now_ms + CHECK_MS;
+    if (continue_transfer(node)) return;
     succession->usual_turn_us = (7 * succession->usual_turn_us + 1000 * succession->turn_ms) / 8;
     struct candidate best = best_candidate(node);
     if (best.motive != succession->motive) succession->since_ms = node->now_ms;
@@ -131,6 +166,10 @@ void succession_check(struct node *node)
     succession->retry_ms[best.motive] = node->now_ms + motives[best.motive].retry_ms;
     if (raft_transfer(node->raft, best.id) != RAFT_ACCEPTED) return;
     succession->reason = motives[best.motive].reason;
+    if (best.motive == MOTIVE_UNFIT) {
+        succession->unfit_ms = node->now_ms;
+        succession->heir = best.id;
+    }
     if (best.motive < MOTIVE_SLOW)
         LOG(INFO, motives[best.motive].message, {"to", node_member_name(node, best.id)});
     else
@@ -154,6 +193,7 @@ void succession_stop_leading(struct node *node)
 {
     node->leader.succession.reason = NULL;
     node->leader.succession.motive = MOTIVE_NONE;
+    node->leader.succession.heir = 0;
 }
 
 void succession_refresh(struct node *node)

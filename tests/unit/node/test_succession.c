@@ -1,7 +1,8 @@
-// links: node_fake
-/* Where leadership goes for the sake of distance and priority. */
+// links: node_fake support
+/* Where leadership goes for the sake of distance, priority and fitness. */
 #include "coordd/node/leader/succession.h"
 
+#include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
 
 static struct peer_info *told;         /* What the members have reported, by their IDs. */
@@ -17,7 +18,8 @@ static int open_node(void **state)
     fake.raft.config.member_count = 3;
     fake.raft.peer_count = 2;
     for (uint64_t id = 1; id <= 3; id++)
-        fake.raft.config.members[id - 1] = (struct raft_member){.node = id, .membership = RAFT_VOTER};
+        fake.raft.config.members[id - 1] =
+            (struct raft_member){.node = id, .name = {'n', (char)('0' + id)}, .membership = RAFT_VOTER};
     for (uint64_t id = 2; id <= 3; id++) {
         told[id] =
             (struct peer_info){.node = id, .clock.round_trip.ms = 100, .priority = LEADER_PRIORITY_DEFAULT};
@@ -36,6 +38,8 @@ static uint64_t lead_for(struct node *node, unsigned seconds)
     fake.raft.transferred_to = 0;
     for (unsigned i = 0; i < seconds; i++) {
         node->now_ms = fake.clock.now_ms += 1000;
+        told[2].reported_ms = told[3].reported_ms = node->now_ms;
+        fitness_tick(node);
         succession_check(node);
     }
     return fake.raft.transferred_to;
@@ -116,6 +120,49 @@ static void long_turns_are_not_distance(void **state)
     assert_int_equal(lead_for(node, 30), 3);
 }
 
+static void a_leader_leaves_if_a_stalled_quorum_does_better_without_it(void **state)
+{
+    struct node *node = *state;
+    node->settings.leader_priority = 255;
+    node->leader.term = node->status.term = 5;
+    told[2].report = (struct wire_report){.term = 5, .stalled = true, .quorum_bytes_per_s = 1000000};
+    told[3].report = (struct wire_report){.term = 4, .stalled = true};
+    assert_int_equal(lead_for(node, 100), 0);
+    told[3].report.term = 5;
+    told[2].report.quorum_bytes_per_s = 10000;
+    assert_int_equal(lead_for(node, 100), 0);
+    assert_true(fitness_report(node).wants_echoes);
+    told[2].report.quorum_bytes_per_s = 1000000;
+    assert_int_equal(lead_for(node, 1), 2);
+    assert_string_equal(node->leader.succession.reason, "links_slow");
+    assert_true(fitness_report(node).was_unfit);
+}
+
+static void repeat_incident(struct node *node, enum incident_kind kind, const char *subject)
+{
+    struct journal_entry entry = incident_event(&node->turn, kind, slice_text(subject));
+    entry.time_ms = node_read_time_ms(node) + 1;
+    for (int i = 0; i < INCIDENT_REPEATS; i++) incidents_read(&node->cluster.health.recent.incidents, &entry);
+}
+
+static void an_optional_transfer_skips_unstable_voters(void **state)
+{
+    struct node *node = *state;
+    node->rows = rows_memory_begun();
+    told[2].priority = 255;
+    told[2].report.was_unfit = true;
+    repeat_incident(node, INCIDENT_CRASH, "n3");
+    assert_int_equal(lead_for(node, 20), 0);
+    told[2].report.was_unfit = false;
+    repeat_incident(node, INCIDENT_RECONNECTION, "n2/n3");
+    assert_int_equal(lead_for(node, 20), 2);
+    repeat_incident(node, INCIDENT_RECONNECTION, "n1/n2");
+    assert_int_equal(lead_for(node, 100), 0);
+    node->time.clock.wrong = true;
+    assert_int_equal(lead_for(node, 5), 2);
+    rows_memory_free(node->rows);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_node, fake_node_tear_down)
 
 int main(void)
@@ -127,6 +174,8 @@ int main(void)
         TEST(a_preferred_voter_must_be_healthy_and_reach_the_others),
         TEST(queues_under_a_write_load_are_not_distance),
         TEST(long_turns_are_not_distance),
+        TEST(a_leader_leaves_if_a_stalled_quorum_does_better_without_it),
+        TEST(an_optional_transfer_skips_unstable_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,6 +111,20 @@ bool incidents_need(const struct incidents *incidents, enum incident_kind kind, 
     return true;
 }
 
+bool incidents_repeat(const struct incidents *incidents, const char *member, const char *other,
+                      uint64_t now_ms)
+{
+    for (const struct incident_series *each = incidents->series; each < incidents->series + INCIDENT_SERIES;
+         each++) {
+        if (!each->subject[0] || recent_count(each, now_ms) < INCIDENT_REPEATS) continue;
+        struct slice second = slice_text(each->subject), first = slice_take_until(&second, '/');
+        if ((slice_is(first, member) && slice_is(second, other)) ||
+            (slice_is(first, other) && slice_is(second, member)))
+            return true;
+    }
+    return false;
+}
+
 void incidents_report(const struct incidents *incidents, const struct apply *apply, struct findings *findings)
 {
     for (const struct incident_series *each = incidents->series; each < incidents->series + INCIDENT_SERIES;

@@ -41,6 +41,9 @@ void incidents_read(struct incidents *incidents, const struct journal_entry *ent
 /* A long series needs only one event a minute, so that it does not displace the rest of the journal. */
 bool incidents_need(const struct incidents *incidents, enum incident_kind kind, struct slice subject,
                     uint64_t now_ms);
+/* Whether the link between two members has repeated incidents. If `other` is "", it checks the member itself. */
+bool incidents_repeat(const struct incidents *incidents, const char *member, const char *other,
+                      uint64_t now_ms);
 void incidents_report(const struct incidents *incidents, const struct apply *apply,
                       struct findings *findings);
 

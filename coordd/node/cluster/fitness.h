@@ -1,0 +1,34 @@
+/* Judges a leader by what becomes of the writes.
+ *
+ * Each member reports whether its writes are hindered or stalled. The leader is in doubt
+ * while writes suffer and every quorum includes a voter that is stalled or has a slow link to it. The links between the
+ * followers are idle, so their rates are unknown, and they may be just as slow. The followers therefore exchange echoes
+ * of growing size. A voter that reaches a quorum much faster without the leader should lead (leader/succession.h). */
+#ifndef COORDD_NODE_CLUSTER_FITNESS_H
+#define COORDD_NODE_CLUSTER_FITNESS_H
+
+#include "coordd/node/wire.h"
+#include "raft/raft.h"
+
+struct node;
+
+/* A struct of zeroes is idle. */
+struct fitness {
+    uint64_t check_ms;                 /* When the next check is due. */
+    uint64_t doubted_ms;               /* Since when this leader has been in doubt, or 0. */
+    uint64_t echo_term, echo_until_ms; /* The results of the echoes count in that term, until that time. */
+    struct echo {
+        uint64_t to, sent_ms, bytes;
+        uint64_t bytes_per_s; /* 0 until the last echo has returned. */
+    } echoes[RAFT_MEMBERS_MAX];
+};
+
+void fitness_tick(struct node *node);
+struct wire_report fitness_report(const struct node *node);
+void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_echo *wire);
+/* Whether this leader is in doubt, and the voter has shown that it would do much better. */
+bool fitness_prefers(const struct node *node, uint64_t voter);
+/* Whether a voter has recently proved unfit, or the diagnosis reports that it keeps crashing, pausing or losing its quorum. */
+bool fitness_is_unstable(const struct node *node, uint64_t voter);
+
+#endif
