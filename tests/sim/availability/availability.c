@@ -12,8 +12,12 @@ enum {
     BULK_SEGMENT_BYTES = 2 * 1024 * 1024,
     INITIAL_VALUES = 64,
     INITIAL_VALUE_BYTES = 48 * 1024,
-    FAULT_MS = 35000, /* This exceeds every bound of the clients. */
-    BULK_MS = 20000,
+    SETTLING_MS = 5000, /* After this time, the healthy nodes serve as if the victims were dead. */
+    LEADER_SETTLING_MS = 20000,
+    CHANGE_MS = 5000,
+    LOAD_MS = 15000,
+    BULK_VALUE_BYTES_MAX = 1000000,
+    SMALL_WRITE_MS = 4000,
     RENEWAL_ROUND_TRIPS = 4,
     RENEWAL_SLACK_MS = 250,
     CATCH_UP_MS = 60000,
@@ -24,10 +28,15 @@ enum {
 static const struct scenario *scenario;
 static bool hits_leader;
 static struct actor admin;
+static uint64_t change_ms = UINT64_MAX;
 
 void availability_run_for(uint64_t duration_ms)
 {
     for (uint64_t end_ms = world.now_ms + duration_ms; world.now_ms < end_ms;) {
+        if (world.now_ms >= change_ms) {
+            for (size_t n = 1; n <= world.node_count; n++) scenario->afflict(&nodes[n]);
+            change_ms += CHANGE_MS;
+        }
         streams_step();
         uint64_t next_ms = programs_step();
         next_ms = lesser(next_ms, subscribers_step());
@@ -53,13 +62,14 @@ static void choose_scenario(void)
 
 static void start_cluster(void)
 {
-    world.faults = (struct faults){.in_order = true,
-                                   .drift = true,
-                                   .latency_ms = 2,
-                                   .restart_ms = 1000,
-                                   .log_keep_bytes = scenario->bulk_count ? 8 * RAFTLOG_SEGMENT_BYTES
-                                                                          : RAFTLOG_SEGMENT_BYTES};
-    world.segment_bytes = scenario->bulk_count ? BULK_SEGMENT_BYTES : SEGMENT_BYTES;
+    bool writes_much = scenario->bulk_count || scenario->loaded;
+    world.faults =
+        (struct faults){.in_order = true,
+                        .drift = true,
+                        .latency_ms = 2,
+                        .restart_ms = 1000,
+                        .log_keep_bytes = writes_much ? 8 * RAFTLOG_SEGMENT_BYTES : RAFTLOG_SEGMENT_BYTES};
+    world.segment_bytes = writes_much ? BULK_SEGMENT_BYTES : SEGMENT_BYTES;
     world.fault_at_ms = UINT64_MAX;
     sim_open_nodes();
     judge_open();
@@ -67,19 +77,24 @@ static void start_cluster(void)
 
     open_actor(&admin);
     ask(&admin, leader(), call_of("kv.put", "key=app/config value=1"));
-    for (size_t i = 0; i < INITIAL_VALUES && !scenario->bulk_count; i++)
+    for (size_t i = 0; i < INITIAL_VALUES && scenario->needs_data; i++)
         ask(&admin, leader(), large_put(INITIAL_VALUE_BYTES));
     run_for(QUIET_MS);
 }
 
-static void begin_fault(void)
+/* Returns the nodes that the fault has spared, with bit N for node N. */
+static unsigned begin_fault(void)
 {
+    unsigned spared = ~0U;
     struct sim_node *victim = node_at(hits_leader ? 0 : 1);
     sim_trace("-- %s begins at %s", world.scenario, victim->name);
     for (size_t i = 0; i < (scenario->hits_all ? world.node_count : minority()); i++) {
         scenario->afflict(victim);
+        spared &= ~(1U << victim->number);
         victim = next_node(victim);
     }
+    if (scenario->changes) change_ms = world.now_ms + CHANGE_MS;
+    return spared;
 }
 
 /* --- the checks --- */
@@ -99,22 +114,54 @@ static void await_catch_up(const char *when)
             if (world.now_ms >= limit_ms) sim_fail("%s does not catch up %s", nodes[n].name, when);
 }
 
+/* A leader that keeps its quorum stays, so a node that has lost its link to that leader counts as a victim. */
+static void demand_full_service(unsigned spared)
+{
+    const struct sim_node *newest = NULL;
+    for (size_t n = 1; n <= world.node_count; n++)
+        if (nodes[n].node && nodes[n].node->leader.term &&
+            (!newest || nodes[n].seen_term > newest->seen_term))
+            newest = &nodes[n];
+    for (size_t n = 1; n <= world.node_count; n++)
+        if (newest && newest->cut[n]) spared &= ~(1U << n);
+    programs_demand_full_service(spared);
+}
+
+/* The fault outlasts every bound of the clients. */
+static uint64_t fault_ms(void)
+{
+    return SILENCE_MS + minority() * PATIENCE_MS + 4000;
+}
+
+static void carry_load(void)
+{
+    availability_run_for(CHANGE_MS);
+    programs_demand_full_service(~0U);
+    availability_run_for(LOAD_MS - CHANGE_MS);
+    unsigned rejections = programs_take_tally().rejections;
+    if (rejections) sim_fail("%u writes were rejected, although the links can carry them", rejections);
+}
+
 static void saturate_links(void)
 {
     const struct sim_node *first_leader = leader();
     uint64_t term = first_leader->seen_term;
     programs_take_tally();
-    programs_add_bulk_writers(scenario->bulk_count, scenario->bulk_bytes);
-    for (uint64_t end_ms = world.now_ms + BULK_MS; world.now_ms < end_ms; availability_run_for(POLL_MS))
+    programs_add_bulk_writers(scenario->bulk_count,
+                              lesser(scenario->bulk_ms * scenarios_bulk_rate(), BULK_VALUE_BYTES_MAX) / 8 *
+                                  8);
+    for (uint64_t end_ms = world.now_ms + LOAD_MS; world.now_ms < end_ms; availability_run_for(POLL_MS))
         if (first_leader->seen_term != term || !first_leader->seen_leader)
             sim_fail("bulk writes have deposed the leader");
 
     struct tally tally = programs_take_tally();
     if (tally.longest_renewal_ms > RENEWAL_ROUND_TRIPS * scenarios_round_trip_ms() + RENEWAL_SLACK_MS)
         sim_fail("a renewal has taken %llu ms", (unsigned long long)tally.longest_renewal_ms);
+    if (tally.longest_small_write_ms > SMALL_WRITE_MS)
+        sim_fail("a small write has taken %llu ms", (unsigned long long)tally.longest_small_write_ms);
     if (tally.unknown_outcomes)
         sim_fail("%u requests have ended with an unknown outcome", tally.unknown_outcomes);
-    if (tally.written_bytes < BULK_SEGMENT_BYTES)
+    if (tally.written_bytes < scenarios_bulk_rate() * LOAD_MS / 3)
         sim_fail("the bulk writers have stored only %llu bytes", (unsigned long long)tally.written_bytes);
     mark(MARK_LINKS_SATURATED);
 }
@@ -140,17 +187,29 @@ void availability_run(void)
     choose_scenario();
     start_cluster();
     programs_open();
-    if (!scenario->fills) programs_add_long_polls();
+    if (!scenario->fills) programs_add_waiters();
+    if (scenario->loaded) programs_add_load();
+    if (scenario->writes_everywhere) programs_add_writers_everywhere();
     subscribers_open();
     availability_run_for(1500 + draw(5000));
 
     programs_accept_full(scenario->fills);
-    begin_fault();
+    unsigned spared = begin_fault();
     if (scenario->bulk_count) {
         saturate_links();
         return;
     }
-    availability_run_for(FAULT_MS);
+    if (scenario->hits_all && scenario->loaded) {
+        carry_load();
+        return;
+    }
+    /* A leader must deliver its queued entries over the narrow link before it can transfer leadership. */
+    if (scenario->loaded && hits_leader) programs_excuse_delays(fault_ms());
+    uint64_t settling_ms = hits_leader ? LEADER_SETTLING_MS : SETTLING_MS;
+    availability_run_for(settling_ms);
+    demand_full_service(spared);
+    availability_run_for(fault_ms() - settling_ms);
+    programs_demand_full_service(0);
     if (scenario->fills) delete_data();
     if (scenario->recovers) await_catch_up("while the fault lasts");
     if (!scenario->trims && events_floor(judge_rows()))

@@ -6,6 +6,7 @@
 
 enum {
     VOTERS_MAX = 5,
+    LOAD_BYTES_PER_MS = 300,
     RETRY_AFTER_MS = 1000,
     SILENCE_MS = 15000 /* A client gives up a stream that has delivered nothing for this long. */
 };
@@ -22,17 +23,23 @@ void availability_run_for(uint64_t duration_ms);
 struct scenario {
     const char *name;
     void (*afflict)(struct sim_node *victim);
-    bool hits_all;     /* Every node is a victim, instead of a minority. */
-    bool recovers;     /* The victims must catch up while the fault lasts. */
-    bool trims;        /* All disks are small, so the history may shrink. */
-    bool fills;        /* All disks become full, so writes may fail until a client deletes data. */
-    size_t bulk_count; /* This many clients saturate the links. No election may happen. */
-    size_t bulk_bytes; /* The size of their values. */
+    bool hits_all;          /* Every node is a victim, instead of a minority. */
+    bool recovers;          /* The victims must catch up while the fault lasts. */
+    bool trims;             /* All disks are small, so the history may shrink. */
+    bool fills;             /* All disks become full, so writes may fail until a client deletes data. */
+    bool needs_data;        /* The cluster starts with a few megabytes. */
+    bool changes;           /* `afflict` is repeated every few seconds. */
+    bool loaded;            /* Clients write LOAD_BYTES_PER_MS, which the links of a quorum carry easily. */
+    bool writes_everywhere; /* Each node gets a large value now and then. */
+    size_t bulk_count;      /* This many clients saturate the links. No election may happen. */
+    uint64_t bulk_ms;       /* One of their values occupies a link for this long. */
 };
 
 extern const struct scenario scenarios[];
 extern const size_t scenario_count;
-/* Returns the round trip of the links in the scenarios with bulk writes. */
+/* Returns the first rate of the links in the scenarios with bulk writes. */
+uint64_t scenarios_bulk_rate(void);
+/* Returns the longest round trip that a fault has set. */
 uint64_t scenarios_round_trip_ms(void);
 /* Ends every fault. */
 void scenarios_heal(void);
@@ -41,12 +48,20 @@ void scenarios_heal(void);
 
 struct tally {
     uint64_t written_bytes; /* The size of the large values that were stored. */
-    uint64_t longest_renewal_ms;
+    uint64_t longest_renewal_ms, longest_small_write_ms;
+    unsigned rejections; /* Responses with `overloaded`. */
     unsigned unknown_outcomes, full_errors;
 };
 
 void programs_open(void);
-void programs_add_long_polls(void);
+/* Adds long polls, and workers, candidates and lock waiters that compete with each other. */
+void programs_add_waiters(void);
+void programs_add_load(void);
+void programs_add_writers_everywhere(void);
+/* No new request is overdue during that time. Renewals keep their deadlines. */
+void programs_excuse_delays(uint64_t duration_ms);
+/* From now on, each new attempt at these nodes must succeed promptly. Bit N stands for node N. */
+void programs_demand_full_service(unsigned healthy);
 void programs_add_bulk_writers(size_t count, size_t value_bytes);
 /* While this is set, a write may fail with `storage_full`. */
 void programs_accept_full(bool accept);

@@ -10,8 +10,11 @@
 #include <stdio.h>
 
 enum {
-    PROGRAMS_MAX = 60,
-    TTL_MS = 15000,
+    PROGRAMS_MAX = 63,
+    TTL_MS_MIN = 10000, /* The shortest TTL that api/guide/guarantees.md promises to survive a failure. */
+    PROMPT_MS = 500,    /* A prompt response takes at most this long, plus its wait and four round trips. */
+    LOAD_WRITERS = 20,
+    LOAD_PAUSE_MS = 2000,
     POLL_WAIT_MS = 60000,
     FAILOVER_MS = 6000, /* A request may take this long, plus one timeout for each node of the minority. */
     STEADY_VALUE_BYTES = 16000
@@ -23,6 +26,7 @@ struct program;
 struct job {
     struct call *(*next_call)(const struct program *program);
     uint64_t pause_ms; /* The average time between two requests. 0 for a job that keeps a grant. */
+    bool competes;     /* It waits for a short grant, which it does not renew and may lose. */
 };
 
 struct program {
@@ -32,7 +36,9 @@ struct program {
     struct call *request;         /* Each attempt sends a copy. NULL between two requests. */
     uint64_t began_ms, next_ms;
     uint64_t deadline_ms; /* When its request is overdue, or its grant is lost. */
-    uint64_t token;
+    uint64_t token, task, ttl_ms;
+    uint64_t granted_ms; /* When it or a competitor last got a grant. */
+    bool expects_full_service;
     size_t value_bytes;
     char attempts[200]; /* What became of the attempts of the request, for the failure message. */
 };
@@ -41,6 +47,8 @@ static struct program programs[PROGRAMS_MAX];
 static size_t program_count;
 static struct tally tally;
 static bool accepts_full;
+static unsigned healthy_nodes;
+static uint64_t excused_until_ms;
 
 /* --- the jobs --- */
 
@@ -57,14 +65,17 @@ struct call *large_put(size_t value_bytes)
 
 static struct call *keep_lock(const struct program *program)
 {
-    if (!program->token) return call_of("lock.acquire", "name=kept-%s ttl=%dms", program->home->name, TTL_MS);
+    if (!program->token)
+        return call_of("lock.acquire", "name=kept-%s ttl=%llums", program->home->name,
+                       (number)program->ttl_ms);
     return call_of("lock.renew", "name=kept-%s token=%llu", program->home->name, (number)program->token);
 }
 
 static struct call *keep_membership(const struct program *program)
 {
     if (!program->token)
-        return call_of("group.join", "group=web id=%s ttl=%dms", program->home->name, TTL_MS);
+        return call_of("group.join", "group=web id=%s ttl=%llums", program->home->name,
+                       (number)program->ttl_ms);
     return call_of("group.heartbeat", "group=web id=%s token=%llu", program->home->name,
                    (number)program->token);
 }
@@ -73,6 +84,32 @@ static struct call *lock_and_release(const struct program *program)
 {
     if (!program->token) return call_of("lock.acquire", "name=brief-%s ttl=60s", program->home->name);
     return call_of("lock.release", "name=brief-%s token=%llu", program->home->name, (number)program->token);
+}
+
+static struct call *wait_for_lock(const struct program *program)
+{
+    if (!program->token) return call_of("lock.acquire", "name=shared ttl=3s wait=2s");
+    return call_of("lock.release", "name=shared token=%llu", (number)program->token);
+}
+
+static struct call *campaign(const struct program *program)
+{
+    if (!program->token)
+        return call_of("election.campaign", "name=chief candidate=%s ttl=3s wait=2s", program->home->name);
+    return call_of("election.resign", "name=chief token=%llu", (number)program->token);
+}
+
+static struct call *work(const struct program *program)
+{
+    if (!program->token) return call_of("queue.claim", "queue=a ttl=3s wait=2s");
+    return call_of("queue.complete", "queue=a id=%llu token=%llu", (number)program->task,
+                   (number)program->token);
+}
+
+static struct call *enqueue(const struct program *program)
+{
+    (void)program;
+    return call_of("queue.enqueue", "queue=a payload=1");
 }
 
 static struct call *write_key(const struct program *program)
@@ -105,10 +142,16 @@ static struct call *write_data(const struct program *program)
     return large_put(program->value_bytes);
 }
 
-static const struct job jobs_of_each_node[] = {
-    {keep_lock, 0}, {keep_membership, 0}, {lock_and_release, 2000}, {write_key, 1500}, {read_key, 700}};
-static const struct job steady_writer = {write_data, 320}, bulk_writer = {write_data, 10};
-static const struct job long_poll = {poll_keys, 100};
+static const struct job jobs_of_each_node[] = {{keep_lock, 0, false},
+                                               {keep_membership, 0, false},
+                                               {lock_and_release, 2000, false},
+                                               {write_key, 1500, false},
+                                               {read_key, 700, false}};
+static const struct job competing_jobs[] = {
+    {wait_for_lock, 1500, true}, {campaign, 1500, true}, {work, 1500, true}};
+static const struct job steady_writer = {write_data, 320, false}, bulk_writer = {write_data, 10, false};
+static const struct job load_writer = {write_data, LOAD_PAUSE_MS, false};
+static const struct job long_poll = {poll_keys, 100, false}, producer = {enqueue, 2000, false};
 
 /* --- attempts --- */
 
@@ -119,6 +162,9 @@ static bool is_renewing(const struct program *program)
 
 static void retry(struct program *program, const char *why, uint64_t pause_ms)
 {
+    if (program->expects_full_service && healthy_nodes)
+        sim_fail("%s fails at the healthy node %s: %s", program->request->request.operation->name,
+                 program->node->name, why);
     size_t size = strlen(program->attempts);
     snprintf(program->attempts + size, sizeof program->attempts - size, " %s: %s;", program->node->name, why);
     program->next_ms = world.now_ms + pause_ms + 1 + draw(100);
@@ -142,7 +188,30 @@ static void finish_request(struct program *program)
     program->request = NULL;
     program->attempts[0] = 0;
     program->next_ms = world.now_ms + draw(2 * program->job->pause_ms);
+    if (program->job == &load_writer)
+        program->next_ms = larger(world.now_ms, program->began_ms + LOAD_PAUSE_MS);
     program->deadline_ms = UINT64_MAX;
+}
+
+static void take_token(struct program *program, const struct call *call)
+{
+    const struct record *shape = program->token ? NULL : call->response.shape;
+    const void *grant = call->response.result;
+    if (shape && program->job->next_call == work) {
+        struct list tasks = view_list(shape, grant, "tasks");
+        shape = tasks.count ? view_item(shape, "tasks") : NULL;
+        grant = tasks.items;
+        if (shape) program->task = view_id(shape, grant, "id");
+    }
+    program->token = shape ? record_number(shape, grant, "token") : 0;
+    for (size_t i = 0; i < program_count && program->token; i++)
+        if (programs[i].job == program->job) programs[i].granted_ms = world.now_ms;
+}
+
+static void lose_turn(struct program *program)
+{
+    program->token = 0;
+    finish_request(program);
 }
 
 static void succeeded(struct program *program, const struct call *call)
@@ -150,9 +219,9 @@ static void succeeded(struct program *program, const struct call *call)
     if (is_renewing(program))
         tally.longest_renewal_ms = larger(tally.longest_renewal_ms, world.now_ms - program->began_ms);
     else
-        program->token = call->response.shape && !program->token
-                             ? record_number(call->response.shape, call->response.result, "token")
-                             : 0;
+        take_token(program, call);
+    if (program->job->next_call == write_key)
+        tally.longest_small_write_ms = larger(tally.longest_small_write_ms, world.now_ms - program->began_ms);
     if (program->job->next_call == write_key && !call->response.replayed)
         subscribers_expect(call->response.revision);
     tally.written_bytes += program->value_bytes;
@@ -160,7 +229,7 @@ static void succeeded(struct program *program, const struct call *call)
     if (!is_renewing(program)) return;
     uint64_t left_ms = view_number(call->response.shape, call->response.result, "expires_in_ms");
     program->next_ms = program->connection.sent_ms + left_ms / 3;
-    program->deadline_ms = program->connection.sent_ms + left_ms - TTL_MS / 4;
+    program->deadline_ms = program->connection.sent_ms + left_ms - program->ttl_ms / 4;
 }
 
 static void told(struct connection *connection, const struct call *call)
@@ -169,8 +238,16 @@ static void told(struct connection *connection, const struct call *call)
     const struct outcome_facts *facts = outcome_facts(call->response.outcome);
     tally.unknown_outcomes += facts->outcome == OUTCOME_OUTCOME_UNKNOWN;
     tally.full_errors += facts->outcome == OUTCOME_STORAGE_FULL;
+    tally.rejections += facts->outcome == OUTCOME_OVERLOADED;
+    uint64_t took_ms = world.now_ms - connection->sent_ms;
+    if (program->expects_full_service && healthy_nodes &&
+        took_ms > call->request.wait_ms + PROMPT_MS + 4 * scenarios_round_trip_ms())
+        sim_fail("%s takes %llu ms at the healthy node %s", call->request.operation->name, (number)took_ms,
+                 program->node->name);
     if (outcome_is_good(facts->outcome))
         succeeded(program, call);
+    else if (program->job->competes && (facts->status == 423 || facts->status == 409 || facts->status == 410))
+        lose_turn(program);
     else if (facts->status == 503)
         fail_over(program, facts->code, is_renewing(program) ? 0 : RETRY_AFTER_MS);
     else if (facts->status == 500 || facts->status == 504)
@@ -197,17 +274,20 @@ static void begin_request(struct program *program)
     if (program->job != &steady_writer && draw(3) == 0) program->node = program->home;
     program->deadline_ms =
         world.now_ms + (program->job == &long_poll ? SILENCE_MS : FAILOVER_MS) + minority() * PATIENCE_MS;
+    if (program->job->competes) program->deadline_ms += (minority() + 1) * call->request.wait_ms;
+    program->deadline_ms = larger(program->deadline_ms, excused_until_ms);
 }
 
 static void attempt(struct program *program)
 {
     if (!program->request) begin_request(program);
+    program->expects_full_service = healthy_nodes >> program->node->number & 1;
     if (!program->node->node) {
         fail_over(program, "down", 0);
         return;
     }
     connection_ask_at(&program->connection, program->node, call_again(program->request));
-    if (is_renewing(program)) program->connection.give_up_ms = world.now_ms + TTL_MS / 6;
+    if (is_renewing(program)) program->connection.give_up_ms = world.now_ms + program->ttl_ms / 6;
 }
 
 /* --- all programs --- */
@@ -221,9 +301,11 @@ static void add(const struct job *job, struct sim_node *home, size_t value_bytes
                          .job = job,
                          .home = home,
                          .node = home,
-                         .next_ms = world.now_ms + draw(1000),
+                         .next_ms = world.now_ms + draw(job == &load_writer ? LOAD_PAUSE_MS : 1000),
                          .deadline_ms = UINT64_MAX,
                          .value_bytes = value_bytes};
+    program->ttl_ms = TTL_MS_MIN + (draw(2) ? draw(2 * (uint64_t)TTL_MS_MIN) : 0);
+    program->granted_ms = world.now_ms;
     connection_open(&program->connection);
 }
 
@@ -235,9 +317,36 @@ void programs_open(void)
     add(&steady_writer, node_at(world.node_count - 1), STEADY_VALUE_BYTES);
 }
 
-void programs_add_long_polls(void)
+void programs_add_waiters(void)
 {
     for (size_t n = 1; n <= world.node_count; n++) add(&long_poll, &nodes[n], 0);
+    for (size_t i = 0; i < sizeof competing_jobs / sizeof *competing_jobs; i++)
+        for (size_t place = 0; place < 2; place++) add(&competing_jobs[i], node_at(i + place), 0);
+    add(&producer, node_at(world.node_count - 1), 0);
+}
+
+/* The writers use one follower, or all nodes. */
+void programs_add_load(void)
+{
+    bool spreads = draw(2);
+    for (size_t i = 0; i < LOAD_WRITERS; i++)
+        add(&load_writer, node_at(spreads ? i : world.node_count - 1),
+            LOAD_BYTES_PER_MS * LOAD_PAUSE_MS / LOAD_WRITERS);
+}
+
+void programs_add_writers_everywhere(void)
+{
+    for (size_t n = 1; n <= world.node_count; n++) add(&load_writer, &nodes[n], STEADY_VALUE_BYTES);
+}
+
+void programs_excuse_delays(uint64_t duration_ms)
+{
+    excused_until_ms = world.now_ms + duration_ms;
+}
+
+void programs_demand_full_service(unsigned healthy)
+{
+    healthy_nodes = healthy;
 }
 
 /* The writers use the leader, one follower, or all nodes. */
@@ -270,6 +379,9 @@ uint64_t programs_step(void)
 {
     uint64_t next_ms = UINT64_MAX;
     for (struct program *program = programs; program < programs + program_count; program++) {
+        if (program->job->competes &&
+            world.now_ms > program->granted_ms + SILENCE_MS + minority() * PATIENCE_MS)
+            sim_fail("neither c%u nor its competitor gets a grant", program->connection.who);
         if (polls_stalled_node(program)) program->deadline_ms = UINT64_MAX;
         if (world.now_ms >= program->deadline_ms)
             sim_fail("c%u %s: %s:%s", program->connection.who,

@@ -1,6 +1,7 @@
 /* The faults that last. Rates are in bytes per millisecond, and the clients write about 50. */
 #include "tests/sim/availability/availability.h"
 
+#include "base/min_max.h"
 #include "tests/sim/world/bandwidth.h"
 #include "tests/sim/world/capacity.h"
 
@@ -45,27 +46,81 @@ static void cut_some_links(struct sim_node *victim)
             victim->cut[n] = nodes[n].cut[victim->number] = true;
 }
 
+static uint64_t longest_delay_ms;
+
+uint64_t scenarios_round_trip_ms(void)
+{
+    return 2 * longest_delay_ms;
+}
+
+static void throttle(const struct sim_node *victim, uint64_t rate, uint64_t delay_ms_max)
+{
+    uint64_t delay_ms = 1 + draw(delay_ms_max);
+    longest_delay_ms = larger(longest_delay_ms, delay_ms);
+    bandwidth_limit(victim->number, rate, delay_ms);
+}
+
+/* All links get the same rate and delay, so that no member is a better place for the leader. */
+static void throttle_all(uint64_t rate, uint64_t delay_ms)
+{
+    longest_delay_ms = larger(longest_delay_ms, delay_ms);
+    for (unsigned n = 1; n <= world.node_count; n++) bandwidth_limit(n, rate, delay_ms);
+}
+
+/* Each doubling of `least` is equally likely. */
+static uint64_t draw_wide(uint64_t least, unsigned doublings)
+{
+    least <<= draw(doublings);
+    return least + draw(least);
+}
+
 static void throttle_below_the_load(struct sim_node *victim)
 {
-    uint64_t rate = 12 + draw(30);
-    bandwidth_limit(victim->number, rate, 10 + draw(100));
+    throttle(victim, 12 + draw(30), 110);
 }
 
 static void throttle_above_the_load(struct sim_node *victim)
 {
-    uint64_t rate = 200 + draw(200);
-    bandwidth_limit(victim->number, rate, 10 + draw(30));
+    throttle(victim, draw_wide(200, 2), 40);
 }
 
-uint64_t scenarios_round_trip_ms(void)
+/* The delay is too short to be a reason for a transfer. */
+static void narrow_link(struct sim_node *victim)
 {
-    return 30 + world.seed % 5 * 30;
+    throttle(victim, draw_wide(LOAD_BYTES_PER_MS / 6, 2), 3);
 }
 
-/* All links get the same delay, so that no member is a better place for the leader. */
+static void lose_large_frames(struct sim_node *victim)
+{
+    bandwidth_limit_frames(victim->number, 9000);
+}
+
+static void lengthen_routes(struct sim_node *victim)
+{
+    if (victim->number == 1) throttle_all(0, draw_wide(50, 2));
+}
+
+static void vary_links(struct sim_node *victim)
+{
+    if (victim->number != 1) return;
+    uint64_t rate = draw_wide(3 * (uint64_t)LOAD_BYTES_PER_MS, 5);
+    throttle_all(rate, draw_wide(1, 7));
+}
+
+uint64_t scenarios_bulk_rate(void)
+{
+    static uint64_t rate;
+    if (!rate) rate = draw_wide(150, 3);
+    return rate;
+}
+
 static void throttle_evenly(struct sim_node *victim)
 {
-    bandwidth_limit(victim->number, 600 + world.seed % 7 * 100, scenarios_round_trip_ms() / 2);
+    static uint64_t delay_ms;
+    if (victim->number != 1) return;
+    uint64_t percent = delay_ms ? 80 + draw(60) : 100;
+    if (!delay_ms) delay_ms = draw_wide(5, 4);
+    throttle_all(scenarios_bulk_rate() * percent / 100, delay_ms);
 }
 
 /* --- disks --- */
@@ -132,24 +187,39 @@ const struct scenario scenarios[] = {
     {.name = "cannot receive", .afflict = deafen},
     {.name = "partly partitioned", .afflict = cut_some_links},
     {.name = "slow link", .afflict = throttle_below_the_load},
-    {.name = "full disk", .afflict = fill_disk},
-    {.name = "disk kept full", .afflict = keep_disk_full},
+    {.name = "full disk", .afflict = fill_disk, .needs_data = true},
+    {.name = "disk kept full", .afflict = keep_disk_full, .needs_data = true},
     {.name = "slow disk", .afflict = slow_down_disk},
     {.name = "hung disk", .afflict = hang_disk},
-    {.name = "repair", .afflict = repair_slowly, .recovers = true},
-    {.name = "repair from small disks", .afflict = repair_from_small_disks, .recovers = true, .trims = true},
-    {.name = "snapshot", .afflict = miss_the_log, .recovers = true},
-    {.name = "full cluster", .afflict = nearly_fill_disk, .hits_all = true, .trims = true, .fills = true},
+    {.name = "repair", .afflict = repair_slowly, .needs_data = true, .recovers = true},
+    {.name = "repair from small disks",
+     .afflict = repair_from_small_disks,
+     .needs_data = true,
+     .recovers = true,
+     .trims = true},
+    {.name = "snapshot", .afflict = miss_the_log, .needs_data = true, .recovers = true},
+    {.name = "full cluster",
+     .afflict = nearly_fill_disk,
+     .needs_data = true,
+     .hits_all = true,
+     .trims = true,
+     .fills = true},
     {.name = "large values",
      .afflict = throttle_evenly,
      .hits_all = true,
      .bulk_count = 1,
-     .bulk_bytes = 1000000},
+     .bulk_ms = 1500,
+     .changes = true},
     {.name = "bulk writes",
      .afflict = throttle_evenly,
      .hits_all = true,
      .bulk_count = 24,
-     .bulk_bytes = 200000},
+     .bulk_ms = 330,
+     .changes = true},
+    {.name = "narrow link", .afflict = narrow_link, .loaded = true},
+    {.name = "large frames lost", .afflict = lose_large_frames, .writes_everywhere = true},
+    {.name = "longer routes", .afflict = lengthen_routes, .hits_all = true, .loaded = true},
+    {.name = "varying links", .afflict = vary_links, .hits_all = true, .loaded = true, .changes = true},
 };
 const size_t scenario_count = sizeof scenarios / sizeof *scenarios;
 
@@ -159,6 +229,7 @@ void scenarios_heal(void)
     for (struct sim_node *sim = &nodes[1]; sim <= &nodes[world.node_count]; sim++) {
         sim->paused_until_ms = sim->full_until_ms = sim->foreign_until_ms = sim->flush_ms = 0;
         if (sim->up_at_ms == UINT64_MAX) sim->up_at_ms = world.now_ms;
+        bandwidth_limit_frames(sim->number, 0);
         memset(sim->cut, 0, sizeof sim->cut);
     }
     network_unthrottle();

@@ -9,11 +9,32 @@ static struct link {
     uint64_t bytes_per_ms, delay_ms;
     uint64_t idle_at_us[PEER_LANES]; /* When the last queued byte leaves. */
 } links[NODES_MAX + 1][NODES_MAX + 1];
+static size_t frame_limits[NODES_MAX + 1];
+
+/* The queued frames keep their times. */
+static void set_limit(struct link *link, uint64_t bytes_per_ms, uint64_t delay_ms)
+{
+    if (!bytes_per_ms) *link = (struct link){0};
+    link->bytes_per_ms = bytes_per_ms;
+    link->delay_ms = delay_ms;
+}
 
 void bandwidth_limit(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms)
 {
-    for (unsigned other = 1; other <= NODES_MAX; other++)
-        links[node][other] = links[other][node] = (struct link){bytes_per_ms, delay_ms, {0}};
+    for (unsigned other = 1; other <= NODES_MAX; other++) {
+        set_limit(&links[node][other], bytes_per_ms, delay_ms);
+        set_limit(&links[other][node], bytes_per_ms, delay_ms);
+    }
+}
+
+void bandwidth_limit_frames(unsigned to, size_t bytes)
+{
+    frame_limits[to] = bytes;
+}
+
+bool bandwidth_drops(unsigned to, size_t bytes)
+{
+    return frame_limits[to] && bytes > frame_limits[to];
 }
 
 /* While both lanes have data, each gets half of the rate. The frames that the other lane has already queued keep
@@ -39,5 +60,5 @@ uint64_t bandwidth_queued_bytes(unsigned from, unsigned to)
     const struct link *link = &links[from][to];
     uint64_t idle_at_ms = larger(link->idle_at_us[PEER_URGENT], link->idle_at_us[PEER_BULK]) / 1000;
     if (!link->bytes_per_ms) return UINT64_MAX;
-    return (larger(idle_at_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
+    return (larger(idle_at_ms + link->delay_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
 }

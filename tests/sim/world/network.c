@@ -211,7 +211,7 @@ static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, 
 static void post(const struct sim_node *from, unsigned to, uint64_t to_id, enum peer_lane lane,
                  enum greeting greeting, struct slice body)
 {
-    if (!to || to == from->number || from->cut[to]) return;
+    if (!to || to == from->number || from->cut[to] || bandwidth_drops(to, body.size)) return;
     if (chance(world.faults.lost) || schemes_lose(from->number, to, body)) {
         world.counts[FAULT_LOST]++;
         return;
