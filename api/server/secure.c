@@ -2,8 +2,8 @@
  * encrypts what it sends, with the same OpenSSL connection.
  *
  * A handshake costs as much as a hundred requests. Handshakes that are ready therefore wait in a queue,
- * and each pass runs one step of one handshake. While other clients are being served, handshakes get at
- * most half of the thread's time.
+ * and each pass runs their steps for as long as they have had to pause. While other clients are being served,
+ * handshakes thus get half of the thread's time, however long a pass takes.
  *
  * If most of the recent handshakes have failed, all handshakes get less time, down to a twentieth. This
  * depends on the share of failures, because a failure cannot be predicted and a crowd of valid clients
@@ -15,6 +15,7 @@
 #include "api/call/certificate.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -24,6 +25,7 @@
 #include <sys/socket.h>
 
 enum {
+    SLICE_MAX_NS = 10 * 1000 * 1000,
     LEAST_SHARE = 20,      /* If all handshakes fail, they get a twentieth of the time. */
     FAILING_ALL = 1024,    /* the value of loop->failing if all handshakes fail */
     FAILING_WINDOW = 8,    /* The newest handshake has an eighth of the weight in that average. */
@@ -310,21 +312,27 @@ static bool has_disconnected(const struct secure *secure)
     return !secure->tls && poll(&end, 1, 0) == 1;
 }
 
+static void step_first(struct loop *loop)
+{
+    struct secure *secure = CONTAINER_OF(heap_first(&loop->handshakes), struct secure, turn);
+    heap_remove(&loop->handshakes, &secure->turn);
+    if (has_disconnected(secure))
+        connection_close_socket(secure->connection->socket, NULL);
+    else
+        step(secure);
+}
+
 void secure_proceed(struct loop *loop)
 {
-    struct timer *first = heap_first(&loop->handshakes);
-    if (!first || is_throttled(loop)) return;
-    struct secure *secure = CONTAINER_OF(first, struct secure, turn);
-    uint64_t from_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
-    heap_remove(&loop->handshakes, first);
-    if (has_disconnected(secure)) {
-        connection_close_socket(secure->connection->socket, NULL);
-        return;
-    }
+    if (!loop->handshakes.count || is_throttled(loop)) return;
+    uint64_t from_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID), took_ns, failing;
+    uint64_t slice_ns = lesser(clock_ns(CLOCK_MONOTONIC) - loop->handshakes_ns, SLICE_MAX_NS);
     loop->served_others = false;
-    step(secure);
-    uint64_t took_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - from_ns;
-    uint64_t failing = loop_now_ms(loop) < loop->failed_ms + THROTTLE_MS ? (uint64_t)loop->failing : 0;
+    do {
+        step_first(loop);
+        took_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - from_ns;
+        failing = loop_now_ms(loop) < loop->failed_ms + THROTTLE_MS ? (uint64_t)loop->failing : 0;
+    } while (loop->handshakes.count && took_ns < slice_ns && failing < FAILING_ALL / 2);
     loop->handshakes_ns = clock_ns(CLOCK_MONOTONIC) +
                           took_ns * (LEAST_SHARE - 2) * failing / FAILING_ALL * failing / FAILING_ALL;
     loop->handshakes_yield_ns = loop->handshakes_ns + took_ns;
