@@ -69,13 +69,13 @@ def test_established_waits_pause_before_they_reconnect(everyone: Any) -> None:
 
 
 def test_renewals_stay_at_a_node_that_has_no_room_for_waits(everyone: Any) -> None:
-    def check(t: Any, word: str, do: str, **options: Any) -> None:
+    def check(t: Any, word: str, do: str, rejection: Any = None, **options: Any) -> None:
         overloaded = response(503, "overloaded", True)
         full, other = t.relay(), t.relay()
         client = t.client([full.url, other.url])
         t.api("PUT", "groups/{}?suspect=1s")  # This shortens the time between heartbeats.
         client.hold("member", group=t.name, member="m", ttl=LONG)
-        full.rule = lambda request: overloaded if word in request.target else PASS
+        full.rule = lambda request: (rejection or overloaded) if word in request.target else PASS
         client.send(do, **options)
         eventually(lambda: other.matching(word), f"{t.name} waits at the other node")
         full.requests.clear()
@@ -85,5 +85,6 @@ def test_renewals_stay_at_a_node_that_has_no_room_for_waits(everyone: Any) -> No
         eventually(lambda: other.matching("heartbeat"), f"the renewals of {t.name} fail over")
 
     everyone(lambda t: check(t, "/acquire", "lock", name=t.name, ttl=LONG),
+             lambda t: check(t, "/acquire", "lock", response(409, "duplicate_in_flight", True), name=t.name, ttl=LONG),
              lambda t: check(t, "/watch", "watch", prefix=f"/kv/{t.name}"),
              lambda t: check(t, "/discover", "discover", group=t.name))

@@ -50,7 +50,7 @@ type setback struct {
 	doubtful bool // The attempt may have been executed.
 	pause    time.Duration
 	stay     bool // The node is healthy, so the next attempt goes there, too.
-	full     bool // The node has no room for the request.
+	full     bool // The node has no room for the request, or the request still waits at another node.
 }
 
 // notForwarded recognizes the statuses of a proxy that does not forward a path, or a request of this size.
@@ -91,7 +91,8 @@ func interpret(r *request, o outcome) (*setback, error) {
 	mayHaveRun := o.status == 500 || o.status == 504
 	if (body.Retryable || mayHaveRun || o.status == 503) && !slices.Contains(objectStates, problem.Code) {
 		doubtful := mayHaveRun || problem.Code == "duplicate_in_flight"
-		return &setback{problem.describe(), doubtful, pause, o.status == 429, problem.Code == "overloaded"}, nil
+		full := problem.Code == "overloaded" || problem.Code == "duplicate_in_flight"
+		return &setback{problem.describe(), doubtful, pause, o.status == 429, full}, nil
 	}
 	if o.status == 423 && strings.HasSuffix(problem.Code, "_held") {
 		return nil, &HeldError{problem, either(body.Holder, body.Leader, Holder{Owner: body.Owner})}

@@ -108,7 +108,7 @@ class Setback:
     doubtful: bool  # The attempt may have been executed.
     pause: float = 0.0
     stay: bool = False  # The node is healthy, so the next attempt goes there, too.
-    full: bool = False  # The node has no room for the request.
+    full: bool = False  # The node has no room for the request, or the request still waits at another node.
 
 
 def interpret(outcome: Response | Failure, returns_text: bool = False, has_fallback: bool = False) -> Any:
@@ -138,7 +138,7 @@ def setback_of(status: int, problem: Json, pause: float) -> Setback:
     code = problem.get("code", "")
     if code not in OBJECT_STATES and (problem.get("retryable") or status in (500, 503, 504)):
         return Setback(str(Refused(problem)), status in (500, 504) or code == "duplicate_in_flight", pause, stay=status == 429,
-                       full=code == "overloaded")
+                       full=code in ("overloaded", "duplicate_in_flight"))
     raise (Held if status == 423 and code.endswith("_held") else Refused)(problem)
 
 

@@ -37,7 +37,7 @@ export interface Setback {
   pause?: number;
   /** The node is healthy, so the next attempt goes there, too. */
   stay?: boolean;
-  /** The node has no room for the request. */
+  /** The node has no room for the request, or the request still waits at another node. */
   full?: boolean;
   tlsRejected?: boolean;
 }
@@ -100,7 +100,8 @@ function setbackOf(problem: Problem, pause: number): Setback {
   const code = problem.code ?? "";
   if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
     const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";
-    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full: code === "overloaded" };
+    const full = code === "overloaded" || code === "duplicate_in_flight";
+    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full };
   }
   throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
 }

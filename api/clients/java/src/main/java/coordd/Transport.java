@@ -88,7 +88,8 @@ final class Transport {
         List<Node> all = nodes();
         if (outcome.status() != 429 || outcome.doubtful()) {
             if (node == forRenewals()) {
-                renewsAt.set(waits && outcome.body().text("code").equals("overloaded") ? node : null);
+                boolean healthy = waits && List.of("overloaded", "duplicate_in_flight").contains(outcome.body().text("code"));
+                renewsAt.set(healthy ? node : null);
             }
             node.host.refresh();
             current.compareAndSet(node, all.get((all.indexOf(node) + 1) % all.size()));
