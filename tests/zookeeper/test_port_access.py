@@ -73,6 +73,18 @@ def test_policies_apply_to_requests_and_events(own_node: Start, tmp_path: Path) 
     assert token not in node.log_text()
 
 
+@pytest.mark.parametrize("read", [{"op": "znode.get", "name": "private"}, {"op": "usage.get", "path": "/queues/"}])
+def test_a_transaction_reports_a_read_that_is_denied_while_it_runs(own_node: Start, tmp_path: Path, read: dict) -> None:
+    node = own_node(*admin_token_flags(tmp_path, ADMIN))
+    token = make_token(node, "app", ("/znodes/*", "read"), ("/kv/*", "use"))
+    with node.session() as admin:
+        admin.pipeline([auth(f"any:{ADMIN}"), create("/private", acl=CREATOR)])
+    body = {"then": [read, {"op": "kv.put", "key": "a", "value": "1"}]}
+    for headers in {}, {"Idempotency-Key": "once"}, {"Idempotency-Key": "once"}:
+        status, _, response = ask(node, token, "POST", "/v1/txn", body, **headers)
+        assert (status, response["results"][0]["code"]) == (200, "forbidden")
+
+
 def test_words_are_as_public_as_the_metrics(own_node: Start, tmp_path: Path) -> None:
     node = own_node(*admin_token_flags(tmp_path, ADMIN))
     assert "zk_znode_count" in node.word("mntr")

@@ -60,12 +60,17 @@ static void encode_operation(const struct operation_item *item, uint64_t level, 
 
 enum { SHAPE_NONE, SHAPE_RESULT, SHAPE_REFUSAL };
 
+/* The fields of a denial belong to no operation, so they cannot be decoded. Its detail has the same facts. */
+static uint64_t encoded_shape(const struct operation_result *result)
+{
+    if (!result->shape) return SHAPE_NONE;
+    if (result->shape == result->operation->result) return SHAPE_RESULT;
+    return result->shape == result->operation->refusal ? SHAPE_REFUSAL : SHAPE_NONE;
+}
+
 static void encode_result(const struct operation_result *result, uint64_t level, struct buffer *out)
 {
-    uint64_t shape = !result->shape                               ? SHAPE_NONE
-                     : result->shape == result->operation->result ? SHAPE_RESULT
-                                                                  : SHAPE_REFUSAL;
-    CHECK(shape != SHAPE_REFUSAL || result->shape == result->operation->refusal);
+    uint64_t shape = encoded_shape(result);
     size_t start = begin_sized(out);
     buffer_add_varint(out, result->operation->code);
     buffer_add_varint(out, result->outcome);
