@@ -93,9 +93,7 @@ static void submit_connect(struct zk_client *client)
 void zk_session_connect(struct zk_client *client)
 {
     if (client->work.operation || !zk_feed_ensure()) return;
-    if (client->connect.session > FIELD_SIGNED_MAX) /* A real ZooKeeper has issued it. */
-        report_expiry(client);
-    else if (opens_too_many(client))
+    if (opens_too_many(client))
         zk_call_postpone(client);
     else
         submit_connect(client);

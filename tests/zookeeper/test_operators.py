@@ -47,3 +47,20 @@ def test_a_restore_keeps_stats_and_repeats_no_zxid(own_node: Start, tmp_path: Pa
         assert client.call(get_data("/a")) == before
         client.call(create("/b"))
         assert lost < client.zxid < 2**53
+
+
+def test_only_new_sessions_reattach_after_a_restore(own_node: Start, tmp_path: Path) -> None:
+    node, backup = own_node(), tmp_path / "backup"
+    with node.session() as holder:
+        holder.call(create("/older-lock", mode=Mode.EPHEMERAL))
+        subprocess.run([binary(), "backup", backup, "--endpoints", f"http://127.0.0.1:{node.port}"], check=True, timeout=120)
+        holder.call(create("/lock", mode=Mode.EPHEMERAL))
+    node.stop()
+    subprocess.run([binary(), "restore", backup, "--data-dir", tmp_path / "restored"], check=True, timeout=120)
+    restored = own_node(data=tmp_path / "restored")
+    with restored.reattach(holder) as former, restored.session() as rival:
+        rival.call(create("/lock", mode=Mode.EPHEMERAL))
+        assert former.timeout_ms == 0, "two clients hold the lock"
+        rival.call(get_data("/older-lock"))
+    with restored.reattach(rival) as again:
+        assert again.session_id == rival.session_id

@@ -103,6 +103,9 @@ static bool move_session(struct znode_tree *tree, const struct znode_connect_arg
     if (!znode_session_load(apply, args->session, session) || !slice_equal(session->password, args->password))
         return apply_reject(apply, OUTCOME_LEASE_OVER,
                             SLICE("the session has ended, or the password is wrong"));
+    /* A client that kept its session would still rely on the ephemeral znodes that the restore has lost. */
+    if (session->connection < tree->restored_at)
+        return apply_reject(apply, OUTCOME_LEASE_OVER, SLICE("the session was opened before a restore"));
     lease_touch(apply, args->session);
     znode_tree_emit(tree, ZNODE_SESSION_MOVED, SLICE("/"),
                     (struct znode_event){.session = args->session, .connection = apply->index});

@@ -19,6 +19,7 @@ static const struct field tree_fields[] = {
     FIELD(7, UINT, znode_tree, changed_at, "changed_at"),
     FIELD(8, UINT, znode_tree, last_timer, "last_timer"),
     FIELD(9, UINT, znode_tree, valid_import, "valid_import"),
+    FIELD(10, UINT, znode_tree, restored_at, "restored_at"),
 };
 static const struct record tree_record = RECORD("znode_tree", znode_tree, tree_fields);
 static const uint8_t tree_key[] = {KEY_ZNODE_TREE};
@@ -110,6 +111,7 @@ void znode_new_cluster(struct apply *apply, uint64_t gap)
     if (!tree.totals.znodes) return;
     tree.totals.zxid += gap * ZNODE_WRITES_MAX;
     tree.valid_import = 0; /* An unfinished import may have lost batches, so it must start over. */
+    tree.restored_at = apply->index;
     znode_tree_save(&tree);
 }
 

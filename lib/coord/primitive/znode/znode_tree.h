@@ -22,6 +22,7 @@ struct znode_tree {
     uint64_t changed_at;
     uint64_t last_timer;
     uint64_t valid_import; /* The last import that began, or 0 if that one has lost znodes. */
+    uint64_t restored_at;  /* The revision of the last restore or recovery, or 0. */
     struct apply *apply;
     bool changing; /* The current change has taken its zxid. Clear this to begin the next change. */
 };
