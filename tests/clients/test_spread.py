@@ -56,10 +56,15 @@ def test_established_waits_pause_before_they_reconnect(everyone: Any) -> None:
         first, second = t.relay(), t.relay()
         t.client([first.url, second.url]).send(do, **options)
         eventually(lambda: first.matching(word) and time.monotonic() > first.matching(word)[-1].at + 1, "it is established")
-        failed = time.monotonic()
+        if do == "lock":
+            first.rule = second.rule = lambda _: response(409, "duplicate_in_flight", True)
+        failed, earlier = time.monotonic(), len(first.matching(word))
         first.disconnect()
         eventually(lambda: second.matching(word), f"{t.name} reconnects")
         assert second.matching(word)[0].at >= failed + 0.1, t.name
+        if do == "lock":
+            eventually(lambda: first.matching(word)[earlier:], f"{t.name} looks for its wait")
+            assert first.matching(word)[earlier].at >= second.matching(word)[0].at + 1, t.name
 
     def wait_for_a_lock(t: Any) -> None:
         t.api("POST", "locks/{}/acquire?ttl=1h")

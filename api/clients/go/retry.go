@@ -140,6 +140,12 @@ func stagger(lasted, left time.Duration) time.Duration {
 	return max(0, min(between(100*time.Millisecond, 500*time.Millisecond), left/4))
 }
 
+// searchPause returns the pause of an established wait after duplicate_in_flight.
+// All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+func (c *Client) searchPause(left time.Duration) time.Duration {
+	return min(between(3*time.Second, 6*time.Second)/time.Duration(max(len(c.endpoints()), 3)), left/4)
+}
+
 // attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
 // has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
 func (c *Client) attempt(
@@ -256,6 +262,9 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			giveUp = now() + patience // The request was waiting normally until now.
 		}
 		pause := max(failed.pause, c.backoff(failures))
+		if failed.full && failed.doubtful && r.wait-wait >= time.Second {
+			pause = max(pause, c.searchPause(min(waitEnd, giveUp, keyEnd)-now()))
+		}
 		pause += stagger(now()-sent, min(waitEnd, giveUp, keyEnd)-now()-pause)
 		hopeless := len(rejected) == len(c.hosts) && len(causes) >= len(c.endpoints())
 		if now()+pause >= min(giveUp, keyEnd) || hopeless || !sleep(ctx, pause) {

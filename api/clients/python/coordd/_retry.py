@@ -158,6 +158,13 @@ def interpret_batch(outcome: Response | Failure, count: int) -> list[Json] | Set
     return Setback("the response does not match the batch", True)
 
 
+def search_pause(nodes: int, left: float) -> float:
+    """Returns the pause of an established wait after duplicate_in_flight.
+
+    All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write."""
+    return min(random.SystemRandom().uniform(3, 6) / max(nodes, 3), left / 4)
+
+
 def stagger(lasted: float, left: float = math.inf) -> float:
     """Returns an additional pause for a wait or stream that was established when it failed.
 
@@ -435,6 +442,8 @@ class Nodes:
             if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
                 give_up = now() + patience  # The request was waiting normally until now.
             pause = max(result.pause, self.backoff(failures))
+            if result.full and result.doubtful and request.wait - wait >= 1:
+                pause = max(pause, search_pause(self.count, min(wait_end, give_up, key_end) - now()))
             if now() + pause >= min(give_up, key_end) or len(rejected) == self.count:
                 break
             yield pause + stagger(now() - sent, min(wait_end, give_up, key_end) - now() - pause)

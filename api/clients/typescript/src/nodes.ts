@@ -114,6 +114,14 @@ export function stagger(lasted: number, left = Infinity): number {
   return lasted < 1000 ? 0 : Math.max(0, Math.min(100 + 400 * Math.random(), left / 4));
 }
 
+/**
+ * Returns the pause of an established wait after duplicate_in_flight.
+ * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+ */
+function searchPause(nodes: number, left: number): number {
+  return Math.min((3000 + 3000 * Math.random()) / Math.max(nodes, 3), left / 4);
+}
+
 function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error {
   const details = [...setbacks].map(([node, { cause }]) => `${node.label}: ${cause}`).join("; ");
   return request.mayHaveRun
@@ -275,7 +283,10 @@ export class Nodes {
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
       const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
       if (wasWaiting) giveUp = now() + patience;
-      const pause = Math.max(result.pause ?? 0, this.backoff(failures));
+      let pause = Math.max(result.pause ?? 0, this.backoff(failures));
+      if (result.full && result.doubtful && request.wait - wait >= 1000) {
+        pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now()));
+      }
       if (now() + pause >= Math.min(giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }

@@ -177,7 +177,11 @@ final class Attempts {
         if (Clock.now() - sent > limit + Node.PROBE_INTERVAL && sent < waitEnd && request.canShortenWait) {
             giveUp = Clock.now() + patience; // The request was waiting normally until now.
         }
-        pause += Transport.stagger(Clock.now() - sent, Math.min(waitEnd, Math.min(giveUp, keyEnd)) - Clock.now() - pause);
+        long left = Math.min(waitEnd, Math.min(giveUp, keyEnd)) - Clock.now();
+        if (outcome.status() == 409 && outcome.doubtful() && request.wait - wait >= Clock.SECOND) {
+            pause = Math.max(pause, transport.searchPause(left));
+        }
+        pause += Transport.stagger(Clock.now() - sent, left - pause);
         boolean hopeless = setbacks.keySet().containsAll(transport.nodes())
                 && transport.hosts.stream().allMatch(this::rejectsTls);
         return !hopeless && Clock.now() + pause < Math.min(giveUp, keyEnd) && stop.sleep(pause);

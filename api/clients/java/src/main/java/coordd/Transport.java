@@ -111,6 +111,14 @@ final class Transport {
         return lasted < Clock.SECOND ? 0 : Math.max(0, Math.min(pause, left / 4));
     }
 
+    /**
+     * Returns the pause of an established wait after duplicate_in_flight.
+     * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+     */
+    long searchPause(long left) {
+        return Math.min(Clock.between(3 * Clock.SECOND, 6 * Clock.SECOND) / Math.max(nodes().size(), 3), left / 4);
+    }
+
     Reply send(Signal stop, Request request) {
         return send(stop, request, timeout);
     }
