@@ -118,6 +118,7 @@ class Fleet(contextlib.ExitStack):
             self.nodes.processes[name].terminate()
             assert self.nodes.processes[name].wait() == 0
             self.nodes.launch(name)
+            self.wait_until_served()
 
     def events(self):
         return {"Start": lambda: self.deploy(range(self.groups)),
