@@ -160,6 +160,35 @@ def test_a_right_on_all_keys_of_another_users_lease_is_a_right_on_the_lease(guar
     assert client.call("LeaseTimeToLive", ID=lease, keys=True).keys == [b"shared"] and client.call("LeaseRevoke", ID=lease)
 
 
+def renewal(client, lease):
+    with client.stream("LeaseKeepAlive", {"ID": lease}) as stream:
+        error = stream.end()
+    return (error.code, error.message[:len(DENIED[1])]) if error else "ok"
+
+
+@pytest.mark.parametrize("has_owner", [False, True])
+def test_renewing_and_attaching_need_write_permission_on_all_keys_of_the_lease(own_node, has_owner):
+    """Like an imported lease, one from before AuthEnable has no owner."""
+    node = own_node()
+    anonymous = node.gateway()
+    add_user(anonymous, "app", prefix_range(b"b/"), {"key": b"b/2"}, {"key": b"d", "range_end": b"d" * 4116},
+             {"key": b"f"}, {"key": b"x", "range_end": b"\0"})
+    early = anonymous.grant()
+    add_root(anonymous)
+    root, app = login(node, "root"), login(node, "app")
+    lease = root.grant() if has_owner else early
+    for key in b"b/1", b"b/2", b"b/3", b"d", b"d" * 4096, b"f", b"x", b"y":
+        assert app.put(key, lease=lease) and renewal(app, lease) == "ok"
+    for key in b"a", b"b0", b"e", b"f\0":
+        root.put(key, lease=lease)
+        assert renewal(app, lease) == outcome(app, "Put", key=b"f", lease=lease) == DENIED, key
+        assert outcome(app, "Lock", name=b"b", lease=lease) == DENIED
+        root.put(key)
+    assert renewal(root, app.grant()) == "ok"
+    assert native(node, None, "POST", f"/v1/locks/b/acquire?lease=L{early:x}")[0] == 201
+    assert renewal(root, early) == DENIED
+
+
 def test_root_has_no_right_beyond_the_etcd_api(guarded, root):
     secret = root.headers["Authorization"]
     for method, path in ("GET", "/v1/kv/a"), ("POST", "/v1/locks/a/acquire"), ("POST", "/v1/auth/tokens?name=etcd:x"):

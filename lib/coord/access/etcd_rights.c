@@ -2,6 +2,7 @@
  * sizes. */
 #include "coord/access/etcd_rights.h"
 
+#include "base/min_max.h"
 #include "coord/access/auth_delegation.h"
 #include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
@@ -172,19 +173,36 @@ bool etcd_rights_cover_path(const struct identity *identity, enum may may, struc
 
 /* --- leases --- */
 
-struct lease_check {
-    enum may may;
-    bool covered;
-};
-
 /* The path of a key is escaped, but its tag is the key itself. */
-static void check_attachment(struct apply *apply, uint8_t primitive, struct slice tag, void *context)
+static bool is_key(struct apply *apply, uint8_t primitive, struct slice tag)
 {
-    struct lease_check *check = context;
     const struct primitive *owner = primitive_by_code(primitive);
-    check->covered = check->covered && owner && owner->path &&
-                     slice_starts_with(owner->path(apply, tag), SLICE("/kv/")) &&
-                     etcd_rights_cover(apply->identity, check->may, (struct key_range){tag, tag});
+    struct arena mark = *apply->arena;
+    bool found = owner && owner->path && slice_starts_with(owner->path(apply, tag), SLICE("/kv/"));
+    arena_rewind(apply->arena, mark);
+    return found;
+}
+
+/* Every renewal and put may need this, so it inspects only the first attached key in each of the user's ranges. */
+static bool covers_attachments(struct apply *apply, enum may may, uint64_t lease)
+{
+    struct long_key from;
+    const size_t head = long_key_numbered(&from, KEY_ATTACHMENT, lease).size;
+    struct slice rest = apply->identity->key_ranges;
+    for (struct slice row, value; rows_next_long(apply->rows, &from, head, &row, &value);) {
+        uint8_t primitive = from.bytes[head];
+        struct slice key = slice_skip(slice_of(from.bytes, row.size), ATTACHMENT_HEAD);
+        struct key_range own;
+        budget_spend(apply, BUDGET_ATTACHMENT);
+        do {
+            if (!next_range(&rest, may, &own)) return false;
+        } while (!ends_after(own, key));
+        if (slice_compare(own.from, key) > 0 || !is_key(apply, primitive, key)) return false;
+        /* What remains of a long bound is still longer than any key. */
+        own.to.size = lesser(own.to.size, ROW_KEY_MAX - ATTACHMENT_HEAD);
+        long_key_tagged(&from, KEY_ATTACHMENT, lease, (uint8_t)(primitive + !own.to.size), own.to);
+    }
+    return true;
 }
 
 /* Of the leases without an owner, only those with an alias are known to come from etcd or its clients. The lease
@@ -201,8 +219,16 @@ static bool is_etcd_lease(struct apply *apply, const struct lease_row *lease)
 
 bool etcd_rights_cover_lease(struct apply *apply, enum may may, const struct lease_row *lease)
 {
-    struct lease_check check = {may, true};
-    if (!apply->restricted || !apply->identity->is_etcd_user || !is_etcd_lease(apply, lease)) return false;
-    lease_each_attachment(apply, lease->id, SIZE_MAX, check_attachment, &check);
-    return check.covered;
+    return apply->restricted && apply->identity->is_etcd_user && is_etcd_lease(apply, lease) &&
+           covers_attachments(apply, may, lease->id);
+}
+
+bool etcd_may_use_lease(struct apply *apply, const struct lease_row *lease)
+{
+    if (lease->by.size && access_owns(apply, lease->by, lease->id >> LEASE_ENTRY_BITS)) return true;
+    if (lease->by.size && !is_etcd_lease(apply, lease))
+        return access_is_own(apply, lease->by, lease->id >> LEASE_ENTRY_BITS);
+    return covers_attachments(apply, MAY_USE, lease->id) ||
+           apply_reject(apply, OUTCOME_FORBIDDEN,
+                        SLICE("the user needs write permission on all keys of the lease"));
 }

@@ -22,6 +22,9 @@ bool etcd_rights_cover_path(const struct identity *identity, enum may may, struc
                             bool some);
 /* In etcd, a right on all keys of a lease is a right on the lease. That never extends to a native client's lease. */
 bool etcd_rights_cover_lease(struct apply *apply, enum may may, const struct lease_row *lease);
+/* Whether the caller, which must be an etcd user, may renew the lease and attach keys to it. If not, this responds
+ * with an error. */
+bool etcd_may_use_lease(struct apply *apply, const struct lease_row *lease);
 
 /* A caller that changes users or roles could become root, so it must have root's rights permanently. Otherwise
  * this responds with an error and returns false. */

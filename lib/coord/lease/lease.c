@@ -10,7 +10,7 @@
 #include "coord/lease/lease.h"
 
 #include "base/check.h"
-#include "coord/access/access.h"
+#include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
 #include "coord/store/key.h"
@@ -137,6 +137,9 @@ bool lease_belongs(struct apply *apply, uint64_t lease)
 
 bool lease_is_own(struct apply *apply, uint64_t lease)
 {
+    struct lease_row row;
+    if (apply->restricted && apply->identity->is_etcd_user && lease_get_stored(apply, lease, &row))
+        return etcd_may_use_lease(apply, &row);
     return !apply->restricted || access_is_own(apply, lease_by(apply, lease), lease >> LEASE_ENTRY_BITS);
 }
 
