@@ -1,6 +1,7 @@
 /* Counts the memory of the responses that have not been sent yet, so that the node can pause reads. */
-#include "api/call/mailbox.h"
+#include "api/call/answers.h"
 
+#include "api/call/mailbox.h"
 #include "base/memory_share.h"
 
 #include <stdatomic.h>
@@ -35,7 +36,12 @@ bool response_is_large(const struct call *call)
     return call->weight > LARGE_BYTES;
 }
 
+size_t response_backlog_bytes(void)
+{
+    return atomic_load_explicit(&backlog_bytes, memory_order_relaxed);
+}
+
 bool response_backlog_is_full(void)
 {
-    return atomic_load_explicit(&backlog_bytes, memory_order_relaxed) > memory_share(MEMORY_RESULTS);
+    return response_backlog_bytes() > memory_share(MEMORY_RESULTS);
 }

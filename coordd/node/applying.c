@@ -4,6 +4,7 @@
  * (request/admission.h). */
 #include "coordd/node/applying.h"
 
+#include "api/call/answers.h"
 #include "api/metrics/figures.h"
 #include "base/check.h"
 #include "base/memory_share.h"
@@ -12,6 +13,7 @@
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/store/stored.h"
+#include "coord/txn/txn.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/cluster/cluster_request.h"
 #include "coordd/node/context.h"
@@ -91,6 +93,29 @@ static void apply_unbounded(const struct node *node, struct apply *apply, const 
     rows_limit_buffer(apply->rows, SIZE_MAX, NULL, NULL);
 }
 
+static uint64_t allowance_of(const struct command *command)
+{
+    struct operation_item item = {command->operation, (void *)command->args};
+    if (item.operation == operation_guarded) item = *operation_part(item.operation, item.args, 0);
+    return item.operation == operation_txn ? ((const struct txn_args *)item.args)->allowance : 0;
+}
+
+/* Admission reserves memory for an estimate of the result, which can be far too low, for example for a read at an
+ * old revision. Applying cannot wait for memory, so a large result that finds none is dropped. */
+static void drop_excess_result(struct apply *apply, const struct command *command)
+{
+    enum { LARGE_BYTES = 1024 * 1024 };
+    size_t backlog = response_backlog_bytes(), share = memory_share(MEMORY_IN_FLIGHT);
+    if (apply->unawaited || backlog <= share || arena_size(apply->arena) < LARGE_BYTES) return;
+    uint64_t allowance = allowance_of(command);
+    if (!allowance || backlog <= share + allowance) return;
+    for (struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
+        if (answer->to_index != apply->index || answer->outcome != OUTCOME_OK) continue;
+        answer->outcome = OUTCOME_OUTCOME_UNKNOWN;
+        answer->shape = NULL;
+    }
+}
+
 void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool notify)
 {
     uint64_t time_ms = state_mark(state).time_ms;
@@ -114,6 +139,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
             if (command.operation == operation_deferred)
                 deferred_work_took(node, ended_us / 1000 - began_us / 1000);
             proposals_measured(node, command.origin, command.request, ended_us - began_us);
+            drop_excess_result(&apply, &command);
             notify_modules(node, &apply, &command);
             watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events.first,

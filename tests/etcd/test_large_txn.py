@@ -1,14 +1,17 @@
 """Transactions that etcd accepts by default, and the one limit on their work."""
 
+import signal
 from collections.abc import Callable
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
-from tests.etcd.client import GrpcClient, prefix_range
+from tests.etcd.client import GrpcClient, prefix_range, to_json
 from tests.etcd.messages import METHODS
 from tests.etcd.servers import EtcdCluster, EtcdNode
 from tests.support.cluster import STEADY
 from tests.support.etcd_keys import put, put_all, read
+from tests.support.node import until
 
 VALUE = bytes(1 << 20)
 TOO_MANY_OPERATIONS = "etcdserver: too many operations in txn request"
@@ -64,6 +67,23 @@ def test_all_nodes_apply_the_limit_of_the_node_that_received_the_request(tmp_pat
         assert deletion.header.member_id and [kv.value == VALUE for kv in deletion.prev_kvs] == [True] * len(keys)
         for each in low, high, third:
             assert (each.get(b"mark").version, each.get(keys[0])) == (len(harmless), None)
+
+
+def test_a_small_node_survives_a_burst_of_unexpectedly_large_results(small_node: Callable[..., EtcdNode]) -> None:
+    node, count = small_node("--election-timeout-ms", "20000"), 60
+    client, txn = node.gateway(), METHODS["Txn"]
+    revision = client.put(b"shrunk", VALUE)
+    client.put(b"shrunk")
+    body = to_json(txn, {"success": [put(b"mark"), *[read(key=b"shrunk", revision=revision)] * 23]})
+    with ExitStack() as stack:
+        connections = [stack.enter_context(closing(client.connect())) for _ in range(count)]
+        node.process.send_signal(signal.SIGSTOP)  # The requests must arrive together.
+        for connection in connections:
+            connection.request("POST", txn.gateway_path, body)
+        node.process.send_signal(signal.SIGCONT)
+        assert {connection.getresponse().status for connection in connections} <= {200, 503}
+    until(lambda: node.request("PUT", "/v1/kv/after", "1")[0] < 300, "the node has applied the burst")
+    assert client.get(b"mark")
 
 
 def test_the_native_limits_apply_until_the_upgrade_is_complete(own_node: Callable[..., EtcdNode]) -> None:
