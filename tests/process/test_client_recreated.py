@@ -57,6 +57,12 @@ def test_one_foreign_endpoint_ends_no_grant(node: Node, client: Start, relay: Re
         assert foreign.matching("/release") and not holders(node)
 
 
+def test_a_leftover_node_without_a_leader_is_skipped(client: Start, relay: Relay, new: Node) -> None:
+    leftover = response(503, "no_leader", True).replace(b"\r\n", b"\r\nCoord-Cluster: 00000001\r\n", 1)
+    relay.rule = lambda _: leftover
+    assert ended(client("put", "a", "1", "--endpoints", f"{relay.url},127.0.0.1:{new.port}"), 60)[0] == 0
+
+
 def test_a_member_and_a_worker_continue(node: Node, client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
     enqueue(node, payload="old")
     task = enqueue(new, payload="new")

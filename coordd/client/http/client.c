@@ -202,7 +202,7 @@ static size_t on_header(char *data, size_t item_size, size_t size, void *context
         curl->setopt(client->easy, CURLOPT_FORBID_REUSE, 1L); /* the retry must reach another address */
     if (take_header(&line, "Coord-Node:"))
         client->from_node = true;
-    else if (take_header(&line, "Coord-Cluster:"))
+    else if (status_of(client) < 400 && take_header(&line, "Coord-Cluster:"))
         remember_cluster(client->cluster, line);
     else if (take_header(&line, "Coord-Warning:"))
         snprintf(client->response->warning, sizeof client->response->warning, "%.*s", SLICE_ARGS(line));

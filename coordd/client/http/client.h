@@ -23,8 +23,8 @@ struct cluster {
     const char *token_file; /* NULL: use COORDD_ACCESS_TOKEN from the environment, if it is set */
     struct secret token;    /* the last token read, kept because the file may be briefly missing */
     size_t preferred_node;  /* index of the endpoint to try first, normally the last one that responded */
-    /* The first Coord-Cluster header received, or "". Every later request sends it, so that no token, lease or
-     * revision reaches a different cluster. */
+    /* The Coord-Cluster of the first successful response, or "". Every later request sends it, so that no token,
+     * lease or revision reaches a different cluster. */
     char id[CLUSTER_ID_SIZE];
     bool accepts_any;     /* `id` stays empty, because no request depends on an earlier response */
     bool reached;         /* a node has responded to this process */
