@@ -283,6 +283,44 @@ static void read_environment(struct cli_args *args)
     }
 }
 
+/* The variable has the form "ID ENDPOINTS". */
+static const char cluster_variable[] = "COORD_CLUSTER";
+
+static const char *endpoints_text(const struct cluster *cluster)
+{
+    return cluster->endpoints ? cluster->endpoints : "";
+}
+
+void cli_export_cluster(const struct cli_args *args)
+{
+    struct buffer value = {0};
+    buffer_printf(&value, "%s %s", args->cluster.id, endpoints_text(&args->cluster));
+    setenv(cluster_variable, target_text(&value), 1);
+    buffer_free(&value);
+}
+
+static bool contains_word(const char *text, const char *word)
+{
+    if (!word || !*word) return false;
+    for (const char *at = strstr(text, word); at; at = strstr(at + 1, word))
+        if ((at == text || !isalnum((unsigned char)at[-1])) && !isalnum((unsigned char)at[strlen(word)]))
+            return true;
+    return false;
+}
+
+/* A command that uses the token or lease of an enclosing wrapper needs that wrapper's cluster. Other commands accept
+ * any cluster, because a service that a wrapper has started can keep the environment long after the grant. */
+static void inherit_cluster(struct cluster *cluster, int argc, char **argv)
+{
+    const char *value = getenv(cluster_variable);
+    struct slice endpoints = slice_text(value ? value : ""), id = slice_take_until(&endpoints, ' ');
+    if (!id.size || !slice_is(endpoints, endpoints_text(cluster))) return;
+    for (int i = 0; i < argc; i++)
+        if (contains_word(argv[i], getenv("COORD_FENCING_TOKEN")) ||
+            contains_word(argv[i], getenv("COORD_LEASE")))
+            snprintf(cluster->id, sizeof cluster->id, "%.*s", SLICE_ARGS(id));
+}
+
 bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status)
 {
     *args = (struct cli_args){.usage = usage, .argv_end = argc ? strchr(argv[argc - 1], 0) : NULL};
@@ -294,6 +332,7 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
     *status = usage_exit_code(usage);
     bool valid = read_all(args, argc, argv);
     read_environment(args);
+    inherit_cluster(&args->cluster, argc, argv);
     if (valid && check_endpoints(args)) {
         warn_about_bare_numbers(args);
         return true;

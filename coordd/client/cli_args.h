@@ -73,6 +73,8 @@ bool cli_count(const struct cli_args *args, const char *name, unsigned long *cou
 void cli_hide(struct cli_args *args, const char *name);
 /* Exports the endpoints and the credential options as COORDD_* variables, for a child command to inherit. */
 void cli_export(struct cli_args *args);
+/* Sets COORD_CLUSTER, which ties a child command's use of the exported token or lease to this cluster. */
+void cli_export_cluster(const struct cli_args *args);
 /* Appends the given options to a request target as query parameters, except those that are client_only. */
 void cli_parameters(const struct cli_args *args, struct buffer *target);
 /* Returns --fence LOCK:TOKEN encoded for the Coord-Fence header, or NULL if the option is absent. */

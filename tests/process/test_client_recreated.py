@@ -50,6 +50,21 @@ def test_a_holder_loses_its_lock_and_a_waiter_continues(client: Start, relay: Re
     assert ended(current) == (0, "", "") and ended(waiter)[0] == 0
 
 
+def test_a_command_in_a_wrapper_uses_its_grant_only_there(client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
+    direct = f"--endpoints=127.0.0.1:{new.port}"
+    uses = ("put a x --fence job:$COORD_TOKEN", "put a x --lease $COORD_LEASE", "call lock.release job token=$COORD_TOKEN",
+            "put b x", f"put b $COORD_TOKEN {direct}")
+    script = UNTIL_GO + "".join(f'; "$COORDD" {each}; echo $? >>codes' for each in uses)
+    old = client("lock", "job", "--ttl=5m", "--endpoints", relay.url, "--", "sh", "-c", script)
+    client("lock", "job", "--ttl=5m", direct, "--", "sleep", "1000")
+    pids(tmp_path, 1)
+    until(lambda: holders(new), "the second grant")
+    replace(relay, new)
+    (tmp_path / "go").touch()
+    ended(old, 60)
+    assert lines(tmp_path / "codes") == ["3", "3", "3", "0", "0"] and holders(new)
+
+
 def test_one_foreign_endpoint_ends_no_grant(node: Node, client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
     relay.rule = first(response(503, "no_leader", True), "/release")
     with Relay(new.port) as foreign:

@@ -366,7 +366,7 @@ int member_command(int argc, char **argv)
     warn_about_address(&args);
     if (join_at_start(&run, wait_ms)) {
         /* The token of an enclosing lock or election is the one that protects the command's writes. */
-        if (*member.token && !getenv("COORD_TOKEN")) run_export_token(member.token);
+        if (*member.token && !getenv("COORD_TOKEN")) run_export_token(&run, member.token);
         struct run_result result = run_command(&run);
         code = run_exit_code(&run, &result, "the group membership");
     }

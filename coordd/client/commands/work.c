@@ -319,7 +319,7 @@ static struct run_result run_task(struct work *work)
     set_timeout(&run, work);
     setenv("COORD_QUEUE", work->queue, 1);
     setenv("COORD_TASK", task_id(work), 1);
-    run_export_token(work->token);
+    run_export_token(&run, work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     int task_file = export_task_file(work);
     struct run_result result = run_command(&run);

@@ -147,7 +147,7 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
         run.started_ms = run.lease.limit_ms - run.timeout_ms;
     }
     keep_token(held, response);
-    run_export_token(held->token);
+    run_export_token(&run, held->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     nesting_export(run.lease.id, waiting->path);
     waiting_close(waiting);

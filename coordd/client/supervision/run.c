@@ -142,8 +142,9 @@ struct run_result run_command(struct run *run)
     return result;
 }
 
-void run_export_token(const char *token)
+void run_export_token(const struct run *run, const char *token)
 {
+    cli_export_cluster(run->args);
     setenv("COORD_FENCING_TOKEN", token, 1);
     setenv("COORD_TOKEN", token, 1);
 }

@@ -76,8 +76,8 @@ uint64_t run_timeout_stop_ms(const struct run *run);
 struct run_result run_command(struct run *run);
 /* Prints why the command was stopped after its grant was lost. `description` names the grant. */
 void run_report_loss(const struct run *run, const struct run_result *result, const char *description);
-/* Sets COORD_FENCING_TOKEN and its alias COORD_TOKEN for the command. */
-void run_export_token(const char *token);
+/* Sets COORD_FENCING_TOKEN, its alias COORD_TOKEN and COORD_CLUSTER for the command. */
+void run_export_token(const struct run *run, const char *token);
 /* Returns the exit code for a finished run. `description` names the grant in the message if it was lost.
  * If SIGINT (Ctrl-C) ended the command, this function does not return: the process dies by the same
  * signal, so that a calling script stops too. */
