@@ -27,6 +27,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if status == "hang":
             self.rfile.read()
             return
+        if status == "echo":
+            self.wfile.write(f"HTTP/1.0 401 No\r\n\r\n{self.path} rejects {self.headers['Authorization']}".encode())
+            return
         if status == "private":
             status = "503" if self.headers["Key"] == "a, b" else "401"
         self.send_response_only(int(status))
@@ -81,6 +84,12 @@ def test_headers_reach_only_the_checked_port(node: Node, client: Start, serve: C
     headers = "--check-header", "Host: shop.localhost", "--check-header", "Key: a, b"
     for host, expected in ("HOST", DOWN), (f"127.0.0.1:{serve()}", ""):
         assert reason(node, client, *headers, "--check-http", f"http://127.0.0.1:{serve()}/301?http://{host}/private") == expected
+
+
+def test_credentials_in_an_error_page_are_masked(node: Node, client: Start, serve: Callable[..., int]) -> None:
+    header, url = "Authorization: Bearer " + "0123456789" * 150, f"http://127.0.0.1:{serve()}/echo?key=abcdefgh"
+    text = reason(node, client, "--check-header", header, "--check-http", url)
+    assert text.rstrip("*") == "HTTP status 401: /echo?key=******** rejects Bearer "
 
 
 def test_the_tls_name_is_verified(node: Node, client: Start, serve: Callable[..., int], tmp_path: Path) -> None:

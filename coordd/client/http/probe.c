@@ -7,7 +7,7 @@
 
 #include <strings.h>
 
-enum { REDIRECTS_MAX = 10, BODY_KEPT = 1024 };
+enum { REDIRECTS_MAX = 10, BODY_KEPT = 1024, MASKED_MIN = 8 };
 
 static const struct curl *curl;
 
@@ -169,6 +169,29 @@ static void follow_redirects(struct transfer *transfer, const struct service *se
     }
 }
 
+/* Overwrites each long word of `sent` in `body`, even if only its beginning appears there. */
+static void mask_words(struct buffer *body, const char *sent)
+{
+    static const char separators[] = " \t:?=&;,";
+    for (size_t size = 0; *sent; sent += size + strspn(sent + size, separators)) {
+        size = strcspn(sent, separators);
+        for (size_t at = 0; at < body->size; at++) {
+            size_t same = 0;
+            while (same < lesser(size, body->size - at) && body->data[at + same] == (uint8_t)sent[same])
+                same++;
+            if (same >= MASKED_MIN) memset(body->data + at, '*', same);
+        }
+    }
+}
+
+/* An error page may repeat the request's credentials, and a member publishes the start of that page. */
+static void mask_request(struct buffer *body, const struct service *service)
+{
+    mask_words(body, strchrnul(service->given.url, '?'));
+    for (const struct curl_slist *header = service->headers; header; header = header->next)
+        if (strncasecmp(header->data, "Host:", 5) != 0) mask_words(body, strchrnul(header->data, ':'));
+}
+
 bool probe_http(const struct http_probe *probe, char *error, size_t error_size)
 {
     struct transfer transfer = {0};
@@ -179,6 +202,7 @@ bool probe_http(const struct http_probe *probe, char *error, size_t error_size)
     bool redirected = passed && transfer.status / 100 == 3;
     if (redirected) follow_redirects(&transfer, &service, probe->follow_until_ms);
     if (passed && (redirected ? transfer.status / 100 == 5 : transfer.status / 100 != 2)) {
+        mask_request(&transfer.body, &service);
         const char *body = target_text(&transfer.body);
         passed = FAILURE(error, error_size, "HTTP status %ld%s%s%s", transfer.status,
                          redirected ? " after a redirect" : "", *body ? ": " : "", body);
