@@ -37,6 +37,12 @@ public final class Option {
         return new Option(call -> call.pinned(pin));
     }
 
+    /** Like {@link #sameCluster()}, for a call that uses the current token or lease of this grant. */
+    public static Option sameCluster(Grant grant) {
+        Pin pin = grant.tenure().pin;
+        return new Option(call -> call.pinned(pin));
+    }
+
     /** Replaces the random key of a write, so that you can safely repeat the write after a restart. */
     public static Option idempotencyKey(String key) {
         checkHeader("an idempotency key", key);

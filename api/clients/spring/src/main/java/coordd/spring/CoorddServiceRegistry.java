@@ -5,6 +5,7 @@ import coordd.Client;
 import coordd.LostException;
 import coordd.Member;
 import coordd.MemberOptions;
+import coordd.Option;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
@@ -102,7 +103,8 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
         Key key = new Key(registration);
         Member member = members.get(key);
         Assert.state(member != null, "the instance is not registered");
-        Calls.await(client.callAsync(Api.groupDrain(key.group, key.id).token(member.token()).undo(up)));
+        Option cluster = Option.sameCluster(member);
+        Calls.await(client.callAsync(Api.groupDrain(key.group, key.id).token(member.token()).undo(up), cluster));
     }
 
     @Override
