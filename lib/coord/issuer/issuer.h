@@ -58,6 +58,8 @@ struct issuer_identity {
 /* Returns the identity that a proof has in the current rows. The caller checks the expiry. With `refreshed`, the
  * removal of the signing key is ignored. A malformed proof has no name. */
 struct issuer_identity issuer_resolve(struct apply *apply, struct slice proof, bool refreshed);
+/* Returns the proof with only those bindings that have lasting_configuration now, or an empty slice if none has. */
+struct slice issuer_lasting_proof(struct apply *apply, struct slice proof);
 
 /* --- issuer_rows.c --- */
 
@@ -70,6 +72,7 @@ struct issuer_binding {
     struct list policies; /* struct slice */
     uint64_t scope_match; /* enum issuer_scope_match, or 0 */
     struct slice digest;  /* in the index only; empty if the issuer was stored below level 6 */
+    bool lasting_configuration;
 };
 enum issuer_scope_match { ISSUER_SCOPE_EXACT = 1, ISSUER_SCOPE_LIST };
 

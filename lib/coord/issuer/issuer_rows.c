@@ -21,12 +21,16 @@ static const struct field binding_fields[] = {
           .about = "How the claims `scope` and `scp` match. `list` splits them at spaces, so that the JWT "
                    "may have further scopes, and `exact` compares the whole string. If omitted, it is `list` "
                    "for a new binding, and an existing binding with the same `claims` keeps its value."),
+    FIELD(4, BOOL, issuer_binding, lasting_configuration, "lasting_configuration", .level = 8,
+          .about = "Whether schedules, `dead_letter` settings and `on_expire` operations keep this binding's "
+                   "policies after the JWT that set them has expired or its signing key was removed."),
 };
 const struct record issuer_binding_record = RECORD("issuer_binding", issuer_binding, binding_fields);
 
 static const struct field binding_row_fields[] = {
     FIELD(2, TEXTS, issuer_binding, policies, "policies"),
     FIELD(3, BYTES, issuer_binding, digest, "digest", .level = 6),
+    FIELD(4, BOOL, issuer_binding, lasting_configuration, "lasting_configuration", .level = 8),
 };
 const struct record issuer_binding_row_record =
     RECORD("issuer_binding_row", issuer_binding, binding_row_fields);
@@ -255,6 +259,7 @@ void issuer_store(struct apply *apply, const struct issuer *issuer, const struct
         struct blake2b hash = issuer_binding_hash(issuer, &bindings[i]);
         row_put(apply, key_slice(&key), &issuer_binding_row_record,
                 &(struct issuer_binding){.policies = bindings[i].policies,
+                                         .lasting_configuration = bindings[i].lasting_configuration,
                                          .digest = slice_of(hash.bytes, BLAKE2B_SHORT_SIZE)});
     }
     budget_spend(apply, BUDGET_OPERATION + BUDGET_INDEX_ROW * (jwks->count + issuer->bindings.count));

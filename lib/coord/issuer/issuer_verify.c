@@ -205,6 +205,34 @@ static struct list policies_of(struct apply *apply, const struct proof *proof)
     return list;
 }
 
+struct slice issuer_lasting_proof(struct apply *apply, struct slice encoded)
+{
+    struct proof proof;
+    if (!record_decode(&proof_record, &proof, encoded, apply->arena) || proof.issuer.size > ISSUER_NAME_MAX)
+        return (struct slice){0};
+    struct buffer ids = {0}, digests = {0}, bytes = {0};
+    for (uint64_t id; take_u64be(&proof.binding_ids, &id);) {
+        struct key key = issuer_part_key(proof.issuer, ISSUER_BINDING, id);
+        struct issuer_binding binding;
+        struct slice digest = {0};
+        if (proof.binding_digests.size && !take_bytes(&proof.binding_digests, BLAKE2B_SHORT_SIZE, &digest))
+            break;
+        if (!row_get(apply, key_slice(&key), &issuer_binding_row_record, &binding) ||
+            !binding.lasting_configuration)
+            continue;
+        buffer_add_u64be(&ids, id);
+        buffer_add_slice(&digests, digest);
+    }
+    proof.binding_ids = buffer_slice(&ids);
+    proof.binding_digests = buffer_slice(&digests);
+    if (ids.size) record_encode(&proof_record, &proof, &bytes);
+    struct slice lasting = arena_copy(apply->arena, buffer_slice(&bytes));
+    buffer_free(&ids);
+    buffer_free(&digests);
+    buffer_free(&bytes);
+    return lasting;
+}
+
 struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded, bool refreshed)
 {
     struct proof proof;

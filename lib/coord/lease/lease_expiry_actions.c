@@ -8,10 +8,12 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access/access_later.h"
+#include "coord/access/configuration_rights.h"
 #include "coord/footprint.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/lease/lease_clock.h"
+#include "coord/lease/lease_expiry_actions.h"
 #include "coord/txn/txn.h"
 
 enum { WORK_OPERATION = 3, WORK_BYTES = 1024 /* This many bytes cost one unit of work. */ };
@@ -80,6 +82,14 @@ struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *by
     *bytes += value.size;
     CHECK(row_get(apply, key_slice(&key), &row_record, &row));
     return actions_of(apply->arena, row.operations);
+}
+
+bool lease_on_expire_is_authorized(struct apply *apply, uint64_t lease)
+{
+    struct key key = key_numbered(KEY_ON_EXPIRE, lease);
+    struct on_expire row;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+    return configuration_may_run(apply, row.by, row.operations);
 }
 
 /* Queries alone have no effect. They would only let a client store data where it may not write. */
@@ -159,7 +169,8 @@ void lease_expiry_actions_run(struct apply *apply)
     for (const struct on_expire *row = apply->on_expire.first; row; row = row->link.next) {
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
         apply->budget_spent = apply->bytes_moved = 0; /* The actions of each lease have a separate budget. */
-        *done = (struct lease_done){row->lease, row->owner, txn_together(apply, row->by, row->operations)};
+        const struct caller *by = configuration_caller(apply, row->by);
+        *done = (struct lease_done){row->lease, row->owner, txn_together(apply, by, row->operations)};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);
     }

@@ -1,6 +1,6 @@
 /* Dead-letter copies: creating them, and redriving a task together with its copy (queue_redrive.h). */
 #include "base/check.h"
-#include "coord/access/access_later.h"
+#include "coord/access/configuration_rights.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
@@ -9,9 +9,7 @@
 
 static bool may_use_dead_letter(const struct queue *queue)
 {
-    if (!queue->row.dead_letter_by) return true;
-    struct slice path = access_path(queue->apply->arena, "/queues/", queue->config.dead_letter);
-    return !access_recheck(queue->apply, queue->row.dead_letter_by, MAY_USE, (struct list){&path, 1});
+    return configuration_may_enqueue(queue->apply, queue->row.dead_letter_by, queue->config.dead_letter);
 }
 
 /* Returns whether the task needs a copy, and then reads its body into `scratch`. A copy is never copied

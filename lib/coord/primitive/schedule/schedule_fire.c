@@ -1,6 +1,6 @@
 /* What happens when a nominal time has come, and when one was missed. */
 #include "base/check.h"
-#include "coord/access/access_later.h"
+#include "coord/access/configuration_rights.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/legacy/details.h"
@@ -170,9 +170,7 @@ struct slice schedule_queue_path(const struct schedule *schedule)
 
 bool schedule_is_authorized(const struct schedule *schedule)
 {
-    if (!schedule->row.caller) return true;
-    struct slice path = schedule_queue_path(schedule);
-    return !access_recheck(schedule->apply, schedule->row.caller, MAY_USE, (struct list){&path, 1});
+    return configuration_may_enqueue(schedule->apply, schedule->row.caller, schedule->row.config->queue);
 }
 
 /* Who must wait for another does so as a task with a dependency: that needs no look at the queue later. */
