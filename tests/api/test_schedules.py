@@ -11,7 +11,7 @@ from tests.support.statuses import TIME, problem
 
 VIEW = {"schedule", "queue", "cron", "every_ms", "time_zone", "time_zone_rule", "payload", "priority", "key", "group",
         "ttl_ms", "timeout_ms", "overlap", "misfire", "misfire_max", "jitter_ms", "start", "end", "paused", "next",
-        "counts", "runs", "created", "revision", "by", "max_attempts"}
+        "counts", "runs", "created", "revision", "by", "max_attempts", "paused_by_operator"}
 COUNTS = {"fired", "manual", "skipped_overlap", "skipped_misfire", "deduplicated", "refused"}
 RUN = {"nominal", "fired", "outcome", "task", "count", "detail"}
 
@@ -19,7 +19,7 @@ RUN = {"nominal", "fired", "outcome", "task", "count", "detail"}
 def put(client, name, query, status=201, body=None):
     got, _, view = client.request("PUT", f"/v1/schedules/{name}?{query}", body)
     assert got == status, view
-    assert set(view) == VIEW and set(view["counts"]) == COUNTS
+    assert set(view) - {"upcoming"} == VIEW and set(view["counts"]) == COUNTS
     return view
 
 

@@ -147,7 +147,7 @@ def test_each_setting_changes_alone_and_goes_back(client, name, kind, query):
     properties = body["content"]["application/json"]["schema"]["properties"]
     ask(client, "PUT", f"{path}?{query}", status=201)
     before = settings(ask(client, "GET", path))
-    follows = {"next", "time_zone_rule"}  # of a schedule: made of the others
+    follows = {"next", "upcoming", "time_zone_rule"}  # of a schedule: made of the others
     for field, schema in properties.items():
         if field in ("if_match", "paused", "draining"):
             continue

@@ -406,7 +406,7 @@ void *setting_record(struct setting *setting, const struct field *field)
 
 static void put_default(struct setting *setting, const struct field *field)
 {
-    memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
+    if (field->initial) memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
     for (size_t i = 0; (field->flags & FIELD_DEFAULTED) && i < setting->record->field_count; i++) {
         const struct field *marker = &setting->record->fields[i];
         if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED) &&
@@ -500,7 +500,8 @@ bool setting_done(struct setting *setting)
     if (missing) return complain(setting, missing, "is missing");
     for (size_t i = 0; i < setting->record->field_count; i++) {
         const struct field *field = &setting->record->fields[i];
-        if (field->initial && !changes && !(setting->given >> i & 1)) put_default(setting, field);
+        bool has_default = field->initial || (field->flags & FIELD_DEFAULTED);
+        if (has_default && !changes && !(setting->given >> i & 1)) put_default(setting, field);
     }
     if (changes) note_given(setting, changes);
     return is_one(setting) && agrees(setting);

@@ -57,13 +57,17 @@ static const struct field config_fields[] = {
           .about = "Time before which the schedule does not run."),
     FIELD(17, TIME, schedule_config, end_ms, "end", .flags = FIELD_WALL_TIME,
           .about = "Time after which the schedule does not run."),
-    FIELD(18, BOOL, schedule_config, paused, "paused", .about = "Whether the schedule is paused."),
+    FIELD(18, BOOL, schedule_config, paused, "paused", .flags = FIELD_DEFAULTED,
+          .about = "Whether the schedule is paused. A `PUT` that omits this lifts a pause that a `PUT` set, "
+                   "but keeps one from `schedule.pause` or `PATCH`."),
     FIELD(19, JSON, schedule_config, headers, "headers", .flags = FIELD_STRING_MAP, .max = QUEUE_HEADERS_MAX,
           .level = 6,
           .about = "Headers of the tasks that the schedule creates, as a JSON object of strings."),
     FIELD(20, UINT, schedule_config, max_attempts, "max_attempts", .max = 1000000, .level = 6,
           .about = "Number of failed or lost attempts after which each task is dead. 0 selects the queue's "
                    "setting."),
+    FIELD(21, BOOL, schedule_config, default_paused, "default_paused", .level = SCHEDULE_PAUSE_KEPT_LEVEL,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
     IF_MATCH_FIELD(62, schedule_config),
     FIELD_GIVEN(63, schedule_config),
 };
@@ -157,11 +161,21 @@ static void take_caller(struct schedule *schedule)
     row->caller = caller;
 }
 
-static void put(struct apply *apply, const void *arguments)
+static void set_paused_by_operator(struct schedule *schedule, bool paused)
+{
+    if (schedule->apply->level < SCHEDULE_PAUSE_KEPT_LEVEL || schedule->row.paused_by_operator == paused)
+        return;
+    schedule->row.paused_by_operator = paused;
+    schedule->changed = true;
+}
+
+/* With `decides_pause`, the value of `paused` is an operator's decision and not part of a declaration. */
+static void set(struct apply *apply, const struct schedule_config *wanted, bool decides_pause)
 {
     struct schedule_config *config = arena_alloc(apply->arena, sizeof *config);
     struct schedule schedule;
-    *config = *(const struct schedule_config *)arguments;
+    *config = *wanted;
+    config->default_paused = false;
     uint64_t if_match = config->if_match;
     config->if_match = 0;
     const char *why = nonsense(apply, config);
@@ -183,6 +197,8 @@ static void put(struct apply *apply, const void *arguments)
         schedule.row.ahead_ms = wall_time_ahead_ms(apply->rows);
     }
     take_caller(&schedule);
+    if (wanted->default_paused && schedule.row.paused_by_operator) config->paused = true;
+    if (decides_pause || !config->paused) set_paused_by_operator(&schedule, config->paused);
     if (made || !same(schedule.row.config, config)) {
         take_config(&schedule, config);
         schedule_emit(&schedule, SCHEDULE_SET);
@@ -190,6 +206,11 @@ static void put(struct apply *apply, const void *arguments)
     const void *view = schedule_view(&schedule);
     schedule_save(&schedule);
     apply_answer(apply, made ? OUTCOME_CREATED : OUTCOME_OK, &schedule_view_record, view);
+}
+
+static void put(struct apply *apply, const void *arguments)
+{
+    set(apply, arguments, false);
 }
 
 /* What names cron or every takes the place of the other. */
@@ -205,8 +226,9 @@ static void patch(struct apply *apply, const void *arguments)
     struct schedule_config now = *schedule.row.config;
     if (config.cron.size) now.every_ms = 0;
     if (config.every_ms) now.cron = (struct slice){0};
+    bool names_paused = config.given >> record_field(&patch_record, SLICE("paused"))->number & 1;
     record_complete(&patch_record, &config, &now);
-    put(apply, &config);
+    set(apply, &config, names_paused);
 }
 
 /* --- the others --- */
@@ -234,6 +256,7 @@ static void set_paused(struct apply *apply, const void *arguments, bool paused)
 {
     struct schedule schedule;
     if (!load(&schedule, apply, arguments)) return;
+    set_paused_by_operator(&schedule, paused);
     if (schedule.row.config->paused != paused) {
         struct schedule_config *config = arena_alloc(apply->arena, sizeof *config);
         *config = *schedule.row.config;
@@ -315,7 +338,8 @@ static const struct operation operations[] = {
                 .plain = "next",
                 .about = "Creates a schedule or replaces all of its settings.",
                 .description =
-                    "Settings that the request omits are reset to their defaults. The caller needs the `use` "
+                    "Settings that the request omits are reset to their defaults, but an operator's pause "
+                    "stays. The caller needs the `use` "
                     "permission on the queue, and the schedule runs with the caller's permissions.",
                 .outcomes = "ok created senseless too_many_schedules precondition_failed"},
     [OP_GET] = {.code = 171,

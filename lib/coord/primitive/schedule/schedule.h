@@ -46,6 +46,9 @@ enum {
     /* Of the nominal times that one entry skips, at most this many are counted. */
     SCHEDULE_SKIPS_COUNTED = 1000,
     SCHEDULE_RUNS = 20,
+    SCHEDULE_UPCOMING = 5,
+    SCHEDULE_PAUSE_KEPT_LEVEL = 8,
+    SCHEDULE_UPCOMING_LEVEL = 8,
     SCHEDULE_TASKS = 16
 };
 #define SCHEDULE_DURATION_MAX_MS (366ull * 24 * 3600 * 1000)
@@ -72,6 +75,7 @@ struct schedule_config {
     uint64_t every_ms, priority, ttl_ms, timeout_ms, max_attempts;
     uint64_t overlap, misfire, misfire_max, jitter_ms, start_ms, end_ms;
     bool paused;
+    bool default_paused;      /* The request omitted `paused`; false in rows. */
     uint64_t if_match, given; /* used only in requests; 0 in rows */
 };
 extern const struct record schedule_config_record;
@@ -104,6 +108,7 @@ struct schedule_row {
     struct list tasks;           /* struct schedule_task */
     struct slice by;             /* The identity that last set it; empty if that is unknown. */
     const struct caller *caller; /* It fires only while this caller may use the queue; NULL means always. */
+    bool paused_by_operator;     /* A PUT that omits `paused` keeps this pause. */
 };
 
 /* A schedule that one log entry loads, changes and saves. */

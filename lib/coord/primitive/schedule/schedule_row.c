@@ -48,6 +48,8 @@ static const struct field row_fields[] = {
     FIELD(15, TIME, schedule_row, met_ms, "met_ms", .level = 3),
     FIELD(16, UINT, schedule_row, met_ahead_ms, "met_ahead_ms", .level = 3),
     FIELD(17, TIME, schedule_row, left_ms, "left_ms", .level = 4),
+    FIELD(18, BOOL, schedule_row, paused_by_operator, "paused_by_operator",
+          .level = SCHEDULE_PAUSE_KEPT_LEVEL),
     FIELD(30, TEXT, schedule_row, by, "by", .level = 5),
     FIELD(31, RECORD, schedule_row, caller, "caller", .record = &caller_record, .level = 5),
     FIELD(60, UINT, schedule_row, set_revision, "set_revision", .level = 3),

@@ -69,7 +69,7 @@ struct view {
     struct run last; /* zero: none */
     struct slice time_zone_rule;
     const struct schedule_row *counts;
-    struct list runs;
+    struct list runs, upcoming;
 };
 static const struct field view_fields[] = {
     FIELD(1, NAME, view, config.schedule, "schedule", .about = "Name of the schedule."),
@@ -124,6 +124,11 @@ static const struct field view_fields[] = {
           .about = "Headers of the tasks that the schedule creates. The field is omitted if there are none."),
     FIELD(32, UINT, view, config.max_attempts, "max_attempts", .flags = FIELD_NULL, .level = 6,
           .about = "Maximum number of attempts of each task, or null if the queue's setting applies."),
+    FIELD(33, BOOL, view, row.paused_by_operator, "paused_by_operator", .level = SCHEDULE_PAUSE_KEPT_LEVEL,
+          .about = "Whether `schedule.pause` or `PATCH` paused the schedule, so that a `PUT` without "
+                   "`paused` does not resume it."),
+    FIELD(34, TEXTS, view, upcoming, "upcoming", .flags = FIELD_ON_REQUEST, .level = SCHEDULE_UPCOMING_LEVEL,
+          .about = "The next five scheduled times, without jitter. The field is omitted if `next` is null."),
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
 
@@ -134,6 +139,21 @@ static struct view view_of(const struct schedule *schedule)
     return view;
 }
 
+static struct list upcoming_times(struct schedule schedule)
+{
+    struct arena *arena = schedule.apply->arena;
+    struct slice *times = arena_alloc(arena, SCHEDULE_UPCOMING * sizeof *times);
+    size_t count = 0;
+    for (uint64_t ms = schedule.row.next_ms; ms && count < SCHEDULE_UPCOMING;
+         ms = schedule_after(&schedule, ms)) {
+        struct buffer quoted = {0};
+        json_time(&(struct json){.out = &quoted}, ms);
+        times[count++] = arena_copy(arena, slice_of(quoted.data + 1, quoted.size - 2));
+        buffer_free(&quoted);
+    }
+    return (struct list){times, count};
+}
+
 const void *schedule_view(const struct schedule *schedule)
 {
     struct view *view = arena_alloc(schedule->apply->arena, sizeof *view);
@@ -141,6 +161,7 @@ const void *schedule_view(const struct schedule *schedule)
     view->time_zone_rule = zone_rule(view->config.time_zone);
     view->counts = &view->row;
     view->runs = view_runs(schedule);
+    if (schedule->apply->level >= SCHEDULE_UPCOMING_LEVEL) view->upcoming = upcoming_times(*schedule);
     if (schedule->changed) view->row.revision = schedule->apply->index;
     return view;
 }
