@@ -141,8 +141,9 @@ struct queue_view {
     const struct queue_row *totals;
     const struct rates *rates;
     const struct queue_config *shown_config;
-    struct list minutes; /* struct minute_view */
-    struct list causes;  /* struct queue_cause */
+    struct list minutes;   /* struct minute_view */
+    struct list causes;    /* struct queue_cause */
+    struct list overrides; /* struct slice */
 };
 #define COUNT(position, state, text, phrase)                                                                 \
     FIELD(position, UINT, queue_view, row.counts[state], text, .about = phrase)
@@ -194,6 +195,9 @@ static const struct field view_fields[] = {
           .record = &queue_cause_record,
           .about = "Why tasks are waiting, most important first. Present only with `causes=true`, and only "
                    "if there is a cause."),
+    FIELD(23, TEXTS, queue_view, overrides, "overrides", .flags = FIELD_ON_REQUEST, .level = 8,
+          .about = "Which of `retain_done`, `retain_cancelled`, `retain_max` and `group_order` were set "
+                   "explicitly. Present only with `overrides=true`, and only if there is one."),
 };
 const struct record queue_view_record = RECORD("queue", queue_view, view_fields);
 
@@ -241,7 +245,7 @@ struct queue_view *queue_shown(struct queue *queue)
 
 struct get_args {
     struct slice queue;
-    bool minutes, causes;
+    bool minutes, causes, overrides;
 };
 static const struct field get_fields[] = {
     QUEUE_FIELD(get_args),
@@ -249,8 +253,21 @@ static const struct field get_fields[] = {
           .about = "Whether to include the statistics of each of the last 16 minutes."),
     FIELD(3, BOOL, get_args, causes, "causes", .level = 6,
           .about = "Whether to explain why tasks are waiting."),
+    FIELD(4, BOOL, get_args, overrides, "overrides", .level = 8,
+          .about = "Whether to list the explicit settings that behave differently when they are omitted."),
 };
 const struct record queue_get_record = RECORD("queue_get", get_args, get_fields);
+
+static struct list overrides_of(const struct queue *queue)
+{
+    struct slice *names = arena_alloc(queue->apply->arena, 4 * sizeof *names);
+    size_t count = 0;
+    if (queue->row.retains_done) names[count++] = SLICE("retain_done");
+    if (queue->row.retains_cancelled) names[count++] = SLICE("retain_cancelled");
+    if (queue->row.config && !queue->row.default_retain_max) names[count++] = SLICE("retain_max");
+    if (queue->config.group_order) names[count++] = SLICE("group_order");
+    return (struct list){names, count};
+}
 
 void queue_get(struct apply *apply, const void *arguments)
 {
@@ -259,6 +276,7 @@ void queue_get(struct apply *apply, const void *arguments)
     if (!queue_require(&queue, apply, args->queue)) return;
     struct queue_view *view = queue_shown(&queue);
     if (args->minutes) view->minutes = minutes_of(&queue);
+    if (args->overrides) view->overrides = overrides_of(&queue);
     if (args->causes) view->causes = queue_causes(&queue);
     apply_answer(apply, OUTCOME_OK, &queue_view_record, view);
 }
