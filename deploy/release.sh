@@ -158,7 +158,7 @@ for architecture in "${architectures[@]}"; do
     build "$architecture"
     version=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$work/$architecture/CMakeCache.txt")
     notices=$work/$architecture/THIRD-PARTY-NOTICES.txt
-    for library in LMDB zstd zlib jansson nghttp2; do
+    for library in LMDB zstd zlib jansson libyaml nghttp2; do
         grep -qx "$library" "$notices" || fail "the licence of $library is missing: /usr/share/doc must hold its copyright file"
     done
     package "$architecture"

@@ -14,7 +14,7 @@ apt=(apt-get -qq -o "Dir::State::Lists=$PWD/lists" -o "Dir::State::Status=$PWD/s
 
 # An unrelated source may fail. If Debian's own source fails, the download does too.
 "${apt[@]}" update || true
-"${apt[@]}" download libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev \
+"${apt[@]}" download libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev libyaml-dev \
     libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
 for package in *.deb; do
     dpkg-deb -x "$package" root

@@ -40,6 +40,7 @@ for file; do
     */libzstd-dev/*) heading zstd ;;
     */zlib1g-dev/*) heading zlib ;;
     */libjansson-dev/*) heading jansson ;;
+    */libyaml-dev/*) heading libyaml ;;
     */libnghttp2-dev/*) heading nghttp2 ;;
     *) heading "$(basename "$(dirname "$file")")" ;;
     esac

@@ -32,6 +32,7 @@ lmdb=$(package_version liblmdb-dev)
 zstd=$(package_version libzstd-dev)
 zlib=$(package_version zlib1g-dev)
 jansson=$(package_version libjansson-dev)
+libyaml=$(package_version libyaml-dev)
 nghttp2=$(package_version libnghttp2-dev)
 checksum=$(sha256sum <"$binary")
 
@@ -53,6 +54,7 @@ component lmdb "$lmdb" OLDAP-2.8 "$(purl liblmdb-dev "$lmdb" "$architecture")&up
 component zstd "$zstd" BSD-3-Clause "$(purl libzstd-dev "$zstd" "$architecture")&upstream=libzstd"
 component zlib "$zlib" Zlib "$(purl zlib1g-dev "$zlib" "$architecture")&upstream=zlib"
 component jansson "$jansson" MIT "$(purl libjansson-dev "$jansson" "$architecture")&upstream=jansson"
+component libyaml "$libyaml" MIT "$(purl libyaml-dev "$libyaml" "$architecture")&upstream=libyaml"
 component nghttp2 "$nghttp2" MIT "$(purl libnghttp2-dev "$nghttp2" "$architecture")&upstream=nghttp2"
 # The bundled parts have no versions of their own, so they are identified by their place in h2o's source package.
 while read -r name licence _; do

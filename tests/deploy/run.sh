@@ -88,7 +88,7 @@ image() {
 # A Debian 12 that boots and has the release installed. /newer.deb is a package from plain cpack to upgrade to.
 # The three libraries are for the old version that one test installs by hand.
 machine() {
-    local root=$ENGINE_DIR/machine packages="/coordd.deb systemd-sysv dbus libh2o-evloop0.13 libjansson4 liblmdb0 libnghttp2-14 libzstd1"
+    local root=$ENGINE_DIR/machine packages="/coordd.deb systemd-sysv dbus libh2o-evloop0.13 libjansson4 liblmdb0 libnghttp2-14 libyaml-0-2 libzstd1"
     rm -rf "$root" && cp -a "$ENGINE_DIR/bookworm" "$root" && cp "$ENGINE_DIR"/release/coordd_*_amd64.deb "$root/coordd.deb" &&
         chroot "$root" sh -c "apt-get update && apt-get install -y --no-install-recommends $packages" &&
         cpack --config "$ENGINE_DIR/builds/amd64/CPackConfig.cmake" -B "$ENGINE_DIR/newer" &&

@@ -106,7 +106,7 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     sources = run("ninja", "-C", str(TREES / "builds" / architecture), "-t", "deps")
     compiled = set(re.findall(r"h2o/source/deps/([^/]+)/", sources))
     components = {component["name"]: component for component in sbom["components"]}
-    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "nghttp2"} | compiled, \
+    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2"} | compiled, \
         "deploy/release/h2o-parts.txt is out of date"
     for component in components.values():
         assert re.match(r"(\d+:)?\d+\.\d+", component["version"]), component
