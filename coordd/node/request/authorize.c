@@ -3,6 +3,7 @@
 #include "coordd/node/request/authorize.h"
 
 #include "api/call/problem.h"
+#include "coord/access/configuration_rights.h"
 #include "coord/access/metrics_access.h"
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
@@ -56,17 +57,32 @@ static void copy_arguments(struct call *call)
     }
 }
 
+/* A postponed call is prepared again, so it may already have the warning. */
+static void warn_once(struct call *call, const char *warning)
+{
+    struct slice earlier = call->response.warning;
+    if (warning && !(earlier.size && memmem(earlier.data, earlier.size, warning, strlen(warning))))
+        call->response.warning = warning_join(&call->arena, earlier, slice_text(warning));
+}
+
+static void warn_of_expiry(struct node *node, struct call *call)
+{
+    struct apply apply;
+    if (!node->request.authorization.on || !call->work.caller) return;
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
+    apply.caller = call->work.caller;
+    if (configuration_will_expire(&apply, call->work.operation, call->work.args))
+        warn_once(call, CONFIGURATION_EXPIRY_WARNING);
+    arena_reset(&node->arena);
+}
+
 void authorize_prepare(struct node *node, struct call *call)
 {
     if (call->work.operation->kind != OPERATION_COMMAND) return;
     bool can_check = node->cluster.levels.cluster >= ISSUER_REVISION_LEVEL;
     if (!can_check && operation_has_audited(call->work.operation, call->work.args)) copy_arguments(call);
-    const char *warning = issuer_prepare(call->work.operation, call->work.args, can_check);
-    /* A postponed call comes here again. */
-    if (warning &&
-        !(call->response.warning.size &&
-          memmem(call->response.warning.data, call->response.warning.size, warning, strlen(warning))))
-        call->response.warning = warning_join(&call->arena, call->response.warning, slice_text(warning));
+    warn_once(call, issuer_prepare(call->work.operation, call->work.args, can_check));
+    warn_of_expiry(node, call);
 }
 
 void authorize_explain(struct node *node, const struct apply *apply)

@@ -4,9 +4,13 @@
 #include "base/min_max.h"
 #include "base/units.h"
 #include "coord/access/access.h"
+#include "coord/access/configuration_rights.h"
+#include "coord/budget.h"
+#include "coord/lease/lease_expiry_actions.h"
 #include "coord/primitive/group/ranking.h"
 #include "coord/primitive/queue/queue_causes.h"
 #include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/schedule/schedule.h"
 #include "coord/primitive/znode/znode_tree.h"
 #include "coord/object/storage_quota.h"
 
@@ -68,6 +72,9 @@ static void inspect_queue(struct survey_pass *pass, struct apply *apply, struct 
     if (dead)
         keep(pass, (struct finding){.code = FINDING_DEAD_TASKS, .score = dead}, "queue", name,
              arena_printf(apply->arena, "has %llu dead task%s", dead, dead == 1 ? "" : "s"));
+    if (!configuration_may_enqueue(apply, queue.row.dead_letter_by, queue.config.dead_letter))
+        keep(pass, (struct finding){.code = FINDING_RIGHTS_LOST, .score = 1}, "queue", name,
+             SLICE("copies no dead tasks, because the credential that set dead_letter has lost access"));
     struct queue_window recent = recent_attempts(&queue);
     if (recent.lost >= EXPIRED_CLAIMS_MIN && recent.lost > recent.done)
         keep(pass, (struct finding){.code = FINDING_CLAIMS_EXPIRING, .score = recent.lost}, "queue", name,
@@ -132,6 +139,47 @@ static void inspect_token(struct survey_pass *pass, struct apply *apply, struct 
          arena_printf(apply->arena, "expires in %s", units_duration(left_ms).text));
 }
 
+/* --- schedules and on_expire --- */
+
+static void inspect_schedule(struct survey_pass *pass, struct apply *apply, struct slice name)
+{
+    struct schedule schedule;
+    schedule_load(&schedule, apply, name);
+    if (schedule.row.next_ms && !schedule_is_authorized(&schedule))
+        keep(pass, (struct finding){.code = FINDING_RIGHTS_LOST, .score = 2}, "schedule", name,
+             arena_printf(apply->arena, "cannot run, because the credential of %.*s has lost access",
+                          SLICE_ARGS(schedule.row.by)));
+}
+
+static void inspect_on_expire(struct survey_pass *pass, struct apply *apply, struct slice id)
+{
+    uint64_t lease;
+    CHECK(take_u64be(&id, &lease));
+    if (!lease_on_expire_is_authorized(apply, lease))
+        keep(pass, (struct finding){.code = FINDING_RIGHTS_LOST}, "lease",
+             arena_printf(apply->arena, "L%llx", (unsigned long long)lease),
+             SLICE("cannot run its on_expire, because the credential that created it has lost access"));
+}
+
+/* Returns false if the step ends before the last object. */
+static bool survey_rights(struct object_survey *survey, struct apply *apply)
+{
+    struct slice name;
+    size_t count = 0;
+    if (!access_is_on(apply->rows)) return true;
+    if (!survey->next_schedule.size) survey->next_schedule = key_of(KEY_SCHEDULE);
+    while (object_next(apply, &survey->next_schedule, &name)) {
+        if (name.size) inspect_schedule(&survey->running, apply, name);
+        if (++count == SURVEY_STEP_OBJECTS || budget_moved_over(apply, MOVED_DEFER)) return false;
+    }
+    if (!survey->next_on_expire.size) survey->next_on_expire = key_of(KEY_ON_EXPIRE);
+    while (object_next(apply, &survey->next_on_expire, &name)) {
+        inspect_on_expire(&survey->running, apply, name);
+        if (++count == SURVEY_STEP_OBJECTS || budget_moved_over(apply, MOVED_DEFER)) return false;
+    }
+    return true;
+}
+
 /* --- znodes --- */
 
 static void inspect_znode(struct survey_pass *pass, struct apply *apply, struct slice key)
@@ -189,7 +237,7 @@ void object_survey_step(struct object_survey *survey, struct apply *apply)
         inspect_token(&survey->running, apply, slice_skip(key, 1), value);
         if (count == SURVEY_STEP_OBJECTS) return;
     }
-    if (!survey_znodes(survey, apply)) return;
+    if (!survey_rights(survey, apply) || !survey_znodes(survey, apply)) return;
     struct storage_quota_use use = {.name = survey->last_quota};
     for (size_t count = 1; storage_quota_next(apply, &use); count++) {
         inspect_quota(&survey->running, apply, &use);

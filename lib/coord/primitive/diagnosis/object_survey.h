@@ -26,7 +26,7 @@ struct survey_pass {
 /* A struct of zeroes is ready for use. */
 struct object_survey {
     struct survey_pass finished, running;
-    struct key next_queue, next_group, next_token;
+    struct key next_queue, next_group, next_token, next_schedule, next_on_expire;
     struct slice next_znode, last_quota;
 };
 
