@@ -20,6 +20,7 @@ const struct subcommand commands[] = {
     {"list", "[PREFIX]", "List keys", list_command},
     {"export", "[PREFIX]", "Print keys and their values as JSON Lines", export_command},
     {"import", "[FILE]", "Write the keys of an export", import_command},
+    {"apply", "FILE", "Declare queues, schedules, groups, quotas and policies", apply_command},
     {"import-zookeeper", "HOST:PORT", "Copy the znodes of a running ZooKeeper", import_zookeeper_command},
     {"watch", "[PREFIX [-- COMMAND]]", "Print changes as they happen, or run a command after them",
      watch_command},

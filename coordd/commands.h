@@ -25,6 +25,7 @@ int put_command(int argc, char **argv);
 int delete_command(int argc, char **argv);
 int list_command(int argc, char **argv);
 int export_command(int argc, char **argv);
+int apply_command(int argc, char **argv);
 int import_command(int argc, char **argv);
 int import_zookeeper_command(int argc, char **argv);
 int dns_command(int argc, char **argv);

@@ -1,6 +1,7 @@
-/* coordd export: prints the keys of a prefix in the format of key_file.h. */
+/* coordd export: prints the keys of a prefix in the format of key_file.h, or a file for coordd apply. */
 #include "coordd/client/commands/key_file.h"
 #include "coordd/client/commands/key_pages.h"
+#include "coordd/client/settings/objects.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 
@@ -17,7 +18,11 @@ static const struct usage usage = {
             "revision.\n\n"
             "The first and the last line describe the export, so that coordd import can reject an incomplete "
             "one.",
-    .options = {CLI_AT_OPTIONS}};
+    .options = {CLI_AT_OPTIONS,
+                {"settings", NULL,
+                 "Instead of keys, print the queues, schedules, groups, quotas and policies whose names "
+                 "start with PREFIX, as a file for coordd apply",
+                 true}}};
 
 static void print_key(json_t *entry)
 {
@@ -54,11 +59,36 @@ static int print_all(struct key_pages *pages)
     return EXIT_DONE;
 }
 
+static int export_settings(struct cli_args *args)
+{
+    if (cli_option(args, "at") || cli_option(args, "at-time")) {
+        cli_message(args, "--settings can export only the current state; remove --at and --at-time");
+        return EXIT_USAGE;
+    }
+    struct arena arena = {0};
+    struct objects objects = {.args = args, .client = cli_client(args), .arena = &arena};
+    struct buffer file = {0};
+    int code = EXIT_DONE;
+    if (!objects.client) return EXIT_NO_RESPONSE;
+    if (!objects_export(&objects, args->operands[0] ? args->operands[0] : "", &file)) {
+        code = cli_failed(args, &objects.response);
+    } else if (fwrite(file.data, 1, file.size, stdout) != file.size || fflush(stdout)) {
+        cli_message(args, "cannot write to standard output: %s; the export is incomplete", strerror(errno));
+        code = EXIT_REJECTED;
+    }
+    buffer_free(&file);
+    response_free(&objects.response);
+    client_close(objects.client);
+    arena_free(&arena);
+    return code;
+}
+
 int export_command(int argc, char **argv)
 {
     struct cli_args args;
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    if (cli_option(&args, "settings")) return export_settings(&args);
     struct key_pages pages = {.args = &args, .client = cli_client(&args)};
     if (!pages.client) return EXIT_NO_RESPONSE;
     code = key_pages_open(&pages) ? print_all(&pages) : cli_failed(&args, &pages.response);

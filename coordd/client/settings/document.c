@@ -1,0 +1,92 @@
+#include "coordd/client/settings/document.h"
+
+#include "base/check.h"
+#include "base/json.h"
+#include "coordd/client/commands/lines.h"
+
+#include <stdarg.h>
+
+bool document_report(const struct document *document, size_t line, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    cli_message(document->args, "%s:%zu: %s", document->name, line, text);
+    return false;
+}
+
+size_t document_line_at(struct slice text, size_t offset)
+{
+    size_t line = 1;
+    for (size_t i = 0; i < offset && i + 1 < text.size; i++) line += text.data[i] == '\n';
+    return line;
+}
+
+static struct document_value *json_tree(struct arena *arena, struct slice json, size_t line)
+{
+    struct document_value *value = arena_alloc(arena, sizeof *value), **last = &value->first;
+    *value = (struct document_value){.json = json, .line = line};
+    bool is_map = document_is_map(value);
+    if (!is_map && json.data[0] != '[') return value;
+    struct slice inside = json_inside(json), key, item;
+    for (const uint8_t *at = json.data; json_next(&inside, is_map ? &key : NULL, &item);
+         last = &(*last)->next) {
+        for (; at < item.data; at++) line += *at == '\n';
+        *last = json_tree(arena, item, line);
+        if (is_map) (*last)->key = json_unquote(key, arena);
+    }
+    return value;
+}
+
+static bool parse_json(struct document *document, struct slice text)
+{
+    struct json_fault fault;
+    if (!json_check(text, document->arena, &fault))
+        return document_report(document, document_line_at(text, fault.at), "the file %s", fault.what);
+    struct slice json = json_trim(text);
+    document->root =
+        json_tree(document->arena, json, document_line_at(text, (size_t)(json.data - text.data)));
+    return true;
+}
+
+/* libyaml rejects some valid JSON, and would read some mistakes in JSON as strings. */
+static bool is_json(struct slice text)
+{
+    text = json_trim(text);
+    if (slice_starts_with(text, SLICE("//")) || slice_starts_with(text, SLICE("/*"))) return true;
+    if (!slice_take_any(&text, "{")) return false;
+    text = json_trim(text);
+    return slice_take_any(&text, "\"/");
+}
+
+/* Converts the content to UTF-8 with LF line endings. */
+static bool decode(const struct document *document, const struct buffer *content, struct buffer *text)
+{
+    if (!content->size) return true;
+    FILE *file = fmemopen(content->data, content->size, "r");
+    CHECK(file);
+    struct lines lines = lines_open(file, 0);
+    while (!lines.error && lines_next(&lines, DOCUMENT_MAX)) {
+        if (!utf8_valid(buffer_slice(&lines.text)))
+            lines.error = "the line is not UTF-8 text; save the file as UTF-8";
+        buffer_add_slice(text, buffer_slice(&lines.text));
+        if (!feof(file)) buffer_add_byte(text, '\n');
+    }
+    fclose(file);
+    buffer_free(&lines.text);
+    return !lines.error || document_report(document, larger(lines.number, 1), "%s", lines.error);
+}
+
+bool document_read(struct document *document)
+{
+    struct buffer content = {0}, decoded = {0};
+    bool read = cli_input(document->args, document->name, DOCUMENT_MAX, &content) &&
+                decode(document, &content, &decoded);
+    struct slice text = arena_copy(document->arena, utf8_skip_bom(buffer_slice(&decoded)));
+    buffer_free(&content);
+    buffer_free(&decoded);
+    if (!read || !json_trim(text).size) return read;
+    return is_json(text) ? parse_json(document, text) : document_parse_yaml(document, text);
+}
