@@ -44,8 +44,7 @@ enum operation_flag {
      * from its size, and its result must not depend on the rest of the entry. That excludes bulk operations,
      * and grants, which an entry makes only once per object. */
     OPERATION_BATCHABLE = 256,
-    OPERATION_NO_TXN = 16384, /* It has an HTTP path, but may not appear in a transaction. */
-    OPERATION_CHEAP = 1024,   /* In a transaction, its base cost is BUDGET_CHEAP_OPERATION (budget.h). */
+    OPERATION_CHEAP = 1024, /* In a transaction, its base cost is BUDGET_CHEAP_OPERATION (budget.h). */
     OPERATION_FAILS_TXN =
         512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };
@@ -367,8 +366,7 @@ static inline bool operation_in_txn(const struct operation *operation)
 {
     bool kind = operation->kind == OPERATION_COMMAND ||
                 (operation->kind == OPERATION_QUERY && !(operation->flags & OPERATION_AT_LEADER));
-    return kind && !(operation->flags & OPERATION_NO_TXN) &&
-           (operation->path || (operation->flags & OPERATION_TXN));
+    return kind && (operation->path || (operation->flags & OPERATION_TXN));
 }
 
 #endif
