@@ -29,7 +29,7 @@ def install(place):
 
 def listed(prefix, *command):
     """Commands, or options of one, as the program lists them."""
-    return re.findall(r"^  ([a-z]+|--[a-z-]+) ", run(prefix / "bin" / "coordd", *command), re.M)
+    return re.findall(r"^  ([a-z][a-z-]*|--[a-z-]+) ", run(prefix / "bin" / "coordd", *command), re.M)
 
 
 def test_it_runs_with_its_settings(prefix, tmp_path, monkeypatch):
@@ -82,7 +82,7 @@ def test_the_manual_has_every_command_and_option(prefix):
 
 @pytest.mark.parametrize("words, expected", [
     (["ser"], {"serve"}), (["serve", "--data"], {"--data-dir"}), (["serve", "--peer-c"], {"--peer-cert", "--peer-ca"}),
-    (["dance", "--"], set()), (["back"], {"backup"})], ids=" ".join)
+    (["dance", "--"], set()), (["back"], {"backup"}), (["import-"], {"import-zookeeper"})], ids=" ".join)
 def test_bash_completes(prefix, words, expected):
     script = '. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _coordd; printf "%s\\n" "${COMPREPLY[@]}"'
     completion = prefix / "share" / "bash-completion" / "completions" / "coordd"
