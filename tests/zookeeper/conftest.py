@@ -63,5 +63,5 @@ def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ZooKeep
 
 @pytest.fixture(scope="module")
 def real_zookeeper(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealZooKeeper]:
-    with RealZooKeeper(tmp_path_factory.mktemp("zookeeper")) as running:
+    with RealZooKeeper(tmp_path_factory.mktemp("zookeeper"), "maxSessionTimeout=600000") as running:
         yield running

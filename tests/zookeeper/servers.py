@@ -79,9 +79,11 @@ class ZooKeeperCluster(Cluster):
 
 
 class RealZooKeeper(Endpoint):
-    """A ZooKeeper process whose data are in DIRECTORY/data. `settings` are further lines of zoo.cfg."""
+    """A ZooKeeper process whose data are in DIRECTORY/data. `settings` are further lines of zoo.cfg.
 
-    def __init__(self, directory: Path, *settings: str) -> None:
+    It deletes empty containers and expired TTL znodes every `cleanup_ms`."""
+
+    def __init__(self, directory: Path, *settings: str, cleanup_ms: int = 86_400_000) -> None:
         self.zookeeper_port, = free_ports(1)
         directory.mkdir(parents=True, exist_ok=True)
         self.log = directory / "log"
@@ -90,8 +92,7 @@ class RealZooKeeper(Endpoint):
             "preAllocSize=1024", "extendedTypesEnabled=true", "dataDir=./data", "clientPortAddress=127.0.0.1",
             "authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider",
             f"clientPort={self.zookeeper_port}", f"DigestAuthenticationProvider.superDigest={digest_id(SUPERUSER)}", *settings]))
-        # Containers would otherwise disappear at a moment that no test controls.
-        command = ["java", *java.QUICK, "-Dznode.container.checkIntervalMs=86400000", "-cp", jars.class_path("zookeeper"),
+        command = ["java", *java.QUICK, f"-Dznode.container.checkIntervalMs={cleanup_ms}", "-cp", jars.class_path("zookeeper"),
                    "org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

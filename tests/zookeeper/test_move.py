@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
-from tests.support.node import binary
+from tests.support.node import binary, until
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
 from tests.zookeeper.moving import coordd, environment, tree
@@ -24,7 +24,7 @@ NewNode = Callable[..., ZooKeeperNode]
 
 
 def owner(server: Endpoint) -> Client:
-    client = server.session()
+    client = server.session(timeout_ms=600_000)
     client.call(wire.auth(OWNER))
     return client
 
@@ -105,7 +105,7 @@ def test_a_tree_moves_in_and_back(source: Client, real_zookeeper: RealZooKeeper,
           *(create("/deep" * depth) for depth in range(1, 30)), create("/queue"), create("/queue-2"),
           *[create("/queue/n", mode=Mode.SEQUENTIAL)] * 600, wire.delete("/queue/n0000000599"),
           create("/queue/lock", mode=Mode.EPHEMERAL))
-    node = own_node()
+    node = own_node("--zookeeper-timeout-max", "10m")
     output = coordd(node, "import-zookeeper", f"127.0.0.1:{free_ports(1)[0]},{real_zookeeper.hosts}",
                     "--source-auth-file", "-", stdin=f"\ufeff{SUPERUSER}\r\n\r\n")
     assert "znodes so far" in output and "/queue/lock is ephemeral" in output and "Ephemeral znodes left out: 1." in output
@@ -113,8 +113,9 @@ def test_a_tree_moves_in_and_back(source: Client, real_zookeeper: RealZooKeeper,
         assert tree(client) == without_lock(tree(original))
         name, stat = client.call(create("/queue/n", mode=Mode.SEQUENTIAL, stat=True))
         assert name == "/queue/n0000000601" and stat.czxid > source.zxid
-        write(client, create("/container", mode=Mode.CONTAINER), create("/ttl", mode=Mode.TTL, ttl_ms=86_400_000),
-              create("/queue/lock", mode=Mode.EPHEMERAL))
+        write(client, create("/container", mode=Mode.CONTAINER), create("/container/a"),
+              create("/queue/lock", mode=Mode.EPHEMERAL), create("/lasting", mode=Mode.TTL, ttl_ms=86_400_000),
+              wire.multi(create("/ttl", mode=Mode.TTL, ttl_ms=1), create("/ttl/a")))
         expected = without_lock(tree(client))
         coordd(node, "backup", tmp_path / "backup")
     with node.reattach(source) as stale:
@@ -123,11 +124,14 @@ def test_a_tree_moves_in_and_back(source: Client, real_zookeeper: RealZooKeeper,
     (tmp_path / "back").mkdir()
     output = coordd(node, "convert", tmp_path / "backup", tmp_path / "back" / "data", "--to", "zookeeper")
     assert f"Wrote {len(expected)} znodes" in output and "ephemeral znodes (1)" in output and "extendedTypesEnabled" in output
-    with RealZooKeeper(tmp_path / "back") as back, owner(back) as returned, back.session() as stranger:
+    with RealZooKeeper(tmp_path / "back", cleanup_ms=100) as back, owner(back) as returned, back.session() as stranger:
         assert tree(returned) == expected
         name, stat = returned.call(create("/queue/n", mode=Mode.SEQUENTIAL, stat=True))
         assert name == "/queue/n0000000603" and stat.czxid > client.zxid
         assert stranger.reply(wire.get_data("/private")).error == Error.NO_AUTH
+        write(returned, wire.delete("/container/a"), wire.delete("/ttl/a"))
+        until(lambda: {"container", "ttl", "lasting"} & set(returned.call(wire.get_children("/"))) == {"lasting"},
+              "ZooKeeper deletes the empty container and the expired znode", pause_s=0.05)
 
 
 def without_lock(znodes: dict[str, tuple]) -> dict[str, tuple]:
