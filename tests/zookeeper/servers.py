@@ -83,6 +83,8 @@ class RealZooKeeper(Endpoint):
 
     It deletes empty containers and expired TTL znodes every `cleanup_ms`."""
 
+    jvm_flags = java.QUICK
+
     def __init__(self, directory: Path, *settings: str, cleanup_ms: int = 86_400_000) -> None:
         self.zookeeper_port, = free_ports(1)
         directory.mkdir(parents=True, exist_ok=True)
@@ -92,8 +94,8 @@ class RealZooKeeper(Endpoint):
             "preAllocSize=1024", "extendedTypesEnabled=true", "dataDir=./data", "clientPortAddress=127.0.0.1",
             "authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider",
             f"clientPort={self.zookeeper_port}", f"DigestAuthenticationProvider.superDigest={digest_id(SUPERUSER)}", *settings]))
-        command = ["java", *java.QUICK, f"-Dznode.container.checkIntervalMs={cleanup_ms}", "-cp", jars.class_path("zookeeper"),
-                   "org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]
+        command = ["java", *self.jvm_flags, f"-Dznode.container.checkIntervalMs={cleanup_ms}",
+                   "-cp", jars.class_path("zookeeper"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         launched.append(self)

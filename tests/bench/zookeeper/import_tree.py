@@ -18,6 +18,10 @@ from tests.zookeeper.servers import RealZooKeeper, ZooKeeperCluster  # noqa: E40
 from tests.zookeeper.wire import CLOSE, create, multi  # noqa: E402
 
 
+class Source(RealZooKeeper):
+    jvm_flags: list[str] = []
+
+
 def fill(source: RealZooKeeper, thousands: int) -> None:
     with source.session() as client:
         for parent in range(thousands):
@@ -45,7 +49,7 @@ def main() -> None:
     parser.add_argument("--thousands", type=int, default=1000, help="thousands of znodes, with 100 bytes each")
     options = parser.parse_args()
     os.environ["TEST_COORDD"] = str(options.build.resolve() / "coordd")
-    with tempfile.TemporaryDirectory(dir=options.build.resolve()) as directory, RealZooKeeper(Path(directory, "zk")) as source:
+    with tempfile.TemporaryDirectory(dir=options.build.resolve()) as directory, Source(Path(directory, "zk")) as source:
         fill(source, options.thousands)
         with ZooKeeperCluster(directory) as cluster:
             measure(source, cluster)
