@@ -210,6 +210,8 @@ enum {
     X(TIMER_TURNS, 8, "objects with due timers take turns")                                                  \
     X(DEFERRED_TURNS, 8, "deferred work takes turns, grants go first, and an entry runs many pieces")        \
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
+    X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
+    X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
     X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
 
 enum rule {

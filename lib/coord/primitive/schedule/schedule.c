@@ -66,7 +66,7 @@ static const struct field config_fields[] = {
     FIELD(20, UINT, schedule_config, max_attempts, "max_attempts", .max = 1000000, .level = 6,
           .about = "Number of failed or lost attempts after which each task is dead. 0 selects the queue's "
                    "setting."),
-    FIELD(21, BOOL, schedule_config, default_paused, "default_paused", .level = SCHEDULE_PAUSE_KEPT_LEVEL,
+    FIELD(21, BOOL, schedule_config, default_paused, "default_paused", .level = 8,
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
     IF_MATCH_FIELD(62, schedule_config),
     FIELD_GIVEN(63, schedule_config),
@@ -163,8 +163,7 @@ static void take_caller(struct schedule *schedule)
 
 static void set_paused_by_operator(struct schedule *schedule, bool paused)
 {
-    if (schedule->apply->level < SCHEDULE_PAUSE_KEPT_LEVEL || schedule->row.paused_by_operator == paused)
-        return;
+    if (!rule_holds(schedule->apply, RULE_PAUSES_KEPT) || schedule->row.paused_by_operator == paused) return;
     schedule->row.paused_by_operator = paused;
     schedule->changed = true;
 }

@@ -1,4 +1,5 @@
 /* Schedules: what is shown of them, and events. */
+#include "coord/level.h"
 #include "coord/object/page.h"
 #include "coord/primitive/schedule/schedule.h"
 
@@ -124,10 +125,10 @@ static const struct field view_fields[] = {
           .about = "Headers of the tasks that the schedule creates. The field is omitted if there are none."),
     FIELD(32, UINT, view, config.max_attempts, "max_attempts", .flags = FIELD_NULL, .level = 6,
           .about = "Maximum number of attempts of each task, or null if the queue's setting applies."),
-    FIELD(33, BOOL, view, row.paused_by_operator, "paused_by_operator", .level = SCHEDULE_PAUSE_KEPT_LEVEL,
+    FIELD(33, BOOL, view, row.paused_by_operator, "paused_by_operator", .level = 8,
           .about = "Whether `schedule.pause` or `PATCH` paused the schedule, so that a `PUT` without "
                    "`paused` does not resume it."),
-    FIELD(34, TEXTS, view, upcoming, "upcoming", .flags = FIELD_ON_REQUEST, .level = SCHEDULE_UPCOMING_LEVEL,
+    FIELD(34, TEXTS, view, upcoming, "upcoming", .flags = FIELD_ON_REQUEST, .level = 8,
           .about = "The next five scheduled times, without jitter. The field is omitted if `next` is null."),
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
@@ -161,7 +162,7 @@ const void *schedule_view(const struct schedule *schedule)
     view->time_zone_rule = zone_rule(view->config.time_zone);
     view->counts = &view->row;
     view->runs = view_runs(schedule);
-    if (schedule->apply->level >= SCHEDULE_UPCOMING_LEVEL) view->upcoming = upcoming_times(*schedule);
+    if (rule_holds(schedule->apply, RULE_UPCOMING_SHOWN)) view->upcoming = upcoming_times(*schedule);
     if (schedule->changed) view->row.revision = schedule->apply->index;
     return view;
 }
