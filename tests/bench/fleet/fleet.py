@@ -109,6 +109,7 @@ class Fleet(contextlib.ExitStack):
     def revive(self):
         for name in set(self.nodes.names) - set(self.nodes.running()):
             self.nodes.launch(name)
+        until(self.nodes.ready, "all nodes are ready", pause_s=0.1)
 
     def restart_nodes(self):
         self.revive()
