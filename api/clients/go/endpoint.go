@@ -33,6 +33,7 @@ type endpoint struct {
 	transport    *http.Transport
 	reserved     *http.Transport // Only renewals and probes use these connections.
 	lastResponse atomic.Int64
+	connecting   sync.RWMutex // connectRenewals holds it, and new ordinary connections wait for it.
 	probing      sync.Mutex
 	probeFailed  time.Duration // The mutex guards it.
 }
@@ -40,7 +41,29 @@ type endpoint struct {
 func newEndpoint(h *host, ip string) *endpoint {
 	e := &endpoint{host: h, ip: ip}
 	e.transport, e.reserved = e.newTransport(lookupPatience), e.newTransport(0)
+	e.transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		e.connecting.RLock()
+		e.connecting.RUnlock()
+		return e.transport.DialContext(ctx, network, address)
+	}
 	return e
+}
+
+// connectRenewals opens a reserved connection before any other. The TLS handshakes of a failed node's clients can take
+// many seconds. A slow handshake shows such a crowd, and the ordinary connections then also let the others' renewals pass.
+func (e *endpoint) connectRenewals() {
+	c := e.client
+	defer c.addBusy(-1)
+	c.mu.Lock()
+	renews := len(c.grants) > 0
+	c.mu.Unlock()
+	if !renews || !e.connecting.TryLock() {
+		return
+	}
+	defer e.connecting.Unlock()
+	if start := now(); e.responds(c.open, responseLimit) {
+		sleep(c.open, between(0, min(2*(now()-start), responseLimit/2)))
+	}
 }
 
 func (e *endpoint) newTransport(lookupWait time.Duration) *http.Transport {

@@ -111,7 +111,11 @@ func (c *Client) failOver(node *endpoint, onlyFull bool) {
 	}
 	node.refresh()
 	all := c.endpoints()
-	c.current.CompareAndSwap(node, all[(slices.Index(all, node)+1)%len(all)])
+	next := all[(slices.Index(all, node)+1)%len(all)]
+	if c.current.CompareAndSwap(node, next) && c.renewsAt.Load() == nil && next.base.Scheme == "https" {
+		c.addBusy(1)
+		go next.connectRenewals()
+	}
 }
 
 // backoff is short until every node has been tried, and then grows to at most one second.
