@@ -26,6 +26,11 @@ bool zk_identity_is_missing(const struct zk_identity *identity)
     return zk_thread.port->options.require_auth && !identity->verified;
 }
 
+bool zk_port_is_secured(void)
+{
+    return zk_thread.port->options.require_auth || dispatcher_view(&zk_thread.loop->dispatcher)->access_on;
+}
+
 static bool store_id(struct zk_identity *identity, const char *scheme, struct slice id)
 {
     struct list list = zk_identity_ids(identity);
@@ -77,7 +82,6 @@ void zk_identity_free(struct zk_identity *identity)
 static void fail(struct zk_client *client, struct slice why)
 {
     zk_client_report(client, why);
-    client_connection_count_error(&client->connection.client, true);
     zk_run_answer(client, ZK_AUTH_FAILED);
 }
 
@@ -129,7 +133,6 @@ static void token_failed(struct exchange *exchange, const struct problem *proble
     exchange_close(exchange);
     if (problem->outcome == OUTCOME_UNAUTHENTICATED) {
         zk_client_report(client, SLICE("the access token in a digest password is not valid"));
-        if (client_connection_count_error(&client->connection.client, true)) zk_call_postpone(client);
         zk_run_answer(client, ZK_OK);
     } else if (zk_call_may_repeat(client, false, problem)) {
         zk_call_postpone(client);
@@ -199,11 +202,31 @@ static void authenticate_sasl(struct zk_client *client, struct slice token)
     }
 }
 
+/* --- requests --- */
+
+/* Every attempt counts as a wrong credential before it is checked. A wrong admin token looks like an ordinary digest
+ * password, and a client could avoid a delay after a failure by reattaching. */
+static bool attempts_too_often(struct zk_client *client, const struct zk_request *request)
+{
+    bool counts = request->opcode == ZK_SASL ? !client->identity.sasl : zk_port_is_secured();
+    return counts && client_connection_count_error(&client->connection.client, true);
+}
+
+static void postpone_attempt(struct zk_client *client)
+{
+    if (!client->stalled_ms)
+        zk_client_report(client, SLICE("this address authenticates too often, so its attempts are delayed"));
+    zk_call_postpone(client);
+    zk_order_finish(&client->order);
+}
+
 void zk_identity_authenticate(struct zk_client *client)
 {
     const struct zk_request *request = &client->order.run.requests[0];
     if (request->rejection)
         zk_run_answer(client, request->rejection);
+    else if (attempts_too_often(client, request))
+        postpone_attempt(client);
     else if (request->opcode == ZK_SASL)
         authenticate_sasl(client, request->credential);
     else if (slice_is(request->scheme, "digest"))

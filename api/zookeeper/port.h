@@ -164,6 +164,8 @@ void zk_identity_free(struct zk_identity *identity);
 struct list zk_identity_ids(const struct zk_identity *identity);
 /* Whether the operator requires an authentication that the connection lacks. */
 bool zk_identity_is_missing(const struct zk_identity *identity);
+/* Whether the operator requires authentication or has turned on access control. */
+bool zk_port_is_secured(void);
 /* Serves a run of the kind ZK_RUN_AUTHENTICATION. */
 void zk_identity_authenticate(struct zk_client *client);
 

@@ -64,9 +64,7 @@ static void connected(struct exchange *exchange, struct call *call)
  * as often as it may present wrong credentials. */
 static bool opens_too_many(struct zk_client *client)
 {
-    bool secured =
-        zk_thread.port->options.require_auth || dispatcher_view(&zk_thread.loop->dispatcher)->access_on;
-    return secured && !client->connect.session && !client->identity.verified &&
+    return zk_port_is_secured() && !client->connect.session && !client->identity.verified &&
            client_connection_count_error(&client->connection.client, true);
 }
 

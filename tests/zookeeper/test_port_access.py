@@ -110,6 +110,17 @@ def test_an_address_opens_sessions_at_a_limited_rate(own_node: Start, tmp_path: 
     assert time.monotonic() - began > 1.9
 
 
+def test_digest_passwords_are_checked_at_a_limited_rate(own_node: Start, tmp_path: Path) -> None:
+    node, began = own_node(*admin_token_flags(tmp_path, ADMIN)), time.monotonic()
+    with node.session() as client:
+        attempts = 0
+        while "authenticates too often" not in node.log_text():
+            client.pipeline([auth("ann:not the admin token")] * 300)
+            attempts += 300
+            assert attempts <= 210 + 100 * (time.monotonic() - began)
+        assert not any(reply.error for reply in client.pipeline([auth(f"ann:{ADMIN}"), get_data("/")]))
+
+
 def test_a_certificate_is_an_identity_and_a_caller(own_node: Start, tmp_path: Path) -> None:
     authority = Authority(tmp_path, "ca")
     certificate, key = authority.certificate("node", names="IP:127.0.0.1")

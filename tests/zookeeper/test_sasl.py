@@ -1,8 +1,10 @@
 """SASL with DIGEST-MD5 and Kerberos, with the library that kazoo uses and with ZooKeeper's own client."""
 
+import contextlib
 import glob
 import os
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -64,6 +66,18 @@ def test_passwords(own_node: Start, users: Path) -> None:
     assert identity(node, username="bob", password="new") == "bob"
     users.unlink()
     assert identity(node, username="bob", password="new") is None and "cannot read --zookeeper-users-file" in node.log_text()
+
+
+def test_open_sessions_share_the_limit_on_attempts(own_node: Start, users: Path) -> None:
+    node = own_node("--zookeeper-users-file", str(users))
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(node.session()) for _ in range(500)]
+        began = time.monotonic()
+        for client in clients:
+            client.send(sasl(b"junk"))
+        assert all(client.next_reply().error == Error.AUTH_FAILED for client in clients)
+        assert time.monotonic() - began > 2.9
+    assert identity(node, username="bob", password="a: secret") == "bob"
 
 
 def test_unfinished_and_malformed_exchanges_prove_nothing(own_node: Start, users: Path, kdc: Kdc) -> None:
