@@ -162,6 +162,11 @@ void response_backlog_add(struct call *call)
     (void)call;
 }
 
+size_t response_backlog_bytes(void)
+{
+    return 0;
+}
+
 bool response_backlog_is_full(void)
 {
     return false;
