@@ -1354,9 +1354,10 @@ type IssuerGetArgs struct {
 }
 
 type IssuerBinding struct {
-	Claims     json.RawMessage `json:"claims"`
-	Policies   []string        `json:"policies"`
-	ScopeMatch string          `json:"scope_match"`
+	Claims               json.RawMessage `json:"claims"`
+	Policies             []string        `json:"policies"`
+	ScopeMatch           string          `json:"scope_match"`
+	LastingConfiguration bool            `json:"lasting_configuration"`
 }
 
 type IssuerKeyStatus struct {
@@ -1399,9 +1400,10 @@ type Issuers struct {
 }
 
 type IssuerPutArgsBindingsItem struct {
-	Claims     any      `json:"claims"`
-	Policies   []string `json:"policies"`
-	ScopeMatch string   `json:"scope_match,omitempty"`
+	Claims               any      `json:"claims"`
+	Policies             []string `json:"policies"`
+	ScopeMatch           string   `json:"scope_match,omitempty"`
+	LastingConfiguration *bool    `json:"lasting_configuration,omitempty"`
 }
 
 type IssuerPutArgs struct {
@@ -2398,6 +2400,7 @@ type Queue struct {
 	Revision        int64         `json:"revision"`
 	Minutes         []QueueMinute `json:"minutes,omitempty"`
 	Causes          []QueueCause  `json:"causes,omitempty"`
+	Overrides       []string      `json:"overrides,omitempty"`
 	Warning         string        `json:"warning,omitempty"`
 }
 
@@ -2459,6 +2462,7 @@ type QueueGetArgs struct {
 	Queue       string         `json:"queue"`
 	Minutes     *bool          `json:"minutes,omitempty"`
 	Causes      *bool          `json:"causes,omitempty"`
+	Overrides   *bool          `json:"overrides,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
@@ -2909,34 +2913,36 @@ type ScheduleRun struct {
 }
 
 type Schedule struct {
-	Schedule     string            `json:"schedule"`
-	Queue        string            `json:"queue"`
-	Cron         string            `json:"cron"`
-	EveryMs      *int64            `json:"every_ms"`
-	TimeZone     string            `json:"time_zone"`
-	TimeZoneRule string            `json:"time_zone_rule"`
-	Payload      json.RawMessage   `json:"payload"`
-	Priority     int64             `json:"priority"`
-	Key          string            `json:"key"`
-	Group        string            `json:"group"`
-	TTLMs        *int64            `json:"ttl_ms"`
-	TimeoutMs    *int64            `json:"timeout_ms"`
-	Overlap      string            `json:"overlap"`
-	Misfire      string            `json:"misfire"`
-	MisfireMax   int64             `json:"misfire_max"`
-	JitterMs     int64             `json:"jitter_ms"`
-	Start        string            `json:"start"`
-	End          string            `json:"end"`
-	Paused       bool              `json:"paused"`
-	Next         string            `json:"next"`
-	Counts       *ScheduleCounts   `json:"counts"`
-	Runs         []ScheduleRun     `json:"runs"`
-	Created      string            `json:"created"`
-	Revision     int64             `json:"revision"`
-	By           string            `json:"by"`
-	Headers      map[string]string `json:"headers,omitempty"`
-	MaxAttempts  *int64            `json:"max_attempts"`
-	Warning      string            `json:"warning,omitempty"`
+	Schedule         string            `json:"schedule"`
+	Queue            string            `json:"queue"`
+	Cron             string            `json:"cron"`
+	EveryMs          *int64            `json:"every_ms"`
+	TimeZone         string            `json:"time_zone"`
+	TimeZoneRule     string            `json:"time_zone_rule"`
+	Payload          json.RawMessage   `json:"payload"`
+	Priority         int64             `json:"priority"`
+	Key              string            `json:"key"`
+	Group            string            `json:"group"`
+	TTLMs            *int64            `json:"ttl_ms"`
+	TimeoutMs        *int64            `json:"timeout_ms"`
+	Overlap          string            `json:"overlap"`
+	Misfire          string            `json:"misfire"`
+	MisfireMax       int64             `json:"misfire_max"`
+	JitterMs         int64             `json:"jitter_ms"`
+	Start            string            `json:"start"`
+	End              string            `json:"end"`
+	Paused           bool              `json:"paused"`
+	Next             string            `json:"next"`
+	Counts           *ScheduleCounts   `json:"counts"`
+	Runs             []ScheduleRun     `json:"runs"`
+	Created          string            `json:"created"`
+	Revision         int64             `json:"revision"`
+	By               string            `json:"by"`
+	Headers          map[string]string `json:"headers,omitempty"`
+	MaxAttempts      *int64            `json:"max_attempts"`
+	PausedByOperator bool              `json:"paused_by_operator"`
+	Upcoming         []string          `json:"upcoming,omitempty"`
+	Warning          string            `json:"warning,omitempty"`
 }
 
 type ScheduleListArgs struct {

@@ -1677,7 +1677,10 @@ public final class Api {
     public record IssuerBinding(
             Json claims,
             List<String> policies,
-            @JsonName("scope_match") String scopeMatch) {}
+            @JsonName("scope_match") String scopeMatch,
+            @JsonName("lasting_configuration") boolean lastingConfiguration) {
+        public IssuerBinding(Json claims, List<String> policies, String scopeMatch) { this(claims, policies, scopeMatch, false); }
+    }
 
     public record IssuerKeyStatus(
             String kid,
@@ -1725,6 +1728,7 @@ public final class Api {
     public static final class IssuerPutArgsBindingsItem extends Arguments<IssuerPutArgsBindingsItem> {
         private IssuerPutArgsBindingsItem() {}
         public IssuerPutArgsBindingsItem scopeMatch(String scopeMatch) { return with("scope_match", scopeMatch); }
+        public IssuerPutArgsBindingsItem lastingConfiguration(boolean lastingConfiguration) { return with("lasting_configuration", lastingConfiguration); }
     }
 
     /** The operation {@code issuer.put}. */
@@ -2932,7 +2936,10 @@ public final class Api {
             long revision,
             List<QueueMinute> minutes,
             List<QueueCause> causes,
-            String warning) {}
+            List<String> overrides,
+            String warning) {
+        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, null, warning); }
+    }
 
     /** The operation {@code queue.enqueue}. */
     public static QueueEnqueueArgs queueEnqueue(String queue) { return new QueueEnqueueArgs().with("queue", queue); }
@@ -3006,6 +3013,7 @@ public final class Api {
         @Override public Class<Queue> resultType() { return Queue.class; }
         public QueueGetArgs minutes(boolean minutes) { return with("minutes", minutes); }
         public QueueGetArgs causes(boolean causes) { return with("causes", causes); }
+        public QueueGetArgs overrides(boolean overrides) { return with("overrides", overrides); }
         public QueueGetArgs consistency(String consistency) { return with("consistency", consistency); }
         public QueueGetArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
         public QueueGetArgs since(long since) { return with("since", since); }
@@ -3561,7 +3569,11 @@ public final class Api {
             String by,
             Map<String, String> headers,
             @JsonName("max_attempts") Long maxAttempts,
-            String warning) {}
+            @JsonName("paused_by_operator") boolean pausedByOperator,
+            List<String> upcoming,
+            String warning) {
+        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, false, null, warning); }
+    }
 
     /** The operation {@code schedule.list}. */
     public static ScheduleListArgs scheduleList() { return new ScheduleListArgs(); }
