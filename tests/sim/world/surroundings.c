@@ -1,6 +1,7 @@
 /* What else a node sees: clocks, its mailbox, its log lines; and how it dies. */
 #include "tests/sim/sim.h"
 
+#include "api/call/answers.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "coordd/process/clock.h"
