@@ -62,7 +62,7 @@ static void choose_scenario(void)
 
 static void start_cluster(void)
 {
-    bool writes_much = scenario->bulk_count || scenario->loaded;
+    bool writes_much = scenario->bulk_count || scenario->load;
     world.faults =
         (struct faults){.in_order = true,
                         .drift = true,
@@ -188,7 +188,7 @@ void availability_run(void)
     start_cluster();
     programs_open();
     if (!scenario->fills) programs_add_waiters();
-    if (scenario->loaded) programs_add_load();
+    if (scenario->load) programs_add_load(scenario->load);
     if (scenario->writes_everywhere) programs_add_writers_everywhere();
     subscribers_open();
     availability_run_for(1500 + draw(5000));
@@ -199,12 +199,12 @@ void availability_run(void)
         saturate_links();
         return;
     }
-    if (scenario->hits_all && scenario->loaded) {
+    if (scenario->hits_all && scenario->load) {
         carry_load();
         return;
     }
     /* A leader must deliver its queued entries over the narrow link before it can transfer leadership. */
-    if (scenario->loaded && hits_leader) programs_excuse_delays(fault_ms());
+    if (scenario->load && hits_leader) programs_excuse_delays(fault_ms());
     uint64_t settling_ms = hits_leader ? LEADER_SETTLING_MS : SETTLING_MS;
     availability_run_for(settling_ms);
     demand_full_service(spared);

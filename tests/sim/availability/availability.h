@@ -6,7 +6,6 @@
 
 enum {
     VOTERS_MAX = 5,
-    LOAD_BYTES_PER_MS = 300,
     RETRY_AFTER_MS = 1000,
     SILENCE_MS = 15000 /* A client gives up a stream that has delivered nothing for this long. */
 };
@@ -29,10 +28,11 @@ struct scenario {
     bool fills;             /* All disks become full, so writes may fail until a client deletes data. */
     bool needs_data;        /* The cluster starts with a few megabytes. */
     bool changes;           /* `afflict` is repeated every few seconds. */
-    bool loaded;            /* Clients write LOAD_BYTES_PER_MS, which the links of a quorum carry easily. */
     bool writes_everywhere; /* Each node gets a large value now and then. */
-    size_t bulk_count;      /* This many clients saturate the links. No election may happen. */
-    uint64_t bulk_ms;       /* One of their values occupies a link for this long. */
+    size_t
+        load; /* Clients write this many bytes per millisecond, which the links of a quorum carry easily. */
+    size_t bulk_count; /* This many clients saturate the links. No election may happen. */
+    uint64_t bulk_ms;  /* One of their values occupies a link for this long. */
 };
 
 extern const struct scenario scenarios[];
@@ -56,7 +56,7 @@ struct tally {
 void programs_open(void);
 /* Adds long polls, and workers, candidates and lock waiters that compete with each other. */
 void programs_add_waiters(void);
-void programs_add_load(void);
+void programs_add_load(size_t bytes_per_ms);
 void programs_add_writers_everywhere(void);
 /* No new request is overdue during that time. Renewals keep their deadlines. */
 void programs_excuse_delays(uint64_t duration_ms);

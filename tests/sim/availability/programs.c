@@ -326,12 +326,12 @@ void programs_add_waiters(void)
 }
 
 /* The writers use one follower, or all nodes. */
-void programs_add_load(void)
+void programs_add_load(size_t bytes_per_ms)
 {
     bool spreads = draw(2);
     for (size_t i = 0; i < LOAD_WRITERS; i++)
         add(&load_writer, node_at(spreads ? i : world.node_count - 1),
-            LOAD_BYTES_PER_MS * LOAD_PAUSE_MS / LOAD_WRITERS);
+            bytes_per_ms * LOAD_PAUSE_MS / LOAD_WRITERS);
 }
 
 void programs_add_writers_everywhere(void)

@@ -6,6 +6,10 @@
 #include "tests/sim/world/capacity.h"
 
 enum { AWAY_MS = 15000 /* The leader trims its log meanwhile. */, HUNG_FLUSH_MS = 60000 };
+enum {
+    LOAD_BYTES_PER_MS = 300,
+    HEAVY_LOAD_BYTES_PER_MS = 700 /* On a long route, the smallest link window cannot carry this. */
+};
 
 /* --- processes --- */
 
@@ -216,10 +220,14 @@ const struct scenario scenarios[] = {
      .bulk_count = 24,
      .bulk_ms = 330,
      .changes = true},
-    {.name = "narrow link", .afflict = narrow_link, .loaded = true},
+    {.name = "narrow link", .afflict = narrow_link, .load = LOAD_BYTES_PER_MS},
     {.name = "large frames lost", .afflict = lose_large_frames, .writes_everywhere = true},
-    {.name = "longer routes", .afflict = lengthen_routes, .hits_all = true, .loaded = true},
-    {.name = "varying links", .afflict = vary_links, .hits_all = true, .loaded = true, .changes = true},
+    {.name = "longer routes", .afflict = lengthen_routes, .hits_all = true, .load = HEAVY_LOAD_BYTES_PER_MS},
+    {.name = "varying links",
+     .afflict = vary_links,
+     .hits_all = true,
+     .load = LOAD_BYTES_PER_MS,
+     .changes = true},
 };
 const size_t scenario_count = sizeof scenarios / sizeof *scenarios;
 
