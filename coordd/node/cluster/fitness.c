@@ -3,16 +3,19 @@
 
 #include "base/min_max.h"
 #include "coordd/node/context.h"
+#include "coordd/peers/peers.h"
 
 enum {
     CHECK_MS = 100,
     DOUBT_MS = 3000,
+    LASTING_MS = CALL_TIMEOUT_MS + 2000, /* A single late write is reported for CALL_TIMEOUT_MS. */
     /* The leader sends everything several times. If its links share one interface, each gets only a part of the rate. */
     BETTER_FACTOR = 4,
     STALLED_BYTES_PER_S = 8192, /* No lower rate can be measured. */
     ECHO_BYTES_MIN = 32 * 1024,
     ECHO_BYTES_MAX = 1024 * 1024,
-    ECHO_MS = 1000, /* An echo that takes longer is the last one. */
+    ECHO_MS = 1000, /* The echoes stop growing when one takes this long. */
+    ECHO_LOST_MS = 4 * ECHO_MS,
     ECHO_VALID_MS = 30000
 };
 
@@ -31,12 +34,25 @@ static struct wire_report report_of(const struct node *node, uint64_t id)
 
 /* --- the leader --- */
 
+/* The link window keeps a queue short, and the buffers of a proxy can hide most of it. The rate then expires or stays
+ * pending. If writes remain hindered, a brief queue is therefore evidence enough. */
+static uint64_t suspected_rate(const struct node *node, uint64_t voter)
+{
+    uint64_t since_ms = node->cluster.fitness.suffering_ms;
+    if (!since_ms || node->now_ms < since_ms + LASTING_MS) return 0;
+    bool hindered = report_of(node, voter).hindered || fitness_report(node).hindered;
+    return hindered ? link_rates_recent(node, voter) : 0;
+}
+
 static uint64_t served_cost(const struct node *node, uint64_t leader, uint64_t voter, uint64_t bytes)
 {
     (void)bytes;
     uint64_t cost =
         larger(inverse(link_rates_of(node, leader, voter)), inverse(link_rates_of(node, voter, leader)));
-    return !cost && report_of(node, voter).stalled ? inverse(STALLED_BYTES_PER_S) : cost;
+    if (!cost) cost = inverse(suspected_rate(node, voter));
+    if (cost || !report_of(node, voter).stalled) return cost;
+    /* A voter with a slow disk would stall under any leader. */
+    return peer_info_of(node, voter).flush_ms > DISK_SLOW_MS ? 0 : inverse(STALLED_BYTES_PER_S);
 }
 
 /* Returns 0 if this leader serves a quorum without a known limit. */
@@ -90,7 +106,8 @@ static void send_echo(struct node *node, struct echo *echo, uint64_t to, size_t 
 {
     struct wire_echo wire = {.sent_ms = node->now_ms,
                              .padding = slice_of(arena_alloc(&node->turn, bytes), bytes)};
-    *echo = (struct echo){.to = to, .sent_ms = node->now_ms, .bytes = bytes};
+    *echo =
+        (struct echo){.to = to, .sent_ms = node->now_ms, .bytes = bytes, .bytes_per_s = echo->bytes_per_s};
     node_send(node, to, WIRE_ECHO, &wire);
 }
 
@@ -116,6 +133,29 @@ static void begin_echoes(struct node *node)
     }
 }
 
+/* A reconnection discards the frames in flight. */
+static void repeat_lost_echoes(struct node *node)
+{
+    struct echo *echoes = node->cluster.fitness.echoes;
+    for (struct echo *echo = echoes; echo < echoes + RAFT_MEMBERS_MAX; echo++)
+        if (echo->bytes && node->now_ms >= echo->sent_ms + ECHO_LOST_MS &&
+            !peers_is_busy(node->peers, echo->to, PEER_BULK))
+            send_echo(node, echo, echo->to, ECHO_BYTES_MIN);
+}
+
+/* A single slow echo may be a pause or a lost packet, so a result counts only if the previous echo supports it. */
+static void continue_echoes(struct node *node, struct echo *echo)
+{
+    uint64_t took_ms = larger(node->now_ms - echo->sent_ms, 1), previous = echo->bytes_per_s;
+    echo->bytes_per_s = 2 * echo->bytes * 1000 / took_ms;
+    if (took_ms < ECHO_MS && echo->bytes < ECHO_BYTES_MAX)
+        send_echo(node, echo, echo->to, 2 * echo->bytes);
+    else if (!previous || echo->bytes_per_s < previous / 2)
+        send_echo(node, echo, echo->to, echo->bytes);
+    else
+        echo->bytes = 0;
+}
+
 void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_echo *wire)
 {
     if (!wire->is_reply) {
@@ -126,11 +166,7 @@ void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_ec
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         struct echo *echo = &node->cluster.fitness.echoes[i];
         if (echo->to != from || echo->sent_ms != wire->sent_ms || echo->bytes != wire->padding.size) continue;
-        uint64_t took_ms = larger(node->now_ms - echo->sent_ms, 1);
-        if (took_ms < ECHO_MS && echo->bytes < ECHO_BYTES_MAX)
-            send_echo(node, echo, from, 2 * echo->bytes);
-        else
-            echo->bytes_per_s = 2 * echo->bytes * 1000 / took_ms;
+        continue_echoes(node, echo);
     }
 }
 
@@ -139,7 +175,7 @@ static uint64_t echo_cost(const struct node *node, uint64_t from, uint64_t to, u
     (void)from, (void)bytes;
     const struct echo *echoes = node->cluster.fitness.echoes;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
-        if (echoes[i].to == to && echoes[i].bytes_per_s) return inverse(echoes[i].bytes_per_s);
+        if (echoes[i].to == to && !echoes[i].bytes) return inverse(echoes[i].bytes_per_s);
     return UINT64_MAX;
 }
 
@@ -164,9 +200,14 @@ void fitness_tick(struct node *node)
     if (node->now_ms < fitness->check_ms) return;
     fitness->check_ms = node->now_ms + CHECK_MS;
     if (!node->leader.term || !writes_suffer(node))
-        fitness->doubted_ms = 0;
+        fitness->doubted_ms = fitness->suffering_ms = 0;
+    else if (!fitness->suffering_ms)
+        fitness->suffering_ms = node->now_ms;
     else if (!fitness->doubted_ms && served_bytes_per_s(node))
         fitness->doubted_ms = node->now_ms;
-    if (!node->leader.term && !has_echoes(node) && report_of(node, node->status.leader).wants_echoes)
+    if (node->leader.term || !report_of(node, node->status.leader).wants_echoes) return;
+    if (has_echoes(node))
+        repeat_lost_echoes(node);
+    else
         begin_echoes(node);
 }

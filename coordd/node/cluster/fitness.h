@@ -15,11 +15,13 @@ struct node;
 /* A struct of zeroes is idle. */
 struct fitness {
     uint64_t check_ms;                 /* When the next check is due. */
+    uint64_t suffering_ms;             /* Since when writes have suffered under this leader, or 0. */
     uint64_t doubted_ms;               /* Since when this leader has been in doubt, or 0. */
     uint64_t echo_term, echo_until_ms; /* The results of the echoes count in that term, until that time. */
     struct echo {
-        uint64_t to, sent_ms, bytes;
-        uint64_t bytes_per_s; /* 0 until the last echo has returned. */
+        uint64_t to, sent_ms;
+        uint64_t bytes;       /* The size of the echo in flight, or 0 when the result is final. */
+        uint64_t bytes_per_s; /* The rate of the last echo that has returned. */
     } echoes[RAFT_MEMBERS_MAX];
 };
 

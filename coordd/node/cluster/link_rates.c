@@ -84,3 +84,12 @@ uint64_t link_rates_of(const struct node *node, uint64_t from, uint64_t to)
     }
     return 0;
 }
+
+uint64_t link_rates_recent(const struct node *node, uint64_t to)
+{
+    const struct link_rate *links = node->cluster.link_rates.links;
+    for (const struct link_rate *link = links; link < links + RAFT_MEMBERS_MAX; link++)
+        if (link->to == to && link->slow_ms && node->now_ms < link->slow_ms + LINK_RATE_KEPT_MS)
+            return link->bytes_per_s;
+    return 0;
+}

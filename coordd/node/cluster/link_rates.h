@@ -31,5 +31,7 @@ struct link_rates {
 void link_rates_tick(struct node *node);
 /* Returns the bytes per second of a link, as measured here or as reported, or 0 if it is not known to be slow. */
 uint64_t link_rates_of(const struct node *node, uint64_t from, uint64_t to);
+/* Returns the estimate for this node's link, however uncertain, or 0 if it has had no queue for LINK_RATE_KEPT_MS. */
+uint64_t link_rates_recent(const struct node *node, uint64_t to);
 
 #endif

@@ -116,11 +116,13 @@ uint64_t succession_best(const struct node *node)
     return best_candidate(node).id;
 }
 
-static bool is_due(const struct succession *succession, uint64_t now_ms)
+/* A leader that has proved unfit counts as unstable, so leadership cannot bounce back to it within a tenure. */
+static bool is_due(const struct succession *succession, const struct candidate *best, uint64_t now_ms)
 {
     enum motive motive = succession->motive;
     bool in_tenure = succession->received_ms && now_ms < succession->received_ms + TENURE_MS;
-    if (motive == MOTIVE_NONE || (in_tenure && motive < MOTIVE_CLOCK)) return false;
+    bool is_urgent = motive >= MOTIVE_CLOCK || (motive == MOTIVE_UNFIT && !best->unstable);
+    if (motive == MOTIVE_NONE || (in_tenure && !is_urgent)) return false;
     return now_ms >= succession->since_ms + motives[motive].delay_ms &&
            now_ms >= succession->retry_ms[motive];
 }
@@ -162,7 +164,7 @@ void succession_check(struct node *node)
     struct candidate best = best_candidate(node);
     if (best.motive != succession->motive) succession->since_ms = node->now_ms;
     succession->motive = best.motive;
-    if (!is_due(succession, node->now_ms)) return;
+    if (!is_due(succession, &best, node->now_ms)) return;
     succession->retry_ms[best.motive] = node->now_ms + motives[best.motive].retry_ms;
     if (raft_transfer(node->raft, best.id) != RAFT_ACCEPTED) return;
     succession->reason = motives[best.motive].reason;

@@ -138,6 +138,99 @@ static void a_leader_leaves_if_a_stalled_quorum_does_better_without_it(void **st
     assert_true(fitness_report(node).was_unfit);
 }
 
+/* Both voters are stalled, and voter 2 has a fast link to voter 3. */
+static void stall_voters(struct node *node)
+{
+    node->settings.leader_priority = 255;
+    node->leader.term = node->status.term = 5;
+    told[2].report = told[3].report = (struct wire_report){.term = 5, .stalled = true};
+    told[2].report.quorum_bytes_per_s = 1000000;
+}
+
+static void a_new_leader_that_is_unfit_leaves_for_a_stable_voter(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    lead_for(node, 1);
+    succession_received(node);
+    told[2].report.was_unfit = true;
+    assert_int_equal(lead_for(node, 20), 0);
+    told[2].report.was_unfit = false;
+    assert_int_equal(lead_for(node, 1), 2);
+}
+
+static void voters_that_stall_on_slow_disks_do_not_depose_the_leader(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    told[2].flush_ms = told[3].flush_ms = 3000;
+    assert_int_equal(lead_for(node, 100), 0);
+}
+
+/* The leader's links have a queue for 400 ms, and deliver 100 kB/s meanwhile. */
+static void queue_briefly(struct node *node)
+{
+    for (uint64_t left = 4; left--;) {
+        fake.network.traffic.queued_bytes = left * 20000;
+        fake.network.traffic.delivered_bytes += 20000;
+        node->now_ms = fake.clock.now_ms += 200;
+        link_rates_tick(node);
+    }
+    assert_int_equal(link_rates_of(node, 1, 2), LINK_RATE_PENDING);
+}
+
+static void a_brief_queue_counts_if_writes_remain_hindered(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    told[2].report.stalled = told[3].report.stalled = false;
+    queue_briefly(node);
+    told[2].report.hindered = told[3].report.hindered = true;
+    assert_int_equal(lead_for(node, 6), 0);
+    told[3].report.hindered = false;
+    assert_int_equal(lead_for(node, 30), 0);
+    told[3].report.hindered = true;
+    assert_int_equal(lead_for(node, 30), 0);
+    queue_briefly(node);
+    assert_int_equal(lead_for(node, 5), 2);
+}
+
+/* Tests the link to voter 3 for leader 2, with a pause during one of the echoes. Returns the reported rate. */
+static uint64_t test_link(struct node *node, uint64_t bytes_per_ms, size_t paused_echo)
+{
+    node->status.leader = 2;
+    told[2].report = (struct wire_report){.term = ++node->status.term, .wants_echoes = true};
+    told[2].reported_ms = node->now_ms += 1000;
+    fitness_tick(node);
+    const struct wire_echo *echo;
+    for (size_t i = 0; (echo = fake_take_frame(3, WIRE_ECHO)); i++) {
+        assert_in_range(i, 0, 6);
+        assert_int_equal(fitness_report(node).quorum_bytes_per_s, 0);
+        node->now_ms += 2 * echo->padding.size / bytes_per_ms + (i == paused_echo ? 1500 : 0);
+        fitness_receive_echo(node, 3, &(struct wire_echo){echo->sent_ms, true, echo->padding});
+    }
+    return fitness_report(node).quorum_bytes_per_s;
+}
+
+static void one_pause_does_not_spoil_the_test_of_a_link(void **state)
+{
+    for (size_t i = 0; i < 6; i++) assert_in_range(test_link(*state, 10000, i), 9900000, 10100000);
+    assert_in_range(test_link(*state, 20, SIZE_MAX), 19900, 20100);
+}
+
+static void a_lost_echo_is_sent_again_once_the_link_is_idle(void **state)
+{
+    struct node *node = *state;
+    node->status.leader = 2;
+    told[2].report = (struct wire_report){.term = node->status.term, .wants_echoes = true};
+    fake.network.busy[PEER_BULK] = true;
+    lead_for(node, 10);
+    assert_int_equal(fake_count_frames(WIRE_ECHO), 1);
+    fake.network.busy[PEER_BULK] = false;
+    lead_for(node, 3);
+    assert_int_equal(fake_count_frames(WIRE_ECHO), 2);
+}
+
 static void repeat_incident(struct node *node, enum incident_kind kind, const char *subject)
 {
     struct journal_entry entry = incident_event(&node->turn, kind, slice_text(subject));
@@ -175,6 +268,11 @@ int main(void)
         TEST(queues_under_a_write_load_are_not_distance),
         TEST(long_turns_are_not_distance),
         TEST(a_leader_leaves_if_a_stalled_quorum_does_better_without_it),
+        TEST(a_new_leader_that_is_unfit_leaves_for_a_stable_voter),
+        TEST(voters_that_stall_on_slow_disks_do_not_depose_the_leader),
+        TEST(a_brief_queue_counts_if_writes_remain_hindered),
+        TEST(one_pause_does_not_spoil_the_test_of_a_link),
+        TEST(a_lost_echo_is_sent_again_once_the_link_is_idle),
         TEST(an_optional_transfer_skips_unstable_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
