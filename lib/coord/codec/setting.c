@@ -410,6 +410,7 @@ static void put_default(struct setting *setting, const struct field *field)
     for (size_t i = 0; (field->flags & FIELD_DEFAULTED) && i < setting->record->field_count; i++) {
         const struct field *marker = &setting->record->fields[i];
         if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED) &&
+            slice_starts_with(slice_text(marker->name), SLICE("default_")) &&
             strcmp(marker->name + strlen("default_"), field->name) == 0)
             *(bool *)place_of(setting, marker) = true;
     }
