@@ -168,7 +168,8 @@ class ZooKeeper(Processes):
             f"tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={own}\n"
             f"clientPort={self.ports[name]}\nclientPortAddress=127.0.0.1\n"
             f"maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=srvr\n{servers}")
-        return ["java", "-cp", zookeeper_jars(), "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(self.directory / f"{name}.cfg")]
+        return ["java", "-cp", zookeeper_jars(), "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+                str(self.directory / f"{name}.cfg")]
 
     def mode(self, name):
         try:

@@ -19,7 +19,8 @@ LOCK_TTL = "15s"  # The library's default, which exceeds the TTL of a member.
 
 
 def build_host(directory, **variables):
-    go("build", "-o", directory / "fleet_host", TOP / "tests/bench/fleet/host.go", cwd=TOP / "tests/clients/drivers/go", **variables)
+    go("build", "-o", directory / "fleet_host", TOP / "tests/bench/fleet/host.go",
+       cwd=TOP / "tests/clients/drivers/go", **variables)
     return directory / "fleet_host"
 
 

@@ -40,7 +40,8 @@ def measure(fleet, title, event):
     fleet.outlast_ttl()
     cores = [round((servers.cpu_s(pids) - cpu_s) / (time.monotonic() - served), 2) for pids, cpu_s in zip(processes, before)]
     heap = [round(servers.memory_mb(pids, "RssAnon")) for pids in processes]
-    print(f"{title}: took {happened - start:.1f} s, all served {served - happened:.1f} s later, {fleet.lost_grants()} grants lost so far\n"
+    print(f"{title}: took {happened - start:.1f} s, all served {served - happened:.1f} s later,"
+          f" {fleet.lost_grants()} grants lost so far\n"
           f"  nodes: {[fleet.nodes.open_files(name) for name in nodes]} open files, {heap[:-1]} MB, {cores[:-1]} cores;"
           f" programs: {heap[-1]} MB, {cores[-1]} cores", flush=True)
 

@@ -88,8 +88,8 @@ def measure(build, seconds):
 
 def table(results, rows, columns):
     return figures.table(["Operations per second", *columns],
-                         [[row, *(figures.number(results[row][column]) if column in results[row] else "" for column in columns.values())]
-                          for row in rows])
+                         [[row, *(figures.number(results[row][column]) if column in results[row] else ""
+                                  for column in columns.values())] for row in rows])
 
 
 def publish(text, results):
