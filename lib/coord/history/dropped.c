@@ -3,6 +3,7 @@
  * prefix of the longer paths. */
 #include "coord/history/dropped.h"
 
+#include "base/memory.h"
 #include "coord/history/event_row.h"
 #include "coord/store/key.h"
 
@@ -57,7 +58,8 @@ static bool read_row(struct rows *rows, struct slice *row)
 
 struct dropped *dropped_load(struct apply *apply)
 {
-    struct dropped *dropped = arena_alloc(apply->arena, sizeof *dropped);
+    struct dropped *dropped = memory_resize(NULL, sizeof *dropped);
+    memset(dropped, 0, HEAD_BYTES); /* Zeroing the unused prefixes would slow down every trim. */
     struct slice row;
     if (read_row(apply->rows, &row))
         memcpy(dropped, row.data, row.size);
@@ -67,10 +69,11 @@ struct dropped *dropped_load(struct apply *apply)
     return dropped;
 }
 
-void dropped_store(struct rows *rows, const struct dropped *dropped)
+void dropped_store(struct rows *rows, struct dropped *dropped)
 {
     rows_put(rows, slice_of(row_key, 1),
              slice_of(dropped, HEAD_BYTES + dropped->count * sizeof(struct prefix)));
+    free(dropped);
 }
 
 void dropped_reset(struct rows *rows)

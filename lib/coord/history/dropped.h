@@ -6,10 +6,11 @@
 
 struct dropped;
 
-/* Returns a copy of the summary in the entry's arena. Call it before the entry drops anything. */
+/* Returns a copy of the summary for dropped_store. Call it before the entry drops anything. */
 struct dropped *dropped_load(struct apply *apply);
 void dropped_add(struct dropped *dropped, struct slice path, uint64_t revision, uint64_t time_ms);
-void dropped_store(struct rows *rows, const struct dropped *dropped);
+/* Also frees the summary. */
+void dropped_store(struct rows *rows, struct dropped *dropped);
 /* Forgets the summary, because the history is reset. */
 void dropped_reset(struct rows *rows);
 
