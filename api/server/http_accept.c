@@ -8,8 +8,8 @@
 #include <sys/socket.h>
 
 enum {
-    ACCEPTS_PER_PASS = 2048, /* Each takes some 10 us. Fewer would leave renewals in the backlog. */
-    ACCEPT_AGAIN_MS = 100,   /* after the kernel had no descriptor or memory for one more */
+    ACCEPTS_PER_PASS = 256, /* each takes some 10 us, and others wait meanwhile */
+    ACCEPT_AGAIN_MS = 100,  /* after the kernel had no descriptor or memory for one more */
 };
 
 static void on_accept(h2o_socket_t *socket, const char *error);
