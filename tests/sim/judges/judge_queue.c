@@ -427,12 +427,27 @@ static void judge_ended_claim(const struct apply *apply, const struct command *c
     if (meets_deadlines(apply, command) && time_has_come(apply, task)) return;
     if (command->operation == operation_timer && task->left_state == TASK_CANCELLED)
         return; /* a schedule's */
+    if (command->operation == operation_deferred && task->left_state == TASK_CANCELLED &&
+        task->left_token < task->queue->deleted_index)
+        return;
     sim_fail("the claim of task %llu is over at entry %llu (%s) for no reason", (number)task->id,
              (number)apply->index, command->operation->name);
 }
 
+/* Deferred work continues the deletion of a large queue, and cancels the claims from before it. */
+static void note_deletion(const struct apply *apply, const struct command *command)
+{
+    struct operation_item item = {command->operation, (void *)command->args};
+    if (item.operation == operation_guarded) item = *operation_part(item.operation, item.args, 0);
+    const struct record *record = item.operation->args;
+    if (strcmp(item.operation->name, "queue.delete") != 0 || !view_bool(record, item.args, "force")) return;
+    for (struct model_queue *queue = model_queues(); queue; queue = queue->next)
+        if (slice_is(view_text(record, item.args, "queue"), queue->name)) queue->deleted_index = apply->index;
+}
+
 static void judge_tasks(const struct apply *apply, const struct command *command)
 {
+    note_deletion(apply, command);
     for (struct model_task *task = model_all(); task; task = task->next) {
         if (task->left_index == apply->index) judge_ended_claim(apply, command, task);
         if (task->state != TASK_CLAIMED) continue;

@@ -17,6 +17,7 @@ struct model_queue {
         bool others;         /* and others */
         uint64_t done_index; /* when one was done, last */
     } lost[CLIENTS_MAX + 1]; /* at all; by each worker */
+    uint64_t deleted_index;  /* the last entry that forced its deletion */
     bool exact;              /* its limits hold for all tasks that it has */
     bool steady;             /* its limits have been these as long as any of its tasks was alive */
 };
