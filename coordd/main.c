@@ -1,10 +1,7 @@
 /* The program: subcommands, signals, and the life of `coordd serve`. */
 #include "api/api.h"
 #include "api/etcd/etcd_front_end.h"
-#include "api/http/http_front_end.h"
-#include "api/zookeeper/zookeeper_front_end.h"
 #include "api/metrics/figures.h"
-#include "base/memory_share.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
 #include "coordd/commands.h"
@@ -22,6 +19,7 @@
 #include "coordd/reload.h"
 #include "coordd/process/run_marker.h"
 #include "coordd/process/self_check.h"
+#include "coordd/process/serving.h"
 #include "coordd/process/slow_log.h"
 #include "coordd/process/watchdog.h"
 #include "coordd/process/zones.h"
@@ -51,16 +49,6 @@ static void *run_node(void *node)
     api_free_thread_caches();
     atomic_store(&node_ended, true);
     return NULL;
-}
-
-static void block_signals(sigset_t *signals)
-{
-    signal(SIGPIPE, SIG_IGN);
-    sigemptyset(signals);
-    sigaddset(signals, SIGTERM);
-    sigaddset(signals, SIGINT);
-    sigaddset(signals, SIGHUP);
-    pthread_sigmask(SIG_BLOCK, signals, NULL);
 }
 
 static bool has_terminal(void)
@@ -103,33 +91,11 @@ static void wait_until_ready(struct mailbox *mailbox)
         nanosleep(&(struct timespec){.tv_nsec = 200000}, NULL);
 }
 
-static struct api_settings api_settings_of(const struct config *config, const struct secret_set *admin,
-                                           const char *name, struct mailbox *mailbox)
-{
-    struct api_settings settings = {.ports = front_ends(config),
-                                    .tls = api_tls_current(),
-                                    .socket_mode = (unsigned)strtoul(config->socket_mode, NULL, 8),
-                                    .threads = (unsigned)config->api_threads,
-                                    .node = name,
-                                    .hosts = config->hosts,
-                                    .without_console = !config->ui,
-                                    .connections_max = (unsigned)config->connections_max,
-                                    .address_max = (unsigned)config->connections_per_address,
-                                    .bytes_max = memory_share(MEMORY_IN_FLIGHT),
-                                    .streams_max = limits_of_streams(config),
-                                    .waits_max = limits_of_waits(),
-                                    .slow_request_ms = config->slow_request_ms,
-                                    .idle_ms = config->idle_timeout_ms,
-                                    .client = limits_of_clients(config),
-                                    .mailbox = mailbox};
-    admin_tokens_list(admin, settings.admin);
-    return settings;
-}
-
 static struct node *open_node(const struct config *config, const struct secret_set *admin,
                               const struct node_settings *settings, char *error, size_t error_size)
 {
-    struct api_settings api = api_settings_of(config, admin, config->name ? config->name : "unknown", NULL);
+    struct api_settings api =
+        serving_api_settings(config, admin, config->name ? config->name : "unknown", NULL);
     struct early_api *early = early_api_begin(&api);
     struct node *node = node_open(settings, error, error_size);
     early_api_end(early);
@@ -140,7 +106,7 @@ static struct api *open_api(const struct config *config, const struct secret_set
                             const struct node *node, struct mailbox *mailbox)
 {
     char error[1024] = "";
-    struct api_settings settings = api_settings_of(config, admin, node_name(node), mailbox);
+    struct api_settings settings = serving_api_settings(config, admin, node_name(node), mailbox);
     struct api *api = api_start(&settings, error, sizeof error);
     if (api)
         limits_check(api, config->connections_max);
@@ -157,65 +123,6 @@ static void stop_node(struct mailbox *mailbox, struct watchdog *watchdog)
     mailbox_notify(mailbox, notice);
     watchdog_await_stop(watchdog, &node_ended);
     pthread_join(watchdog->thread, NULL);
-}
-
-enum { ADDRESS_SIZE = 300 };
-
-/* Writes how a client on this machine reaches the first TCP address: HOST:PORT, or https://HOST:PORT.
- * Returns false if the node listens only on Unix sockets. */
-static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
-{
-    static const char *const wildcards[] = {"", "0.0.0.0", "[::]", "*"};
-    struct slice rest = slice_text(api_listens(api, &http_front_end)), listen;
-    do listen = slice_take_until(&rest, ',');
-    while (slice_starts_with(listen, SLICE("unix:")));
-    if (!listen.size) return false;
-    const char *scheme = slice_starts_with(listen, SLICE("https://")) ? "https://" : "";
-    listen =
-        slice_skip(listen, slice_starts_with(listen, SLICE("http://")) ? strlen("http://") : strlen(scheme));
-    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
-    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
-                 port = slice_skip(listen, host.size);
-    for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++)
-        if (slice_is(host, wildcards[i])) host = SLICE("localhost");
-    /* With TLS the address stays, because the certificate may not include the name. */
-    if (!*scheme && (slice_is(host, "127.0.0.1") || slice_is(host, "[::1]"))) host = SLICE("localhost");
-    snprintf(address, ADDRESS_SIZE, "%s%.*s%.*s", scheme, SLICE_ARGS(host), SLICE_ARGS(port));
-    return true;
-}
-
-/* Shows a user who started the node in a terminal how to call it. `console` is its URL, or empty. */
-static void greet(const struct config *config, const struct api *api, const char *console)
-{
-    const char *listens = api_listens(api, &http_front_end);
-    char address[ADDRESS_SIZE], call[2 * ADDRESS_SIZE];
-    if (!isatty(STDOUT_FILENO)) return;
-    if (strncmp(listens, "unix:", 5) != 0 && local_address(api, address))
-        snprintf(call, sizeof call, "-X POST '%s", address);
-    else
-        snprintf(call, sizeof call, "--unix-socket %.*s -X POST 'localhost", (int)strcspn(listens, ",") - 5,
-                 listens + 5);
-    printf("\nThis node listens on %s and keeps its data in %s. Take a lock:\n\n"
-           "    curl %s/v1/locks/deploy/acquire?ttl=30s&owner=alice'\n\n",
-           listens, config->data_dir, call);
-    if (*console) printf("The web console is at %s\n\n", console);
-    fflush(stdout);
-}
-
-static void announce(const char *fact, const struct config *config, const struct api *api)
-{
-    char address[ADDRESS_SIZE], console[2 * ADDRESS_SIZE] = "";
-    if (config->ui && local_address(api, address))
-        snprintf(console, sizeof console, "%s%s/ui/", strstr(address, "://") ? "" : "http://", address);
-    if (config->etcd_listen)
-        LOG(INFO, "serving the etcd v3 API", {"etcd_listen", api_listens(api, &etcd_front_end)},
-            {"url", etcd_url(api)});
-    if (config->zookeeper_listen)
-        LOG(INFO, "serving the ZooKeeper protocol",
-            {"zookeeper_listen", api_listens(api, &zookeeper_front_end)});
-    LOG(INFO, fact, {"listen", api_listens(api, &http_front_end)}, {"data_dir", config->data_dir},
-        {"version", COORDD_VERSION}, {"console", *console ? console : "off"});
-    greet(config, api, console);
 }
 
 /* Any process that passes the peer port can become a member, and a member is not subject to access control.
@@ -246,8 +153,8 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     if (api) {
         if (run_marker_create(config->data_dir) && !restart_damage()) node_set_crashed(node);
         node_set_etcd_url(node, etcd_url(api));
-        announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader", config,
-                 api);
+        serving_announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader",
+                         config, api);
         if (front_ends_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
             LOG(WARN, "access control is off: any client that can reach this node has full access",
                 {"listen", api_listens(api, front_ends_reachable(config))},
@@ -262,19 +169,6 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     if (api) api_stop(api, STOP_LIMIT_MS);
     LOG_FACT(INFO, "stopped");
     return api ? 0 : 1;
-}
-
-/* As a line of the log, if it is known by now that it is to be JSON. */
-static int refuse(struct config *config, const char *why)
-{
-    if (config->log_format && strcmp(config->log_format, "json") == 0) {
-        log_configure("info", "json");
-        LOG(ERROR, "refused to start", {"why", why});
-    } else {
-        fprintf(stderr, "coordd: %s\n", why);
-    }
-    config_free(config);
-    return 2;
 }
 
 /* The ports are opened after the data directory. A first start on a busy port must not leave a new directory behind. */
@@ -296,15 +190,15 @@ static int serve(int argc, char **argv)
     struct secret_set admin;
     if (!config_read(&config, argc, argv, error, sizeof error) ||
         !config_can_serve(&config, error, sizeof error))
-        return refuse(&config, error);
+        return serving_refuse(&config, error);
     log_configure(config.log_level, config.log_format);
-    if (!admin_tokens_open(&admin, &config)) return refuse(&config, admin.watch.error);
+    if (!admin_tokens_open(&admin, &config)) return serving_refuse(&config, admin.watch.error);
     for (const struct config_warning *warning = config.warnings.first; warning; warning = warning->link.next)
         LOG(WARN, "a setting is probably a mistake", {"why", warning->text});
     umask(077);
     limits_size_memory();
     sigset_t signals;
-    block_signals(&signals);
+    serving_block_signals(&signals);
     zones_open();
     struct mailbox *mailbox = mailbox_new();
     bool misconfigured = false;
