@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -175,6 +176,18 @@ int disk_rename(const char *from, const char *to)
 int disk_remove(const char *path)
 {
     return remove(path) ? -errno : 0;
+}
+
+static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *place)
+{
+    (void)info, (void)kind, (void)place;
+    return remove(path);
+}
+
+int disk_remove_tree(const char *path)
+{
+    enum { OPEN_DIRECTORIES = 8 };
+    return nftw(path, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) ? -errno : 0;
 }
 
 int disk_list(const char *path, void (*each)(void *context, const char *name), void *context)

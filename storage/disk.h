@@ -37,6 +37,8 @@ int disk_make_directory(const char *path);
 int disk_rename(const char *from, const char *to);
 /* Removes a file or an empty directory. */
 int disk_remove(const char *path);
+/* Deletes a directory with all its contents, without following symbolic links. */
+int disk_remove_tree(const char *path);
 /* Calls `each` with every name in the directory except "." and "..". */
 int disk_list(const char *path, void (*each)(void *context, const char *name), void *context);
 /* Returns the bytes available to an unprivileged user on the file system that holds `path`. */

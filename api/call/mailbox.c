@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 
+#include <poll.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -219,6 +220,25 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
 int mailbox_descriptor(const struct mailbox *mailbox)
 {
     return mailbox->event_fd;
+}
+
+void mailbox_wait(const struct mailbox *mailbox, int limit_ms)
+{
+    poll(&(struct pollfd){.fd = mailbox->event_fd, .events = POLLIN}, 1, limit_ms);
+}
+
+size_t mailbox_reject_all(struct mailbox *mailbox, enum outcome outcome, const char *detail)
+{
+    struct mail mail = mailbox_take(mailbox, SIZE_MAX);
+    size_t barriers = 0;
+    CHAIN_EACH (notice, &mail.notices, link) barriers += notice->kind == NOTICE_BARRIER;
+    free_notices(mail.notices);
+    CHAIN_EACH (call, &mail.calls, link) {
+        call->response.outcome = outcome;
+        call->response.detail = slice_text(detail);
+    }
+    mailbox_deliver(mail.calls);
+    return barriers;
 }
 
 /* --- node to api --- */

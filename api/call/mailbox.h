@@ -75,6 +75,10 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes);
 void mailbox_wake(struct mailbox *mailbox);
 /* The descriptor is readable when there may be something to take, and stays so until that is taken. */
 int mailbox_descriptor(const struct mailbox *mailbox);
+/* These two replace a node that is not running. mailbox_reject_all fails the calls, discards the notices, and
+ * returns how many of those were barriers. */
+void mailbox_wait(const struct mailbox *mailbox, int limit_ms);
+size_t mailbox_reject_all(struct mailbox *mailbox, enum outcome outcome, const char *detail);
 
 /* Returns calls with their responses to the API threads that submitted them. Each thread is woken at most
  * once. */

@@ -8,6 +8,7 @@
 #include "coordd/offline/bolt.h"
 #include "coordd/offline/convert_zookeeper.h"
 #include "coordd/offline/validation.h"
+#include "storage/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -109,12 +110,6 @@ static int flush_entry(const char *path, const struct stat *info, int kind, stru
     return result;
 }
 
-static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *place)
-{
-    (void)info, (void)kind, (void)place;
-    return remove(path);
-}
-
 static bool fail_to_write(struct convert *convert)
 {
     return FAILURE(convert->conversion.error, OFFLINE_ERROR, "%s cannot be written: %s", convert->output,
@@ -152,7 +147,7 @@ static bool run(struct convert *convert)
     snprintf(convert->data, sizeof convert->data, "%s/data", convert->scratch);
     snprintf(convert->draft, sizeof convert->draft, "%s/output", convert->scratch);
     bool good = unpack_and_convert(convert) && publish(convert);
-    if (nftw(convert->scratch, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS))
+    if (disk_remove_tree(convert->scratch))
         fprintf(stderr, "warning: %s could not be deleted\n", convert->scratch);
     return good;
 }

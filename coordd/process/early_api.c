@@ -8,8 +8,6 @@
 #include "storage/progress.h"
 #include "storage/worker.h"
 
-#include <poll.h>
-
 enum { DELAY_MS = 2000, TURN_MS = 100, STALL_MS = 30000 };
 
 struct early_api {
@@ -18,31 +16,12 @@ struct early_api {
     atomic_bool ending;
 };
 
-static void wait_for_mail(const struct mailbox *mailbox, int limit_ms)
-{
-    poll(&(struct pollfd){.fd = mailbox_descriptor(mailbox), .events = POLLIN}, 1, limit_ms);
-}
-
-static void reject_calls(struct mailbox *mailbox)
-{
-    struct mail mail = mailbox_take(mailbox, SIZE_MAX);
-    CHAIN_EACH (notice, &mail.notices, link) {
-        if (notice->call) call_free(notice->call);
-        free(notice);
-    }
-    CHAIN_EACH (call, &mail.calls, link) {
-        call->response.outcome = OUTCOME_STARTING;
-        call->response.detail = SLICE("this node is verifying its data");
-    }
-    mailbox_deliver(mail.calls);
-}
-
 static void serve(void *context)
 {
     struct early_api *early = context;
     struct mailbox *mailbox = early->settings.mailbox;
     char error[1024];
-    wait_for_mail(mailbox, DELAY_MS);
+    mailbox_wait(mailbox, DELAY_MS);
     struct node_view view = mailbox_view(mailbox);
     uint64_t stepped_ms = view.turn_ms = boottime_ms();
     view.phase = NODE_STARTING;
@@ -51,11 +30,11 @@ static void serve(void *context)
     if (!api) return; /* The node reports a busy port when it opens the port itself. */
     LOG_FACT(INFO, "still verifying the data directory");
     while (!early->ending) {
-        wait_for_mail(mailbox, TURN_MS);
+        mailbox_wait(mailbox, TURN_MS);
         if (progress_take().stepped) stepped_ms = boottime_ms();
         if (boottime_ms() < stepped_ms + STALL_MS) view.turn_ms = boottime_ms();
         mailbox_show(mailbox, &view);
-        reject_calls(mailbox);
+        mailbox_reject_all(mailbox, OUTCOME_STARTING, "this node is verifying its data");
     }
     api_stop(api, TURN_MS);
     api_free_thread_caches();
