@@ -15,10 +15,12 @@ from tests.support.node import TOP
 LOGGER = "org.slf4j:slf4j-simple:1.7.36"
 WITH_ZOOKEEPER = ["org.apache.curator:curator-recipes:5.9.0", "io.dropwizard.metrics:metrics-core:4.1.12.1",
                   "org.xerial.snappy:snappy-java:1.1.10.5", "commons-cli:commons-cli:1.5.0", "org.slf4j:slf4j-simple:2.0.13"]
-# Each entry is GROUP:ARTIFACT:VERSION, followed by the dependencies to leave out.
+# Each entry is GROUP:ARTIFACT:VERSION[:CLASSIFIER], followed by the dependencies to leave out.
 ARTIFACTS = {
     "zookeeper": ["org.apache.zookeeper:zookeeper:3.9.4 ch.qos.logback:*", *WITH_ZOOKEEPER],
-    "newest-zookeeper": ["org.apache.zookeeper:zookeeper:3.10.0 ch.qos.logback:*", *WITH_ZOOKEEPER],
+    "newest-zookeeper": ["org.apache.zookeeper:zookeeper:3.10.0 ch.qos.logback:*", *WITH_ZOOKEEPER,
+                         "io.netty:netty-handler:4.1.138.Final",  # Its TLS needs Netty, which has become optional.
+                         "io.netty:netty-transport-native-epoll:4.1.138.Final:linux-x86_64"],
     "solr": ["org.apache.solr:solr-test-framework:9.9.0"],
     "kafka": ["org.apache.kafka:kafka_2.13:3.9.1", LOGGER],
     "hbase": ["org.apache.hbase:hbase-server:2.6.1-hadoop3", LOGGER],
@@ -39,7 +41,8 @@ DOWNLOADS = CACHE / "zookeeper"
 
 
 def coordinates(name: str) -> str:
-    return "".join(f"<{tag}>{value}</{tag}>" for tag, value in zip(("groupId", "artifactId", "version"), name.split(":")))
+    tags = "groupId", "artifactId", "version", "classifier"
+    return "".join(f"<{tag}>{value}</{tag}>" for tag, value in zip(tags, name.split(":")))
 
 
 def dependency(entry: str) -> str:
