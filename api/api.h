@@ -41,6 +41,8 @@ struct api_settings {
     /* Additional accepted values of the Host header, separated by commas; "*" accepts any. Loopback
      * addresses, localhost, the node's name and the listen addresses are always accepted. */
     const char *hosts;
+    /* The operations of `coordd sandbox`, or NULL for a real node. */
+    const struct primitive *sandbox;
     bool without_console;       /* Do not serve the web console. */
     unsigned connections_max;   /* 0 derives it from the memory and the open file limit. */
     unsigned address_max;       /* connections from one client address; 0: no separate limit */

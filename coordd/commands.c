@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 const struct subcommand commands[] = {
+    {"sandbox", "", "Run a throw-away node whose clock tests can control", sandbox_command},
     {"lock", "NAME -- COMMAND", "Run a command while holding a lock", lock_command},
     {"elect", "NAME -- COMMAND", "Run a command while this client is the elected leader", elect_command},
     {"once", "NAME -- COMMAND", "Run a command on only one of several hosts", once_command},

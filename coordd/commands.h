@@ -15,6 +15,7 @@ extern const struct subcommand commands[];
 /* Runs a command and returns its exit code. */
 int command_run(const struct subcommand *command, int argc, char **argv);
 
+int sandbox_command(int argc, char **argv); /* sandbox/command.c */
 int lock_command(int argc, char **argv); /* client/commands/lock.c; most commands have a file of their name */
 int elect_command(int argc, char **argv);
 int once_command(int argc, char **argv);

@@ -29,6 +29,7 @@ struct mailbox {
     struct call_chain calls;
     struct call_chain large; /* apart from the others */
     bool large_went;         /* some of them, the last time */
+    struct call_chain for_sandbox;
     struct notice_chain notices;
     struct api_loop *loops[LOOPS_MAX];
     size_t loop_count;
@@ -132,6 +133,7 @@ void mailbox_free(struct mailbox *mailbox)
     CHECK(mailbox->loop_count == 0);
     free_calls(mailbox->calls);
     free_calls(mailbox->large);
+    free_calls(mailbox->for_sandbox);
     free_notices(mailbox->notices);
     close(mailbox->event_fd);
     pthread_mutex_destroy(&mailbox->mutex);
@@ -160,12 +162,21 @@ static void unlock_and_wake(struct mailbox *mailbox)
     unlock_and_write(&mailbox->mutex, &mailbox->woken, mailbox->event_fd);
 }
 
+static struct call_chain *list_for(struct mailbox *mailbox, const struct call_request *request)
+{
+    if (request->large) return &mailbox->large;
+    bool for_sandbox = request->operation && (request->operation->flags & OPERATION_SANDBOX);
+    return for_sandbox ? &mailbox->for_sandbox : &mailbox->calls;
+}
+
 void mailbox_submit(struct mailbox *mailbox, struct call_chain calls)
 {
     if (!calls.first) return;
     pthread_mutex_lock(&mailbox->mutex);
-    CHAIN_EACH (call, &calls, link)
-        CHAIN_APPEND(call->request.large ? &mailbox->large : &mailbox->calls, call, link);
+    CHAIN_EACH (call, &calls, link) {
+        struct call_chain *list = list_for(mailbox, &call->request);
+        CHAIN_APPEND(list, call, link);
+    }
     unlock_and_wake(mailbox);
 }
 
@@ -217,6 +228,15 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
     return mail;
 }
 
+struct call_chain mailbox_take_for_sandbox(struct mailbox *mailbox)
+{
+    pthread_mutex_lock(&mailbox->mutex);
+    struct call_chain calls = mailbox->for_sandbox;
+    mailbox->for_sandbox = (struct call_chain){0};
+    pthread_mutex_unlock(&mailbox->mutex);
+    return calls;
+}
+
 int mailbox_descriptor(const struct mailbox *mailbox)
 {
     return mailbox->event_fd;
@@ -231,7 +251,7 @@ size_t mailbox_reject_all(struct mailbox *mailbox, enum outcome outcome, const c
 {
     struct mail mail = mailbox_take(mailbox, SIZE_MAX);
     size_t barriers = 0;
-    CHAIN_EACH (notice, &mail.notices, link) barriers += notice->kind == NOTICE_BARRIER;
+    CHAIN_EACH (notice, &mail.notices, link) barriers += notice->kind == NOTICE_BARRIER && !notice->number;
     free_notices(mail.notices);
     CHAIN_EACH (call, &mail.calls, link) {
         call->response.outcome = outcome;

@@ -71,12 +71,14 @@ struct mail {
     struct notice_chain notices;
 };
 struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes);
+/* Returns the calls with OPERATION_SANDBOX, which mailbox_take leaves out. They wake the node like any other. */
+struct call_chain mailbox_take_for_sandbox(struct mailbox *mailbox);
 /* Wakes the node for work that is not in the mailbox. Any thread may call this. */
 void mailbox_wake(struct mailbox *mailbox);
 /* The descriptor is readable when there may be something to take, and stays so until that is taken. */
 int mailbox_descriptor(const struct mailbox *mailbox);
 /* These two replace a node that is not running. mailbox_reject_all fails the calls, discards the notices, and
- * returns how many of those were barriers. */
+ * returns how many of those were barriers with the number 0, which no node uses. */
 void mailbox_wait(const struct mailbox *mailbox, int limit_ms);
 size_t mailbox_reject_all(struct mailbox *mailbox, enum outcome outcome, const char *detail);
 

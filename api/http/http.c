@@ -44,14 +44,15 @@ static void configure(h2o_globalconf_t *config)
     send_register_filter(&host->fallback_path);
 }
 
-/* Returns the routes of the state machine's operations, and the route for backups. */
-static struct routes *all_routes(void)
+/* Returns the routes of the state machine's operations, for backups, and of `sandbox` unless that is NULL. */
+static struct routes *all_routes(const struct primitive *sandbox)
 {
     size_t count = 0;
     while (primitives[count]) count++;
-    const struct primitive **all = memory_new((count + 2) * sizeof(struct primitive *));
+    const struct primitive **all = memory_new((count + 3) * sizeof(struct primitive *));
     memcpy(all, primitives, count * sizeof(struct primitive *));
     all[count] = &backup_primitive;
+    all[count + 1] = sandbox;
     struct routes *routes = routes_new(all);
     free(all);
     return routes;
@@ -62,9 +63,14 @@ static void start(struct port *port, const struct api_settings *settings)
     const struct http_options *options = port->options;
     struct http_shared *shared = port->state = memory_new(sizeof *shared);
     shared->origin_check = origin_check_new(port->listen, settings->node, settings->hosts);
-    shared->routes = all_routes();
+    shared->routes = all_routes(NULL);
     shared->pages = (struct pages){.api = port->api, .console = !settings->without_console};
     options->write_openapi(shared->routes, &shared->pages.openapi);
+    shared->is_sandbox = settings->sandbox != NULL;
+    if (shared->is_sandbox) { /* Its OpenAPI specification stays that of a real node. */
+        routes_free(shared->routes);
+        shared->routes = all_routes(settings->sandbox);
+    }
     configure(&shared->config);
 }
 

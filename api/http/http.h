@@ -23,6 +23,7 @@ struct http_shared {
     struct origin_check *origin_check;
     struct routes *routes;
     struct pages pages;
+    bool is_sandbox;
     h2o_globalconf_t config;
 };
 

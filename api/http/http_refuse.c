@@ -123,6 +123,7 @@ void refuse_unfinished(struct connection *connection)
         body.size, reply.type, loop->api->node, (int)http_thread.leader_size, http_thread.leader,
         http_thread.term);
     if (http_thread.cluster_id) buffer_printf(&text, "Coord-Cluster: %s\r\n", http_thread.cluster);
+    if (http_thread.shared->is_sandbox) buffer_add_text(&text, "Coord-Sandbox: true\r\n");
     buffer_add_text(&text, "\r\n");
     buffer_add_slice(&text, buffer_slice(&body));
     connection_write(connection, buffer_slice(&text));

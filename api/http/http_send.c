@@ -15,6 +15,7 @@ enum header {
     HEADER_LEADER,
     HEADER_TERM,
     HEADER_CLUSTER,
+    HEADER_SANDBOX,
     HEADER_ID,
     HEADER_CURSOR,
     HEADER_TOKEN,
@@ -52,6 +53,7 @@ static const struct {
     [HEADER_LEADER] = {{H2O_STRLIT("coord-leader")}, "Coord-Leader"},
     [HEADER_TERM] = {{H2O_STRLIT("coord-term")}, "Coord-Term"},
     [HEADER_CLUSTER] = {{H2O_STRLIT("coord-cluster")}, "Coord-Cluster"},
+    [HEADER_SANDBOX] = {{H2O_STRLIT("coord-sandbox")}, "Coord-Sandbox"},
     [HEADER_ID] = {{H2O_STRLIT("coord-id")}, "Coord-Id"},
     [HEADER_CURSOR] = {{H2O_STRLIT("coord-cursor")}, "Coord-Cursor"},
     [HEADER_TOKEN] = {{H2O_STRLIT("coord-token")}, "Coord-Token"},
@@ -116,6 +118,7 @@ static void add_common(struct header_writer *writer, struct loop *loop, bool rev
     add_text(writer, HEADER_TERM, http_thread.term, http_thread.term_size);
     if (http_thread.cluster_id)
         add_text(writer, HEADER_CLUSTER, http_thread.cluster, sizeof http_thread.cluster - 1);
+    if (http_thread.shared->is_sandbox) add_text(writer, HEADER_SANDBOX, H2O_STRLIT("true"));
 }
 
 /* Of a refusal that leaves before all of its request is there, the head is written later. */

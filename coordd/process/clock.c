@@ -5,11 +5,18 @@
 #include <sys/random.h>
 #include <time.h>
 
+static _Atomic uint64_t skipped_ms;
+
+void wallclock_set_skipped(uint64_t ms)
+{
+    skipped_ms = ms;
+}
+
 uint64_t wallclock_ms(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 + skipped_ms;
 }
 
 uint64_t readclock_ms(void)

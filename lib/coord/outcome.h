@@ -118,6 +118,7 @@
     X(HEADERS_TOO_LARGE, 109, 431, "headers_too_large", false, "request headers too large")                  \
     X(NOT_ACCEPTABLE, 110, 406, "not_acceptable", false, "response format not available")                    \
     X(OTHER_CLUSTER, 117, 409, "other_cluster", false, "request is meant for a different cluster")           \
+    X(SANDBOX_IN_USE, 118, 409, "sandbox_in_use", false, "sandbox is used by a different test run")          \
     X(NO_LEADER, 120, 503, "no_leader", true, "no leader is available")                                      \
     X(NO_QUORUM, 121, 503, "no_quorum", true, "no quorum")                                                   \
     X(OVERLOADED, 122, 503, "overloaded", true, "node is overloaded")                                        \

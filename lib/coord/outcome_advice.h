@@ -247,6 +247,13 @@ ADVICE(OTHER_CLUSTER,
        "The `Coord-Cluster` header names a different cluster. This cluster was created again without its "
        "data, or the address now leads to an unrelated cluster. Nothing was changed.",
        "Treat all grants, leases and revisions from the previous cluster as lost, and read the state again.")
+ADVICE(SANDBOX_IN_USE,
+       "A different test run has reserved this `coordd sandbox`, or has reset it since the request's `owner` "
+       "did. "
+       "Nothing was changed.",
+       "Retry a reset when the other run has ended. After any other operation, fail the test, because its "
+       "data is "
+       "gone.")
 ADVICE(NO_LEADER,
        "The node knows no Raft leader, because an election is in progress or it cannot reach a majority. "
        "Nothing was changed.",

@@ -16,6 +16,7 @@ ERRORS = {
     "Other primitives": "once_* already_done out_of_bounds latch_* barrier_* rate_limited breaker_* commit_* "
                         "no_participant vote_*",
     "Znodes": "znode_*",
+    "Sandbox": "sandbox_*",
     "Access control": "unauthenticated forbidden access_* issuer_* policy_* token_* secret_*",
     "Cluster": "cluster_* change_* member_exists member_not_found learner_* quorum_* transfer_failed",
 }

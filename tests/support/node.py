@@ -152,6 +152,7 @@ class Patient(Client):
 
 class Node:
     kind_of_client = Client
+    command = "serve"
     launcher = ()  # a command that executes the node in its own process, such as prlimit
 
     def __init__(self, directory, *flags, environment=None, preload=None, data=None):
@@ -183,8 +184,8 @@ class Node:
             flags += ["--listen", "127.0.0.1:0"]
         self.log_start = self.log.stat().st_size if self.log.exists() else 0
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*self.launcher, binary(), "serve"] + flags, env=environment, cwd=self.directory,
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen([*self.launcher, binary(), self.command, *flags], env=environment,
+                                            cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.killed = False
         launched.append(self)
         return self

@@ -136,6 +136,11 @@ void entry_time_limit(struct node *node, uint64_t max_ms)
     if (node->time.entries.paced_at_ms && paced_now_ms(node) > max_ms) set_paced_time(node, max_ms);
 }
 
+void entry_time_skip(struct node *node, uint64_t by_ms)
+{
+    set_paced_time(node, entry_time_now_ms(node) + by_ms);
+}
+
 int64_t entry_time_step_ms(struct node *node)
 {
     uint64_t time_ms = entry_time_now_ms(node), correct_ms = target_ms(node);

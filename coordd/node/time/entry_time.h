@@ -27,6 +27,8 @@ void entry_time_start_leading(struct node *node, uint64_t committed_ms);
 void entry_time_follow(struct node *node, uint64_t stamp_ms);
 /* On a follower, lowers the time to `max_ms`, which the leader's time is known not to exceed. */
 void entry_time_limit(struct node *node, uint64_t max_ms);
+/* Only for `coordd sandbox`: lets the entry time jump forward. */
+void entry_time_skip(struct node *node, uint64_t by_ms);
 /* On the leader, returns how far the cluster's wall time must be set forward, or 0 if it is to be slewed. */
 int64_t entry_time_step_ms(struct node *node);
 /* Returns the cluster's wall time, as far as this node knows it. */

@@ -23,8 +23,9 @@ enum {
 
 struct timed_lease {
     uint64_t lease, ttl_ms, generation;
-    uint64_t over_ms;     /* the last contact, and its TTL */
-    uint64_t promised_ms; /* No client is promised a later time, even if over_ms is later. */
+    uint64_t over_ms;                 /* the last contact, and its TTL */
+    uint64_t promised_ms;             /* No client is promised a later time, even if over_ms is later. */
+    uint64_t contact_ms, interval_ms; /* See struct lease_pace. */
     struct timer deadline, look;
     bool expiring;
     bool noted, heard; /* heard: and renewed since */
@@ -103,6 +104,13 @@ static void contact(struct lease_clock *clock, struct timed_lease *timed, uint64
         heap_set(&clock->deadlines, &timed->deadline, deadline_ms);
 }
 
+static void record_pace(struct timed_lease *timed, uint64_t at_ms)
+{
+    if (at_ms <= timed->contact_ms) return;
+    timed->interval_ms = timed->contact_ms ? at_ms - timed->contact_ms : 0;
+    timed->contact_ms = at_ms;
+}
+
 static void allow_promise(struct timed_lease *timed, uint64_t from_ms)
 {
     if (from_ms + timed->ttl_ms > timed->promised_ms) timed->promised_ms = from_ms + timed->ttl_ms;
@@ -128,6 +136,7 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
         false; /* what was said of the generation before is void */
     timed->first = false;
     contact(clock, timed, now_ms);
+    record_pace(timed, now_ms);
     allow_promise(timed, clock->backlog_ms ? clock->backlog_ms : now_ms);
     if (!timed->look.place) look_later(clock, timed, now_ms);
 }
@@ -205,6 +214,7 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
     CHECK(!timed->noted);
     timed->first = false;
     contact(clock, timed, arrived_ms);
+    record_pace(timed, arrived_ms);
     allow_promise(timed, arrived_ms);
     return true;
 }
@@ -362,6 +372,30 @@ void lease_clock_each_contact(const struct lease_clock *clock,
             CONTAINER_OF(clock->deadlines.timers[i], struct timed_lease, deadline);
         visit(context, timed->lease, (int64_t)timed->over_ms - (int64_t)timed->ttl_ms);
     }
+}
+
+/* --- skipping time --- */
+
+bool lease_clock_next_pace(const struct lease_clock *clock, size_t *place, struct lease_pace *pace)
+{
+    while (*place < clock->leases.capacity) {
+        const struct timed_lease *timed = clock->leases.slots[(*place)++].value;
+        if (!timed || timed->expiring) continue;
+        *pace = (struct lease_pace){timed->lease, timed->over_ms, timed->contact_ms, timed->interval_ms,
+                                    timed->first};
+        return true;
+    }
+    return false;
+}
+
+void lease_clock_age(struct lease_clock *clock, uint64_t lease, uint64_t by_ms, uint64_t now_ms)
+{
+    struct timed_lease *timed = map_get(&clock->leases, lease);
+    CHECK(timed && !timed->expiring);
+    bool runs_out = timed->over_ms <= now_ms + by_ms;
+    timed->contact_ms = timed->interval_ms = 0;
+    timed->over_ms = runs_out ? now_ms : timed->over_ms - by_ms;
+    heap_set(&clock->deadlines, &timed->deadline, runs_out ? now_ms : deadline_of(clock, timed));
 }
 
 size_t lease_clock_count(const struct lease_clock *clock)

@@ -88,6 +88,20 @@ void lease_clock_each_contact(const struct lease_clock *clock,
  * they create or touch. */
 void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms);
 
+/* Only `coordd sandbox` uses the next two functions, which are outside the protocol. */
+struct lease_pace {
+    uint64_t lease;
+    uint64_t over_ms; /* When its TTL runs out. */
+    uint64_t
+        contact_ms; /* When it was created or last renewed; 0 if lease_clock_age has been called since. */
+    uint64_t interval_ms; /* The time between its last two contacts; 0 if that is unknown. */
+    bool inherited;       /* It is older than this leader, which has not seen a renewal yet. */
+};
+/* Iterates over the leases that are not expiring. *place is a cursor that starts at 0. */
+bool lease_clock_next_pace(const struct lease_clock *clock, size_t *place, struct lease_pace *pace);
+/* Takes by_ms from the lease's remaining time. If nothing remains, the lease is due immediately. */
+void lease_clock_age(struct lease_clock *clock, uint64_t lease, uint64_t by_ms, uint64_t now_ms);
+
 size_t lease_clock_count(const struct lease_clock *clock);
 void lease_clock_check(const struct lease_clock *clock);
 

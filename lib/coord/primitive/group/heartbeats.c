@@ -80,6 +80,14 @@ void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, 
     heartbeat_schedule(heartbeats, heartbeat);
 }
 
+void heartbeats_age(struct heartbeats *heartbeats, uint64_t lease, uint64_t by_ms)
+{
+    struct heartbeat *heartbeat = map_get(&heartbeats->by_lease, lease);
+    if (!heartbeat) return;
+    heartbeat->contact_ms = heartbeat->contact_ms > by_ms ? heartbeat->contact_ms - by_ms : 0;
+    heartbeat_schedule(heartbeats, heartbeat);
+}
+
 bool heartbeats_ready(const struct heartbeats *heartbeats)
 {
     return heartbeats->ready;

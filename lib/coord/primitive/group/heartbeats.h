@@ -26,6 +26,8 @@ bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct ar
 /* A loaded member that this leader has not heard from has been silent since at_ms, which may be negative. Its
  * lease counts from that time, and the member must become suspect before the lease ends. */
 void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, int64_t at_ms);
+/* Only for `coordd sandbox`: adds by_ms to the silence of the member that has this lease, if there is one. */
+void heartbeats_age(struct heartbeats *heartbeats, uint64_t lease, uint64_t by_ms);
 /* Returns whether this node leads and has loaded all members. */
 bool heartbeats_ready(const struct heartbeats *heartbeats);
 void heartbeats_stop_leading(struct heartbeats *heartbeats);

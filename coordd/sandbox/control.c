@@ -1,0 +1,162 @@
+/* Every operation except `reserve` ends as a skip of time, perhaps of none, so its response waits until the node has
+ * done everything that is due. */
+#include "coordd/sandbox/control.h"
+
+#include "api/metrics/node_view.h"
+#include "base/min_max.h"
+#include "coordd/process/clock.h"
+
+#include <stdio.h>
+
+enum { RESERVATION_MS = 30000 };
+
+static void respond(struct control *control, struct call *call, enum outcome outcome, struct slice detail)
+{
+    struct call_chain calls = {0};
+    if (call == control->queue.first) control->begun = false;
+    CHAIN_REMOVE(&control->queue, call, link);
+    call->response = (struct call_response){.outcome = outcome, .detail = detail};
+    if (outcome == OUTCOME_OK) {
+        struct sandbox_result *result = arena_alloc(&call->arena, sizeof *result);
+        result->time_ms = wallclock_ms();
+        call->response.shape = call->request.operation->result;
+        call->response.result = result;
+    }
+    CHAIN_APPEND(&calls, call, link);
+    mailbox_deliver(calls);
+}
+
+/* --- reservations --- */
+
+/* Returns why the call would disturb a different test run, or an empty slice. A run that has been displaced is rejected
+ * even when the other run has ended, because its data is gone. */
+static struct slice conflict_of(const struct control *control, struct call *call)
+{
+    const struct sandbox_args *args = call->request.args;
+    if (slice_is(args->owner, control->owner)) return (struct slice){0};
+    if (boottime_ms() < control->reserved_until_ms)
+        return arena_printf(&call->arena, "the sandbox is reserved by %s", control->owner);
+    if (!args->owner.size || sandbox_action_of(call->request.operation) == SANDBOX_RESET)
+        return (struct slice){0};
+    return arena_printf(&call->arena, "the last reset of the sandbox was not by %.*s, but by %s",
+                        SLICE_ARGS(args->owner), *control->owner ? control->owner : "an unnamed client");
+}
+
+static bool admit(struct control *control, struct call *call)
+{
+    struct slice conflict = conflict_of(control, call);
+    if (conflict.size) respond(control, call, OUTCOME_SANDBOX_IN_USE, conflict);
+    return !conflict.size;
+}
+
+static void reserve_for(struct control *control, uint64_t duration_ms)
+{
+    control->reserved_until_ms = *control->owner ? boottime_ms() + duration_ms : 0;
+}
+
+/* A reservation does not queue, because it must be prolonged during a long advance. */
+static void take_calls(struct control *control)
+{
+    struct call_chain calls = mailbox_take_for_sandbox(control->sandbox->mailbox);
+    CHAIN_EACH (call, &calls, link) {
+        const struct sandbox_args *args = call->request.args;
+        CHAIN_APPEND(&control->queue, call, link);
+        if (!admit(control, call) || sandbox_action_of(call->request.operation) != SANDBOX_RESERVE) continue;
+        reserve_for(control, args->duration_ms);
+        respond(control, call, OUTCOME_OK, (struct slice){0});
+    }
+}
+
+/* --- time --- */
+
+static void set_skipped(struct control *control, uint64_t skipped_ms)
+{
+    control->skipped_ms = skipped_ms;
+    wallclock_set_skipped(skipped_ms);
+}
+
+static uint64_t outage_left_ms(const struct control *control)
+{
+    uint64_t now_ms = boottime_ms() + control->skipped_ms;
+    return control->outage_end_ms > now_ms ? control->outage_end_ms - now_ms : 0;
+}
+
+/* Nothing happens during an outage, so its time passes in one jump. */
+static void skip_outage(struct control *control)
+{
+    uint64_t jump_ms = lesser(control->skip.left_ms, outage_left_ms(control));
+    control->skip.left_ms -= jump_ms;
+    set_skipped(control, control->skipped_ms + jump_ms);
+}
+
+/* Returns false when the skip is complete. */
+static bool skip_to_next_event(struct control *control)
+{
+    struct node *node = control->sandbox->node;
+    uint64_t jump_ms;
+    if (!node || !skipping_step(node, &control->skip, &jump_ms)) return false;
+    if (!jump_ms) return true;
+    set_skipped(control, control->skipped_ms + jump_ms);
+    skipping_follow_clock(node);
+    return true;
+}
+
+/* --- the queue --- */
+
+static void begin(struct control *control, struct call *call)
+{
+    const struct sandbox_args *args = call->request.args;
+    enum sandbox_action action = sandbox_action_of(call->request.operation);
+    if (action == SANDBOX_ADVANCE && control->skipped_ms + args->duration_ms > SANDBOX_SKIP_MAX_MS) {
+        respond(control, call, OUTCOME_SENSELESS,
+                SLICE("a sandbox can be at most 36500 days ahead; reset it, or advance by less"));
+        return;
+    }
+    control->begun = true;
+    control->skip = (struct skip){.left_ms = action == SANDBOX_ADVANCE ? args->duration_ms : 0,
+                                  .began_ms = boottime_ms(),
+                                  .serves_etcd = control->sandbox->config->etcd_listen != NULL};
+    if (action == SANDBOX_RESET) {
+        sandbox_node_discard(control->sandbox);
+        set_skipped(control, 0);
+        control->outage_end_ms = 0;
+        snprintf(control->owner, sizeof control->owner, "%.*s", SLICE_ARGS(args->owner));
+        reserve_for(control, RESERVATION_MS);
+    } else if (action == SANDBOX_OUTAGE) {
+        if (args->duration_ms) sandbox_node_stop(control->sandbox);
+        control->outage_end_ms = boottime_ms() + control->skipped_ms + args->duration_ms;
+    }
+}
+
+static void continue_call(struct control *control, struct call *call)
+{
+    bool skips = control->skip.left_ms > 0;
+    if (skips && (call->hung_up || call->abandoned))
+        respond(control, call, OUTCOME_OUTCOME_UNKNOWN,
+                SLICE("the client closed its side of the connection"));
+    else if (!skip_to_next_event(control))
+        respond(control, call, OUTCOME_OK, (struct slice){0});
+    else if (mailbox_view(control->sandbox->mailbox).storage_full)
+        respond(control, call, OUTCOME_STORAGE_FULL, SLICE("the sandbox's temporary directory is full"));
+}
+
+bool control_step(struct control *control)
+{
+    struct sandbox_node *sandbox = control->sandbox;
+    take_calls(control);
+    CHAIN_EACH (call, &control->queue, link) call->progress_ms = boottime_ms();
+    /* The owner may have changed while the call was queued. */
+    if (control->queue.first && !control->begun && admit(control, control->queue.first))
+        begin(control, control->queue.first);
+    if (control->begun && !sandbox->node) skip_outage(control);
+    if (!sandbox->node && !outage_left_ms(control) && !sandbox_node_start(sandbox)) return false;
+    if (control->begun) continue_call(control, control->queue.first);
+    return true;
+}
+
+void control_shut_down(struct control *control)
+{
+    take_calls(control);
+    while (control->queue.first)
+        respond(control, control->queue.first, OUTCOME_SHUTTING_DOWN, (struct slice){0});
+}

@@ -1,0 +1,29 @@
+/* The operations below /v1/sandbox. They never reach the node or its log, so they have no codes. */
+#ifndef COORDD_SANDBOX_OPERATIONS_H
+#define COORDD_SANDBOX_OPERATIONS_H
+
+#include "coord/operation.h"
+
+enum { SANDBOX_OWNER_MAX = 255 };
+#define SANDBOX_SKIP_MAX_MS (36500ULL * 24 * 3600 * 1000) /* since the last reset */
+
+/* Positions in the table of operations. */
+enum sandbox_action { SANDBOX_RESET, SANDBOX_RESERVE, SANDBOX_ADVANCE, SANDBOX_OUTAGE };
+
+struct sandbox_args {
+    struct slice owner;
+    uint64_t duration_ms;
+};
+
+struct sandbox_result {
+    uint64_t time_ms;
+};
+
+extern const struct primitive sandbox_primitive;
+
+static inline enum sandbox_action sandbox_action_of(const struct operation *operation)
+{
+    return (enum sandbox_action)(operation - sandbox_primitive.operations);
+}
+
+#endif
