@@ -204,6 +204,8 @@ static size_t on_header(char *data, size_t item_size, size_t size, void *context
         client->from_node = true;
     else if (status_of(client) < 400 && take_header(&line, "Coord-Cluster:"))
         remember_cluster(client->cluster, line);
+    else if (take_header(&line, "Coord-Sandbox:"))
+        client->response->from_sandbox = true;
     else if (take_header(&line, "Coord-Warning:"))
         snprintf(client->response->warning, sizeof client->response->warning, "%.*s", SLICE_ARGS(line));
     return size;

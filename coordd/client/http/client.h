@@ -69,6 +69,7 @@ struct response {
     /* The status is 409, because every endpoint that responds belongs to a different cluster than before. All requests
      * fail in this way until cli_accept_new_cluster is called. */
     bool other_cluster;
+    bool from_sandbox; /* The node is a `coordd sandbox`. */
     char reason[1024]; /* human-readable cause of a failure */
     char warning[512]; /* the Coord-Warning header, or "" */
 };

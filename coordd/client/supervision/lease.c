@@ -7,7 +7,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-enum { ATTEMPT_MAX_MS = 5000 };
+enum { ATTEMPT_MAX_MS = 5000, SANDBOX_INTERVAL_MS = 100 };
 
 void client_lease_confirm(struct client_lease *lease, const struct response *response)
 {
@@ -21,6 +21,7 @@ void client_lease_confirm(struct client_lease *lease, const struct response *res
     if (limited) lease->limit_ms = response->sent_ms + left_ms - left_ms / 100;
     lease->sent_ms = response->sent_ms;
     lease->interval_ms = response_number(response, "heartbeat_in_ms");
+    lease->in_sandbox = response->from_sandbox;
     *lease->failure = 0;
 }
 
@@ -95,9 +96,15 @@ uint64_t client_lease_kill_ms(const struct client_lease *lease)
     return lease->sent_ms + lease->ttl_ms * 9 / 10;
 }
 
+uint64_t client_lease_interval_ms(const struct client_lease *lease)
+{
+    return lease->interval_ms ? lease->interval_ms : lease->ttl_ms / 3;
+}
+
 uint64_t client_lease_due_ms(const struct client_lease *lease)
 {
-    return lease->sent_ms + (lease->interval_ms ? lease->interval_ms : lease->ttl_ms / 3);
+    uint64_t interval_ms = client_lease_interval_ms(lease);
+    return lease->sent_ms + (lease->in_sandbox ? lesser(interval_ms, SANDBOX_INTERVAL_MS) : interval_ms);
 }
 
 void client_lease_set_timeouts(const struct client_lease *lease, struct request *request)

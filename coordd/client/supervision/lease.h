@@ -11,7 +11,8 @@ struct client_lease {
     uint64_t sent_ms;     /* boot_ms at which the last successful grant or renewal was requested */
     uint64_t interval_ms; /* renewal interval set by the cluster; 0: a third of the TTL */
     uint64_t limit_ms;    /* boot_ms before which max_hold does not end the grant; 0: not reported */
-    char failure[512];    /* why the last renewal failed; empty if it succeeded */
+    bool in_sandbox;   /* It is renewed often, so that the sandbox quickly sees that its holder is alive. */
+    char failure[512]; /* why the last renewal failed; empty if it succeeded */
 };
 
 /* RENEWAL_YIELD means that the grant was renewed, but that its holder should give it up. */
@@ -31,7 +32,8 @@ void client_lease_confirm(struct client_lease *lease, const struct response *res
  * 90%). The rest of the TTL is a margin for clock drift. */
 uint64_t client_lease_stop_ms(const struct client_lease *lease);
 uint64_t client_lease_kill_ms(const struct client_lease *lease);
-uint64_t client_lease_due_ms(const struct client_lease *lease); /* when the next renewal is due */
+uint64_t client_lease_interval_ms(const struct client_lease *lease); /* between renewals, outside a sandbox */
+uint64_t client_lease_due_ms(const struct client_lease *lease);      /* when the next renewal is due */
 /* Sets the timeouts of a request that is only useful while the lease lasts. Each attempt gets a fraction
  * of the TTL, and retries stop when the lease expires or after CLIENT_RETRY_MS. */
 void client_lease_set_timeouts(const struct client_lease *lease, struct request *request);

@@ -97,6 +97,7 @@ struct supervisor {
     pid_t parent, command;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t started_ms, renew_ms;
+    uint64_t check_ms;     /* when the last health check began, or the command if there was none */
     uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
     uint64_t drain_end_ms; /* the same for run->drain_ms */
     bool pausing, woken;   /* pause_until is running; something has happened that ends the pause */
@@ -346,14 +347,17 @@ static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
     supervisor->pausing = false;
 }
 
-/* A member reports the result with its next heartbeat, so it waits for as long as that heartbeat is still in time. */
+/* A member reports the result with its next heartbeat, so it waits for as long as that heartbeat is still in time.
+ * In a sandbox, checks keep their usual interval, and the frequent heartbeats do not wait for them. */
 static void check_health(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
-    uint64_t limit_ms = (client_lease_due_ms(&run->lease) - run->lease.sent_ms) / 2;
+    uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
     if (run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
+    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
+    supervisor->check_ms = boot_ms();
     health_check_start(&run->check, run->args, limit_ms);
-    if (!run->outlives_lease || !run->check.process) return;
+    if (!run->outlives_lease || !run->check.process || run->lease.in_sandbox) return;
     pause_until(supervisor, boot_ms() + limit_ms);
     poll_hook(supervisor); /* the check may just have timed out */
 }
@@ -449,7 +453,7 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
-    supervisor.started_ms = boot_ms();
+    supervisor.started_ms = supervisor.check_ms = boot_ms();
     supervisor.renew_ms = client_lease_due_ms(&run->lease);
     client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
     while (poll_hook(&supervisor) >= 0)

@@ -73,7 +73,7 @@ static int poll_hook(void *context)
     if (is_deadlocked(waiting)) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
              retry_ms = waiting->lease.ttl_ms / 20;
-    return (int)lesser(due_ms > now + retry_ms ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
+    return (int)lesser(due_ms > now ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
 }
 
 bool waiting_open(struct waiting *waiting)
