@@ -1,21 +1,15 @@
 #!/usr/bin/env bash
 # arm64-libraries.sh ROOT unpacks Debian's arm64 builds of the libraries that coordd needs into the new directory ROOT.
-# It uses private package lists, so the machine needs no foreign architecture and none of its packages change.
 # ROOT/packages lists the name and the version of each package.
 set -euo pipefail
 root=${1:?usage: bash deploy/release/arm64-libraries.sh ROOT}
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 work=$(mktemp -d "$root.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-mkdir -p lists/partial root
-: >status
-apt=(apt-get -qq -o "Dir::State::Lists=$PWD/lists" -o "Dir::State::Status=$PWD/status" -o "Dir::Cache=$PWD"
-    -o APT::Architecture=arm64 -o APT::Architectures=arm64)
-
-# An unrelated source may fail. If Debian's own source fails, the download does too.
-"${apt[@]}" update || true
-"${apt[@]}" download libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev libyaml-dev \
-    libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
+mkdir root
+bash "$here/download-packages.sh" arm64 libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev \
+    libyaml-dev libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
 for package in *.deb; do
     dpkg-deb -x "$package" root
     # shellcheck disable=SC2016 # dpkg-deb expands the fields
