@@ -17,9 +17,22 @@ RUN bash /coordd/deploy/release/sbom.sh /build/coordd "$(sed -n 's/^CMAKE_PROJEC
         "$(dpkg --print-architecture)" >/build/coordd.cdx.json && \
     python3 /coordd/deploy/release/vex.py /build/coordd.cdx.json >/build/coordd.openvex.json
 
-FROM run
+FROM run AS program
 COPY --from=build /build/coordd /usr/bin/coordd
 COPY --from=build /build/THIRD-PARTY-NOTICES.txt /build/coordd.cdx.json /build/coordd.openvex.json /usr/share/doc/coordd/
+
+# For a CI service container, which cannot be given a command: docker build --target sandbox -t coordd-sandbox ...
+FROM program AS sandbox
+USER 7400:7400
+ENV COORDD_LISTEN=:7400
+EXPOSE 7400
+HEALTHCHECK --interval=1s --timeout=5s --start-period=60s --retries=3 \
+    CMD ["coordd", "health"]
+ENTRYPOINT ["coordd"]
+CMD ["sandbox"]
+
+# The last stage is the default.
+FROM program
 # Volumes that are new take owner and mode from these.
 RUN install -d -o 7400 -g 7400 -m 0700 /data /etc/coordd
 USER 7400:7400
