@@ -101,6 +101,7 @@ if(daemon_sources)
   target_link_libraries(coordd PRIVATE daemon)
 
   include(deploy/package.cmake)
+  include(deploy/static/static.cmake)
 endif()
 
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)

@@ -14,6 +14,7 @@ Writes the release files for amd64 and arm64 into DIR, which must be new or empt
   --werror           treat compiler warnings as errors
   --go-module PATH   also package the Go library as the module PATH, such as example.com/team/coordd
   --h2o-files DIR    take the two h2o source files from DIR instead of downloading them
+  --static-files DIR take the inputs of the static program from DIR, an unpacked coordd-VERSION-static-inputs.tar
   --build-dir DIR    keep downloads and builds in DIR and reuse them (default: a temporary directory)
 END
 }
@@ -29,7 +30,7 @@ fail() {
     exit 1
 }
 
-architectures=(amd64 arm64) werror=OFF h2o_files='' go_module='' work='' output=''
+architectures=(amd64 arm64) werror=OFF h2o_files='' static_files='' go_module='' work='' output=''
 while [ $# -gt 0 ]; do
     case $1 in
     -h | --help) usage; exit 0 ;;
@@ -40,9 +41,13 @@ while [ $# -gt 0 ]; do
         go_module=$2
         shift
         ;;
-    --h2o-files | --build-dir)
+    --h2o-files | --static-files | --build-dir)
         [ "${2:-}" ] || usage_error "$1 needs a directory"
-        if [ "$1" = --h2o-files ]; then h2o_files=$(realpath -m -- "$2"); else work=$(realpath -m -- "$2"); fi
+        case $1 in
+        --h2o-files) h2o_files=$(realpath -m -- "$2") ;;
+        --static-files) static_files=$(realpath -m -- "$2") ;;
+        --build-dir) work=$(realpath -m -- "$2") ;;
+        esac
         shift
         ;;
     -*) usage_error "unknown option $1" ;;
@@ -61,6 +66,7 @@ if [ -e "$output" ]; then
 fi
 [[ $work/ != "$output"/* ]] || usage_error "the build directory must be outside the output directory"
 [ -z "$h2o_files" ] || [ -d "$h2o_files" ] || fail "$h2o_files is not a directory"
+[ -z "$static_files" ] || [ -d "$static_files" ] || fail "$static_files is not a directory"
 
 # A program needs at least the glibc and the OpenSSL that it was linked with, so it is built on the oldest supported system.
 # shellcheck source=/dev/null
@@ -97,6 +103,15 @@ quietly() { # Runs a command, and shows its output only if it fails.
     fail "this command failed: $*"
 }
 
+# Sets static_root to a directory with the libraries of the static program. Its name changes with their versions.
+unpack_static_files() {
+    local architecture=$1 identity
+    identity=$(cat "$top/deploy/static/SHA256SUMS" "$static_files/$architecture"/*.deb | sha256sum) ||
+        fail "$static_files has no packages for $architecture"
+    static_root=$work/static-$architecture-${identity:0:12}
+    [ -d "$static_root" ] || quietly bash "$top/deploy/static/unpack.sh" "$architecture" "$static_files" "$static_root"
+}
+
 build() {
     local architecture=$1 options=()
     local build=$work/$architecture
@@ -113,14 +128,17 @@ build() {
             "-DCOORDD_NATIVE=$work/amd64/coordd")
     fi
     quietly cmake -G Ninja -S "$top" -B "$build" -DCMAKE_BUILD_TYPE=Release -DCOORDD_STATIC=ON -DCOORDD_TESTS=OFF -DCMAKE_SKIP_RPATH=ON \
-        "-DCOORDD_WERROR=$werror" "-DCOORDD_H2O_FILES=$h2o_files" "-DCMAKE_C_FLAGS=$flags" "${options[@]}"
-    quietly ninja -C "$build" -j "$(nproc)" coordd manual
+        "-DCOORDD_WERROR=$werror" "-DCOORDD_H2O_FILES=$h2o_files" "-DCOORDD_STATIC_ROOT=$static_root" \
+        "-DCMAKE_C_FLAGS=$flags" "${options[@]}"
+    quietly ninja -C "$build" -j "$(nproc)" coordd coordd-static manual
 }
 
-archive() { # Packs a folder of the scratch directory.
-    local name=$1
-    tar -C "$scratch" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" |
-        gzip -9n >"$files/$name.tar.gz"
+pack() { # Prints a folder of the scratch directory in tar format.
+    tar -C "$scratch" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$1"
+}
+
+archive() {
+    pack "$1" | gzip -9n >"$files/$1.tar.gz"
 }
 
 package() {
@@ -141,6 +159,34 @@ package() {
     python3 "$top/deploy/release/vex.py" "$files/$name.cdx.json" >"$files/$name.openvex.json"
 }
 
+package_static() {
+    local architecture=$1
+    local build=$work/$architecture name=coordd-$version-linux-$architecture-static strip
+    local folder=$scratch/$name
+    strip=$(sed -n 's/^CMAKE_STRIP:FILEPATH=//p' "$build/CMakeCache.txt")
+    mkdir "$folder"
+    "$strip" -o "$folder/coordd" "$build/coordd-static"
+    install -m 644 "$top/LICENSE" "$folder"
+    bash "$top/deploy/static/notices.sh" "$build/h2o/source" "$static_root" "$version" >"$folder/THIRD-PARTY-NOTICES.txt"
+    bash "$top/deploy/release/sbom.sh" "$folder/coordd" "$version" "$architecture" "$static_root/packages" static >"$folder/coordd.cdx.json"
+    archive "$name"
+    cp "$folder/coordd.cdx.json" "$files/$name.cdx.json"
+    python3 "$top/deploy/release/vex.py" "$files/$name.cdx.json" >"$files/$name.openvex.json"
+}
+
+# These files, with the same commit and the same tools, give the same static program again.
+archive_static_files() {
+    local name=coordd-$version-static-inputs
+    mkdir "$scratch/$name"
+    (cd "$static_files" && cp -rL --no-preserve=mode source "${architectures[@]}" "$scratch/$name")
+    # shellcheck disable=SC2016 # dpkg-query expands the fields
+    dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' 'gcc-12*' 'cpp-12*' 'binutils*' 'libgcc-12-dev*' 'libc6-dev*' \
+        'linux-libc-dev*' 'libcurl4-*-dev' libcrypt-dev libjansson-dev liblmdb-dev libnghttp2-dev libsasl2-dev libssl-dev \
+        libyaml-dev libzstd-dev zlib1g zlib1g-dev cmake cmark-gfm python3 python3-pygments |
+        sed -n 's/^installed //p' >"$scratch/$name/build-packages.txt"
+    pack "$name" >"$files/$name.tar"
+}
+
 echo "release: packaging the client libraries"
 [ -z "$go_module" ] || quietly bash "$top/deploy/release/go-module.sh" "$go_module" "$files"
 quietly bash "$top/deploy/release/libraries.sh" "$files"
@@ -153,8 +199,14 @@ fi
 (cd "$h2o_files" && sha256sum --quiet -c "$top/deploy/h2o/SHA256SUMS") || fail "$h2o_files does not hold the expected h2o source files"
 while read -r _ name; do install -m 644 "$h2o_files/$name" "$files"; done <"$top/deploy/h2o/SHA256SUMS"
 
+if [ -z "$static_files" ]; then
+    static_files=$work/static-files
+    for architecture in "${architectures[@]}"; do quietly bash "$top/deploy/static/download.sh" "$architecture" "$static_files"; done
+fi
+
 for architecture in "${architectures[@]}"; do
     echo "release: building for $architecture"
+    unpack_static_files "$architecture"
     build "$architecture"
     version=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$work/$architecture/CMakeCache.txt")
     notices=$work/$architecture/THIRD-PARTY-NOTICES.txt
@@ -162,7 +214,10 @@ for architecture in "${architectures[@]}"; do
         grep -qx "$library" "$notices" || fail "the licence of $library is missing: /usr/share/doc must hold its copyright file"
     done
     package "$architecture"
+    package_static "$architecture"
 done
+archive_static_files
+python3 "$top/deploy/static/packages.py" "$files" "$version" "$scratch/coordd-$version"-linux-*-static
 cp -r "$work/amd64/guide/site" "$scratch/coordd-$version-manual"
 archive "coordd-$version-manual"
 cp "$work/amd64/THIRD-PARTY-NOTICES.txt" "$files"

@@ -42,6 +42,11 @@ for file; do
     */libjansson-dev/*) heading jansson ;;
     */libyaml-dev/*) heading libyaml ;;
     */libnghttp2-dev/*) heading nghttp2 ;;
+    */libc6-dev/*) heading glibc ;;
+    */libcrypt-dev/*) heading libxcrypt ;;
+    */libssl-dev/*) heading OpenSSL ;;
+    */libgcc-12-dev/*) heading libgcc ;;
+    /usr/share/common-licenses/*) heading "$file (the text to which the notices above refer)" ;;
     *) heading "$(basename "$(dirname "$file")")" ;;
     esac
     cat "$file"

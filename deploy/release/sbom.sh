@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# sbom.sh BINARY VERSION ARCHITECTURE [PACKAGES] prints a CycloneDX 1.5 bill of materials for a release binary.
-# PACKAGES is the list that arm64-libraries.sh writes. Without it, the versions are those installed on this machine.
+# sbom.sh BINARY VERSION ARCHITECTURE [PACKAGES [static]] prints a CycloneDX 1.5 bill of materials for a release binary.
+# PACKAGES is the list that arm64-libraries.sh or static/unpack.sh writes. Without it, the versions are those installed on this machine.
 # Shared libraries are not components: the system that runs coordd supplies and updates them.
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
-binary=$1 version=$2 architecture=$3 packages=${4:-}
+binary=$1 version=$2 architecture=$3 packages=${4:-} linkage=${5:-}
 
 package_version() {
     if [ "$packages" ]; then
@@ -21,19 +21,20 @@ purl() { # Debian package, version, architecture
 
 references=()
 component() { # name, version, licence, purl
+    local licence="{\"license\": {\"id\": \"$3\"}}"
+    [[ $3 != *' '* && $3 != LicenseRef-* ]] || licence="{\"expression\": \"$3\"}"
     [ ${#references[@]} -eq 0 ] || echo ,
     references+=("\"$1\"")
     printf '    {"type": "library", "bom-ref": "%s", "name": "%s", "version": "%s",\n' "$1" "$1" "$2"
-    printf '     "licenses": [{"license": {"id": "%s"}}], "purl": "%s"}' "$3" "$4"
+    printf '     "licenses": [%s], "purl": "%s"}' "$licence" "$4"
 }
 
 h2o=$(sed -n 's/.* h2o_\(.*\)\.debian\.tar\.xz$/\1/p' "$here/../h2o/SHA256SUMS" | grep .)
-lmdb=$(package_version liblmdb-dev)
-zstd=$(package_version libzstd-dev)
-zlib=$(package_version zlib1g-dev)
-jansson=$(package_version libjansson-dev)
-libyaml=$(package_version libyaml-dev)
-nghttp2=$(package_version libnghttp2-dev)
+if [ "$linkage" = static ]; then
+    libraries=$(grep -v '^#' "$here/../static/libraries.txt")
+else
+    libraries=$(grep -E '^(lmdb|zstd|zlib|jansson|libyaml|nghttp2) ' "$here/../static/libraries.txt")
+fi
 checksum=$(sha256sum <"$binary")
 
 cat <<END
@@ -44,18 +45,25 @@ cat <<END
   "metadata": {
     "timestamp": "$(date -u -d "@${SOURCE_DATE_EPOCH:-$(date +%s)}" +%Y-%m-%dT%H:%M:%SZ)",
     "component": {"type": "application", "bom-ref": "coordd", "name": "coordd", "version": "$version",
-      "licenses": [{"license": {"id": "Apache-2.0"}}], "purl": "pkg:generic/coordd@$version?arch=$architecture",
+      "licenses": [{"license": {"id": "Apache-2.0"}}], "purl": "pkg:generic/coordd@$version?arch=$architecture${linkage:+&linkage=$linkage}",
       "hashes": [{"alg": "SHA-256", "content": "${checksum%% *}"}]}
   },
   "components": [
 END
 component h2o "$h2o" MIT "$(purl h2o "$h2o" source)"
-component lmdb "$lmdb" OLDAP-2.8 "$(purl liblmdb-dev "$lmdb" "$architecture")&upstream=lmdb"
-component zstd "$zstd" BSD-3-Clause "$(purl libzstd-dev "$zstd" "$architecture")&upstream=libzstd"
-component zlib "$zlib" Zlib "$(purl zlib1g-dev "$zlib" "$architecture")&upstream=zlib"
-component jansson "$jansson" MIT "$(purl libjansson-dev "$jansson" "$architecture")&upstream=jansson"
-component libyaml "$libyaml" MIT "$(purl libyaml-dev "$libyaml" "$architecture")&upstream=libyaml"
-component nghttp2 "$nghttp2" MIT "$(purl libnghttp2-dev "$nghttp2" "$architecture")&upstream=nghttp2"
+while read -r name package source licence; do
+    release=$(package_version "$package") built_for=$architecture
+    [ "$package" != tzdata ] || built_for=all
+    component "$name" "$release" "$licence" "$(purl "$package" "$release" "$built_for")&upstream=$source"
+done <<<"$libraries"
+if [ "$linkage" = static ]; then
+    curl=$(sed -n 's/.* curl_\(.*\)\.debian\.tar\.xz$/\1/p' "$here/../static/SHA256SUMS" | grep .)
+    component curl "$curl" curl "$(purl curl "$curl" source)"
+    # The compiler supplies its runtime library.
+    if [ "$architecture" = amd64 ]; then package=libgcc-12-dev built_for=amd64; else package=libgcc-12-dev-arm64-cross built_for=all; fi
+    release=$(dpkg-query -W -f '${Version}' "$package:$built_for")
+    component libgcc "$release" 'GPL-3.0-or-later WITH GCC-exception-3.1' "$(purl $package "$release" $built_for)&upstream=gcc-12"
+fi
 # The bundled parts have no versions of their own, so they are identified by their place in h2o's source package.
 while read -r name licence _; do
     component "$name" "$h2o" "$licence" "$(purl h2o "$h2o" source)#deps/$name"

@@ -27,6 +27,7 @@ mkdir -p "$ENGINE_DIR"
 summaries=$ENGINE_DIR/summaries # the skips and the last line of each pytest run
 : >"$summaries"
 release_binary=$ENGINE_DIR/unpacked/usr/bin/coordd
+static_binary=$ENGINE_DIR/unpacked/static/coordd
 skipped='' failed=0
 
 finish() {
@@ -73,12 +74,19 @@ bare() {
     [ -d "$ENGINE_DIR/$1" ] || step "creating a bare Debian $1" bash tests/deploy/bare.sh "$1" "$ENGINE_DIR/$1"
 }
 
-# Builds the release with the given options, and checks the HTTP framing of its binary, which has its own build of h2o.
+# Builds the release with the given options, and checks the HTTP framing of its binaries, which have their own build of h2o.
 release() {
     rm -rf "$ENGINE_DIR/release" "$ENGINE_DIR/unpacked"
     step "building the release" bash deploy/release.sh --werror --build-dir "$ENGINE_DIR/builds" "$@" "$ENGINE_DIR/release"
     dpkg-deb -x "$ENGINE_DIR"/release/coordd_*_amd64.deb "$ENGINE_DIR/unpacked"
+    mkdir "${static_binary%/*}"
+    tar -C "${static_binary%/*}" --strip-components=1 -xf "$ENGINE_DIR"/release/coordd-*-amd64-static.tar.gz
     run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/api/test_framing.py
+    run_tests env "TEST_COORDD=$static_binary" "${pytest[@]}" tests/api/test_framing.py
+}
+
+fake_node() { # Some API tests need it, whichever program they test.
+    cmake -DCOORDD_TESTS=ON "$ENGINE_DIR/builds/amd64" && ninja -C "$ENGINE_DIR/builds/amd64" fake_node
 }
 
 image() {
@@ -126,7 +134,7 @@ if [ "$mode" = full ]; then
     bash deploy/setup.sh build test full deploy
     bare trixie
     release --amd64-only
-    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,monitoring}.py
+    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,static,static_files,monitoring}.py
     exit $failed
 fi
 
@@ -135,7 +143,10 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,fresh_clone,installation_lines}.py
+run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,static,static_files,fresh_clone,installation_lines}.py
+step "building the fake node" fake_node
+run_tests env "TEST_COORDD=$static_binary" "TEST_FAKE_NODE=$ENGINE_DIR/builds/amd64/tests/api/fake_node" \
+    "${pytest[@]}" -m "not campaign" tests/api
 
 bash $engine up build || skip "no Docker engine starts here"
 bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||

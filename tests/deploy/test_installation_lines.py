@@ -89,7 +89,7 @@ def test_python(works, source):
     if source == "checkout":
         install = "cd CHECKOUT; " + documented(PYTHON, "pip install .*")
     else:
-        install = documented("deploy", "pip install [^`]*").replace("FILE", "/release/*.whl")
+        install = documented("deploy", "pip install FILE").replace("FILE", "/release/coordd-*.whl")
     works({"main.py": program("python")}, f"{documented(PYTHON, 'python3 -m venv .*')}\n{install}", "python main.py")
 
 

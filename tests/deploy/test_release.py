@@ -44,8 +44,12 @@ def test_every_file_has_its_checksum():
     expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in H2O_FILES)}
     expected |= {f"coordd-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom", "-manual.tar.gz")}
     expected |= {f"coordd-spring-boot-starter-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
+    expected |= {f"coordd-server-{VERSION}.tgz", f"coordd-{VERSION}-static-inputs.tar"}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
-        expected |= {package(architecture), *(stem(architecture) + end for end in (".tar.gz", ".cdx.json", ".openvex.json"))}
+        expected |= {package(architecture), *(stem(architecture) + kind + end for kind in ("", "-static")
+                                              for end in (".tar.gz", ".cdx.json", ".openvex.json"))}
+        machine = {"amd64": "x86_64", "arm64": "aarch64"}[architecture]
+        expected.add(f"coordd_server-{VERSION}-py3-none-manylinux_2_17_{machine}.musllinux_1_1_{machine}.whl")
     assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}
 
 
@@ -228,6 +232,7 @@ def test_a_release_is_refused_on_debian_13(system):
     (["--fast", "a"], 2, "unknown option --fast"), (["a", "--build-dir"], 2, "--build-dir needs a directory"),
     (["--build-dir", "a/b", "a"], 2, "outside the output directory"),
     (["--h2o-files", "none", "a"], 1, "none is not a directory"),
+    (["--static-files", "none", "a"], 1, "none is not a directory"),
     (["in use"], 1, "in use is not empty"), (["in use/.file"], 1, "is not a directory")])
 def test_bad_arguments_change_nothing(tmp_path, arguments, status, message):
     (tmp_path / "in use").mkdir()
