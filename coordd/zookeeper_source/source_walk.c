@@ -2,10 +2,16 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
-/* One round sends its requests and then reads their replies. The requests fit into the sockets' buffers, so
- * sending them cannot block on a server that waits for its replies to be read. */
-enum { ROUND_STEPS = 256, ROUND_REQUEST_BYTES = 32768, ROUND_CHILDREN = 4096 };
+/* One round sends its requests and then reads their replies. It begins up to ROUND_STEPS steps, and reads the data of
+ * the znodes whose ACLs the previous round has read. The requests fit into the sockets' buffers, so sending them cannot
+ * block on a server that waits for its replies to be read. */
+enum { ROUND_STEPS = 256, ROUND_REQUEST_BYTES = 16384, ROUND_CHILDREN = 4096 };
+enum {
+    REQUEST_BYTES = 17,
+    NAME_BYTES = 256
+}; /* a request without its path; an estimate for a list of children */
 
 /* A znode whose children have yet to be visited. */
 struct parent {
@@ -17,8 +23,15 @@ struct parent {
 };
 
 struct step {
-    struct slice path;
-    bool lists; /* It lists the znode's children instead of reading the znode. */
+    enum zk_opcode opcode;
+    size_t reply_bytes;
+    struct znode_copy znode; /* what is known before the reply */
+};
+
+struct round {
+    struct arena arena;
+    struct step steps[2 * ROUND_STEPS];
+    size_t count;
 };
 
 struct walk {
@@ -27,10 +40,9 @@ struct walk {
     void *context;
     bool stats_only;
     uint64_t first_zxid, checksum;
+    size_t largest_data;
     struct parent *stack;
-    struct arena arena; /* For one round. */
-    struct step steps[ROUND_STEPS];
-    size_t step_count;
+    struct round *next; /* The round that follows the one whose replies are being read. */
 };
 
 static void push(struct walk *walk, struct slice path, size_t children, struct slice names)
@@ -51,28 +63,38 @@ static void pop(struct walk *walk)
     free(top);
 }
 
-static void request_znode(struct walk *walk, struct slice path)
+static void add_step(struct walk *walk, enum zk_opcode opcode, const struct znode_copy *znode,
+                     size_t reply_bytes)
+{
+    walk->next->steps[walk->next->count++] = (struct step){opcode, reply_bytes, *znode};
+}
+
+/* A batch cannot contain `exists`, and reading the data again costs less than a request for each znode. */
+static void plan_znode(struct walk *walk, struct slice path)
 {
     if (slice_is(path, "/zookeeper/config")) return;
-    walk->steps[walk->step_count++] = (struct step){.path = path};
-    if (!walk->stats_only) source_request(walk->session, ZK_GET_ACL, path);
-    source_request(walk->session, walk->stats_only ? ZK_EXISTS : ZK_GET_DATA, path);
+    enum zk_opcode for_stat = walk->session->batches ? ZK_GET_DATA : ZK_EXISTS;
+    add_step(walk, walk->stats_only ? for_stat : ZK_GET_ACL, &(struct znode_copy){.path = path},
+             walk->largest_data);
 }
 
 static void plan_round(struct walk *walk)
 {
-    size_t expected_children = 0;
-    while (walk->stack && walk->step_count < ROUND_STEPS && expected_children < ROUND_CHILDREN &&
-           walk->session->output.size < ROUND_REQUEST_BYTES) {
+    struct arena *arena = &walk->next->arena;
+    size_t children = 0, bytes = 0;
+    for (size_t i = 0;
+         walk->stack && i < ROUND_STEPS && children < ROUND_CHILDREN && bytes < ROUND_REQUEST_BYTES; i++) {
         struct parent *top = walk->stack;
+        bytes += REQUEST_BYTES + top->path.size;
         if (top->names.rest.size) {
             struct slice name = jute_read_bytes(&top->names);
-            request_znode(walk, arena_printf(&walk->arena, "%.*s%s%.*s", SLICE_ARGS(top->path),
-                                             top->path.size > 1 ? "/" : "", SLICE_ARGS(name)));
+            bytes += 1 + name.size;
+            plan_znode(walk, arena_printf(arena, "%.*s%s%.*s", SLICE_ARGS(top->path),
+                                          top->path.size > 1 ? "/" : "", SLICE_ARGS(name)));
         } else {
-            walk->steps[walk->step_count++] = (struct step){arena_copy(&walk->arena, top->path), true};
-            source_request(walk->session, ZK_GET_CHILDREN, top->path);
-            expected_children += top->children;
+            children += top->children;
+            add_step(walk, ZK_GET_CHILDREN, &(struct znode_copy){.path = arena_copy(arena, top->path)},
+                     top->children * NAME_BYTES);
         }
         if (!top->names.rest.size) pop(walk);
     }
@@ -92,26 +114,15 @@ static bool denied(struct source_session *session, const char *what, struct slic
     return SOURCE_FAILURE(session, "the source denies reading %s%.*s", what, SLICE_ARGS(path));
 }
 
-static bool receive(struct source_session *session, struct slice path, struct jute_reader *body)
-{
-    int32_t error;
-    if (!source_receive(session, &error, body)) return false;
-    if (error == ZK_NO_NODE) return changed(session, path);
-    if (error == ZK_NO_AUTH) return denied(session, "", path);
-    return !error || SOURCE_FAILURE(session, "the source returned ZooKeeper's error %d for %.*s", error,
-                                    SLICE_ARGS(path));
-}
-
 static bool receive_children(struct walk *walk, struct slice path)
 {
-    struct jute_reader body;
-    if (!receive(walk->session, path, &body)) return false;
-    size_t count = jute_read_count(&body, JUTE_INT_SIZE);
-    struct slice names = body.rest;
+    struct jute_reader *reply = &walk->session->reply;
+    size_t count = jute_read_count(reply, JUTE_INT_SIZE);
+    struct slice names = reply->rest;
     for (size_t i = 0; i < count; i++)
-        if (!jute_read_bytes(&body).size) body.failed = true;
-    if (!source_parsed(walk->session, &body)) return false;
-    push(walk, path, count, slice_of(names.data, names.size - body.rest.size));
+        if (!jute_read_bytes(reply).size) reply->failed = true;
+    if (!source_parsed(walk->session)) return false;
+    push(walk, path, count, slice_of(names.data, names.size - reply->rest.size));
     return true;
 }
 
@@ -137,69 +148,110 @@ static bool is_masked(struct znode_acl entry)
     return slice_is(entry.scheme, "digest") && slice_is(entry.id, "x");
 }
 
-/* The stat comes from the first of a znode's two replies, so that the second walk notices any later change. */
-static bool receive_contents(struct walk *walk, struct znode_copy *znode)
-{
-    struct jute_reader body;
-    if (!receive(walk->session, znode->path, &body)) return false;
-    size_t count = jute_read_count(&body, (size_t)3 * JUTE_INT_SIZE);
-    struct znode_acl *acl = arena_alloc(&walk->arena, count * sizeof *acl);
-    for (size_t i = 0; i < count; i++) {
-        acl[i].permissions = (uint32_t)jute_read_int(&body);
-        acl[i].scheme = arena_copy(&walk->arena, jute_read_bytes(&body));
-        acl[i].id = arena_copy(&walk->arena, jute_read_bytes(&body));
-        if (is_masked(acl[i]))
-            return denied(walk->session, "the password digests in the ACL of ", znode->path);
-    }
-    znode->acl = (struct list){.items = acl, .count = count};
-    read_stat(&body, &znode->stat);
-    if (!source_parsed(walk->session, &body) || !receive(walk->session, znode->path, &body)) return false;
-    znode->data = jute_read_bytes(&body);
-    znode->null_data = !znode->data.data;
-    return source_parsed(walk->session, &body);
-}
-
-static bool receive_stat(struct walk *walk, struct znode_copy *znode)
-{
-    struct jute_reader body;
-    if (!receive(walk->session, znode->path, &body)) return false;
-    read_stat(&body, &znode->stat);
-    return source_parsed(walk->session, &body);
-}
-
 /* A zxid above the server's own is no change. It occurs in data that was restored under a lower epoch. */
 static bool is_recent(const struct walk *walk, uint64_t zxid)
 {
     return zxid > walk->first_zxid && zxid <= walk->session->zxid;
 }
 
-static bool receive_znode(struct walk *walk, struct slice path)
+/* Reads the stat with which a reply ends, and schedules the znode's children. */
+static bool receive_stat(struct walk *walk, struct znode_copy *znode)
 {
-    struct znode_copy znode = {.path = path};
-    if (!(walk->stats_only ? receive_stat(walk, &znode) : receive_contents(walk, &znode))) return false;
-    const struct znode_stat *stat = &znode.stat;
-    if (is_recent(walk, stat->mzxid) || is_recent(walk, stat->pzxid)) return changed(walk->session, path);
+    const struct znode_stat *stat = &znode->stat;
+    read_stat(&walk->session->reply, &znode->stat);
+    if (!source_parsed(walk->session)) return false;
+    if (is_recent(walk, stat->mzxid) || is_recent(walk, stat->pzxid))
+        return changed(walk->session, znode->path);
     /* A sum does not depend on the order in which the server lists children. */
-    walk->checksum += hash_bytes(hash_bytes(HASH_BEGIN, path), slice_of(stat, sizeof *stat));
-    znode.sequence = (uint32_t)((uint64_t)stat->cversion + stat->children) / 2;
-    znode.kind = stat->owner ? ZNODE_IS_EPHEMERAL : ZNODE_IS_PERSISTENT;
-    if (!slice_is(path, SOURCE_QUOTAS)) push(walk, path, stat->children, SLICE(""));
-    return walk->visit(walk->context, &znode);
+    walk->checksum += hash_bytes(hash_bytes(HASH_BEGIN, znode->path), slice_of(stat, sizeof *stat));
+    walk->largest_data = larger(walk->largest_data, stat->data_size);
+    znode->sequence = (uint32_t)((uint64_t)stat->cversion + stat->children) / 2;
+    znode->kind = stat->owner ? ZNODE_IS_EPHEMERAL : ZNODE_IS_PERSISTENT;
+    if (!slice_is(znode->path, SOURCE_QUOTAS)) push(walk, znode->path, stat->children, SLICE(""));
+    return true;
+}
+
+/* The stat comes from the first of a znode's two replies, so that the second walk notices any later change. */
+static bool receive_acl(struct walk *walk, struct slice path)
+{
+    struct jute_reader *reply = &walk->session->reply;
+    struct arena *arena = &walk->next->arena;
+    size_t count = jute_read_count(reply, (size_t)3 * JUTE_INT_SIZE);
+    struct znode_acl *acl = arena_alloc(arena, count * sizeof *acl);
+    for (size_t i = 0; i < count; i++) {
+        acl[i].permissions = (uint32_t)jute_read_int(reply);
+        acl[i].scheme = arena_copy(arena, jute_read_bytes(reply));
+        acl[i].id = arena_copy(arena, jute_read_bytes(reply));
+        if (is_masked(acl[i])) return denied(walk->session, "the password digests in the ACL of ", path);
+    }
+    struct znode_copy znode = {.path = arena_copy(arena, path), .acl = {.items = acl, .count = count}};
+    if (!receive_stat(walk, &znode)) return false;
+    add_step(walk, ZK_GET_DATA, &znode, znode.stat.data_size);
+    return true;
+}
+
+static bool receive_data(struct walk *walk, struct znode_copy *znode)
+{
+    struct znode_stat later;
+    znode->data = jute_read_bytes(&walk->session->reply);
+    znode->null_data = !znode->data.data;
+    if (walk->stats_only) return receive_stat(walk, znode);
+    read_stat(&walk->session->reply, &later);
+    return source_parsed(walk->session);
+}
+
+static bool receive(struct walk *walk, struct step *step)
+{
+    struct source_session *session = walk->session;
+    struct znode_copy *znode = &step->znode;
+    int32_t error;
+    if (!source_receive(session, step->opcode, &error)) return false;
+    if (error == ZK_NO_NODE) return changed(session, znode->path);
+    if (error == ZK_NO_AUTH) return denied(session, "", znode->path);
+    if (error)
+        return SOURCE_FAILURE(session, "the source returned ZooKeeper's error %d for %.*s", error,
+                              SLICE_ARGS(znode->path));
+    if (step->opcode == ZK_GET_CHILDREN) return receive_children(walk, znode->path);
+    if (step->opcode == ZK_GET_ACL) return receive_acl(walk, znode->path);
+    return (step->opcode == ZK_EXISTS ? receive_stat : receive_data)(walk, znode) &&
+           walk->visit(walk->context, znode);
+}
+
+/* The reads that can share a request come first. The server then reads ACLs while their znodes are being visited. */
+static bool run_round(struct walk *walk, struct round *round)
+{
+    struct step *order[2 * ROUND_STEPS];
+    size_t count = 0;
+    for (size_t i = 0; i < round->count; i++)
+        if (round->steps[i].opcode != ZK_GET_ACL) order[count++] = &round->steps[i];
+    for (size_t i = 0; i < round->count; i++)
+        if (round->steps[i].opcode == ZK_GET_ACL) order[count++] = &round->steps[i];
+    for (size_t i = 0; i < count; i++)
+        source_request(walk->session, order[i]->opcode, order[i]->znode.path, order[i]->reply_bytes);
+    for (size_t i = 0; i < count; i++)
+        if (!receive(walk, order[i])) return false;
+    round->count = 0;
+    arena_reset(&round->arena);
+    return true;
 }
 
 static bool run(struct walk *walk)
 {
+    struct round *rounds = memory_new(2 * sizeof *rounds);
     bool good = true;
-    request_znode(walk, SLICE("/"));
-    while (good && walk->step_count) {
-        for (size_t i = 0; good && i < walk->step_count; i++)
-            good = (walk->steps[i].lists ? receive_children : receive_znode)(walk, walk->steps[i].path);
-        walk->step_count = 0;
-        arena_reset(&walk->arena);
-        if (good) plan_round(walk);
+    walk->next = rounds;
+    plan_znode(walk, SLICE("/"));
+    while (good && (walk->next->count || walk->stack)) {
+        struct round *round = walk->next;
+        plan_round(walk);
+        walk->next = round == rounds ? rounds + 1 : rounds;
+        good = run_round(walk, round);
     }
     while (walk->stack) pop(walk);
-    arena_free(&walk->arena);
+    arena_free(&rounds[0].arena);
+    arena_free(&rounds[1].arena);
+    free(rounds);
+    walk->next = NULL;
     return good;
 }
 
@@ -212,5 +264,6 @@ bool source_walk(struct source_session *session, source_visitor *copy, source_vi
     if (session->zxid == first.first_zxid) return true;
     second.visit = recheck;
     second.stats_only = true;
+    second.largest_data = first.largest_data;
     return run(&second) && (second.checksum == first.checksum || changed(session, SLICE("an ACL")));
 }

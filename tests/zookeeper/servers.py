@@ -83,6 +83,7 @@ class RealZooKeeper(Endpoint):
 
     It deletes empty containers and expired TTL znodes every `cleanup_ms`."""
 
+    program = "zookeeper"
     jvm_flags = java.QUICK
 
     def __init__(self, directory: Path, *settings: str, cleanup_ms: int = 86_400_000) -> None:
@@ -95,7 +96,7 @@ class RealZooKeeper(Endpoint):
             "authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider",
             f"clientPort={self.zookeeper_port}", f"DigestAuthenticationProvider.superDigest={digest_id(SUPERUSER)}", *settings]))
         command = ["java", *self.jvm_flags, f"-Dznode.container.checkIntervalMs={cleanup_ms}",
-                   "-cp", jars.class_path("zookeeper"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]
+                   "-cp", jars.class_path(self.program), "org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         launched.append(self)

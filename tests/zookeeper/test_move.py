@@ -2,6 +2,7 @@
 
 import contextlib
 import select
+import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator
@@ -16,7 +17,7 @@ from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
 from tests.zookeeper.moving import coordd, environment, tree
 from tests.zookeeper.servers import SUPERUSER, Endpoint, RealZooKeeper, ZooKeeperNode
-from tests.zookeeper.wire import ALL, OPEN, READ, Error, Mode, create
+from tests.zookeeper.wire import ADMIN, ALL, OPEN, READ, Error, Mode, create
 
 OWNER = "owner:secret"
 PRIVATE = [(ALL, "digest", wire.digest_id(OWNER))]
@@ -42,12 +43,17 @@ def source(real_zookeeper: RealZooKeeper) -> Iterator[Client]:
         write(client, *(wire.delete(path) for path in reversed(tree(client)) if path.split("/")[1] not in ("", "zookeeper")))
 
 
+class OldZooKeeper(RealZooKeeper):
+    program = "old-zookeeper"
+
+
 class PausedImport:
     """An import that reads through a relay. It has sent a first batch, and waits to read the last znode."""
 
     LAST = "/a/b/c/last"
 
-    def __init__(self, stack: contextlib.ExitStack, server: Endpoint, target: ZooKeeperNode) -> None:
+    def __init__(self, stack: contextlib.ExitStack, server: Endpoint, target: ZooKeeperNode, connections: int = 1,
+                 stop_at: bytes = LAST.encode()) -> None:
         listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         listener.settimeout(PATIENCE_S)
         self.process = stack.enter_context(subprocess.Popen(
@@ -55,9 +61,15 @@ class PausedImport:
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         stack.callback(self.process.kill)
         self.target = target
-        self.near = stack.enter_context(listener.accept()[0])
-        self.far = stack.enter_context(socket.create_connection(("127.0.0.1", server.zookeeper_port)))
-        self.held = self.relay(self.LAST.encode())
+        for _ in range(connections):
+            self.near = stack.enter_context(listener.accept()[0])
+            self.far = stack.enter_context(socket.create_connection(("127.0.0.1", server.zookeeper_port)))
+            self.held = self.relay(stop_at)
+        assert self.held, self.process.stdout.read()
+
+    def advance(self, stop_at: bytes) -> None:
+        self.far.sendall(self.held)
+        self.held = self.relay(stop_at)
         assert self.held, self.process.stdout.read()
 
     def relay(self, stop_at: bytes = b"") -> bytes:
@@ -80,9 +92,12 @@ class PausedImport:
         return output
 
 
+PAUSING_TREE = create("/early"), create("/a", bytes(500_000)), create("/a/b"), create("/a/b/c"), create(PausedImport.LAST)
+
+
 @pytest.fixture
 def paused(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode) -> Iterator[PausedImport]:
-    write(source, create("/early"), create("/a", bytes(500_000)), create("/a/b"), create("/a/b/c"), create(PausedImport.LAST))
+    write(source, *PAUSING_TREE)
     with contextlib.ExitStack() as stack:
         yield PausedImport(stack, real_zookeeper, own_node())
 
@@ -150,6 +165,64 @@ def test_a_change_fails_the_import(paused: PausedImport, source: Client, change:
     assert_rejects_sessions(paused.target)
 
 
+@pytest.mark.parametrize("change", [wire.set_data(PausedImport.LAST, b"1"), wire.delete(PausedImport.LAST)])
+def test_a_change_between_the_two_reads_of_a_znode_fails_the_import(paused: PausedImport, source: Client,
+                                                                    change: wire.Request) -> None:
+    paused.advance(PausedImport.LAST.encode())
+    source.call(change)
+    assert f"the source changed during the import ({PausedImport.LAST})" in paused.resume(status=1)
+
+
+def test_data_is_read_in_batches(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode) -> None:
+    def requests() -> int:
+        return int(real_zookeeper.word("srvr").partition("Received: ")[2].split()[0])
+
+    write(source, *(create(f"/{parent}{child}", b"data") for parent in range(1500) for child in ("", "/child")))
+    node, before = own_node(), requests()
+    coordd(node, "import-zookeeper", real_zookeeper.hosts)
+    assert requests() - before < 3000 + 200  # Each znode needs one request for its ACL.
+    assert_same_tree(node, real_zookeeper)
+
+
+def test_batches_of_large_znodes_stay_small(own_node: NewNode) -> None:
+    """The source is a coordd node, which rejects a read whose reply exceeds 16 MiB."""
+    server, node = own_node("--zookeeper-timeout-max", "10m"), own_node()
+    with owner(server) as client, contextlib.ExitStack() as stack:
+        write(client, *PAUSING_TREE, *(create(f"/{each}", bytes([each]) * 1_000_000) for each in range(18)))
+        paused = PausedImport(stack, server, node)
+        client.call(wire.multi(create("/early/a"), wire.delete("/early/a")))
+        assert "the source changed during the import (/early)" in paused.resume(status=1)  # The second walk has read them.
+    coordd(node, "import-zookeeper", server.hosts)
+    assert_same_tree(node, server)
+
+
+def test_a_zookeeper_without_batches(own_node: NewNode, tmp_path: Path) -> None:
+    node = own_node()
+    with OldZooKeeper(tmp_path / "old", "maxSessionTimeout=600000") as old, owner(old) as client, contextlib.ExitStack() as stack:
+        write(client, *PAUSING_TREE)
+        paused = PausedImport(stack, old, node, connections=2)
+        write(client, wire.set_acl("/early", PRIVATE))
+        assert "the source changed during the import (an ACL)" in paused.resume(status=1)
+        client.call(wire.sync())
+        before = client.zxid
+        coordd(node, "import-zookeeper", old.hosts, "--source-auth-file", "-", stdin=OWNER)
+        client.call(wire.sync())
+        assert client.zxid == before + 2  # The import has opened and closed one session.
+        with owner(node) as imported:
+            assert {path: znode for path, znode in tree(imported).items() if "zookeeper" not in path} == {
+                path: znode for path, znode in tree(client).items() if "zookeeper" not in path}
+
+
+def test_the_source_is_pinged_while_the_cluster_hangs(real_zookeeper: RealZooKeeper, own_node: NewNode) -> None:
+    node, ping = own_node(), wire.encode((8, -2, wire.Op.PING))
+    node.signal(signal.SIGSTOP)
+    with contextlib.ExitStack() as stack:
+        paused = PausedImport(stack, real_zookeeper, node, stop_at=ping)
+        paused.advance(ping)
+        node.signal(signal.SIGCONT)
+        paused.resume(status=0)
+
+
 def test_a_new_session_is_no_change(paused: PausedImport, real_zookeeper: RealZooKeeper) -> None:
     with real_zookeeper.session():
         paused.resume(status=0)
@@ -181,6 +254,7 @@ def test_a_second_import_replaces_the_first(paused: PausedImport, real_zookeeper
 
 @pytest.mark.parametrize("znode, status, message", [
     (create("/private", acl=PRIVATE), 4, "denies reading /private"),
+    (create("/unreadable", acl=[*PRIVATE, (ADMIN, "world", "anyone")]), 4, "denies reading /unreadable"),
     (create("/masked", acl=[*PRIVATE, (READ, "world", "anyone")]), 4, "digests in the ACL of /masked"),
     (create("/" + "p" * 4096), 1, "has 4097 bytes, but the limit is 4096")])
 def test_a_znode_that_cannot_be_copied_fails_the_import(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode,

@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "base/json_field.h"
 #include "coordd/client/cli_args.h"
+#include "coordd/client/http/background.h"
 #include "coordd/commands.h"
 #include "coordd/zookeeper_source/source_walk.h"
 
@@ -38,36 +39,49 @@ enum { ATTEMPT_MS = 30000, RETRY_MS = 120000, PROGRESS_MS = 5000 };
 struct import {
     struct cli_args args;
     struct source_session source;
-    struct client *client;
-    struct response response;
+    struct background target;
     int status; /* The exit code of a failure that has been reported. */
-    struct buffer batch, item;
-    size_t batch_count;
+    /* The cluster stores one batch while the next one is read from the source. */
+    struct buffer sent, batch, item;
+    size_t sent_count, batch_count;
     uint64_t id, zxid, copied, data_bytes, ephemerals, rechecked;
     uint64_t progress_ms, ping_ms;
 };
 
-static int keep_source_alive(void *context)
-{
-    struct import *import = context;
-    int interval_ms = import->source.timeout_ms / 6 + 1;
-    if (boot_ms() >= import->ping_ms) {
-        source_ping(&import->source);
-        import->ping_ms = boot_ms() + (uint64_t)interval_ms;
-    }
-    return interval_ms;
-}
-
-static bool post(struct import *import, const char *target, struct slice body)
+static void start_post(struct import *import, const char *target, struct slice body)
 {
     struct request request = {.method = "POST",
                               .target = target,
                               .body = body,
                               .attempt_ms = ATTEMPT_MS,
                               .until_ms = import->id ? boot_ms() + RETRY_MS : 0};
-    if (client_send(import->client, &request, &import->response)) return true;
-    import->status = cli_failed(&import->args, &import->response);
-    return false;
+    background_send(&import->target, &request);
+}
+
+/* Keeps the source's session alive until the request has finished. */
+static void await_target(struct import *import)
+{
+    uint64_t interval_ms = (uint64_t)import->source.timeout_ms / 6 + 1;
+    while (import->target.running) {
+        if (boot_ms() >= import->ping_ms) {
+            source_ping(&import->source);
+            import->ping_ms = boot_ms() + interval_ms;
+        }
+        background_wait(&import->target, interval_ms);
+    }
+}
+
+static bool finish_post(struct import *import)
+{
+    await_target(import);
+    if (!import->target.succeeded) import->status = cli_failed(&import->args, &import->target.response);
+    return import->target.succeeded;
+}
+
+static bool post(struct import *import, const char *target, struct slice body)
+{
+    start_post(import, target, body);
+    return finish_post(import);
 }
 
 static bool progress_is_due(struct import *import)
@@ -80,23 +94,37 @@ static bool progress_is_due(struct import *import)
 static bool begin(struct import *import)
 {
     while (post(import, IMPORT_TARGET, SLICE(""))) {
-        import->id = response_number(&import->response, "id");
-        if (!json_is_true(json_object_get(import->response.json, "more"))) return true;
+        import->id = response_number(&import->target.response, "id");
+        if (!json_is_true(json_object_get(import->target.response.json, "more"))) return true;
         if (progress_is_due(import))
             cli_message(&import->args, "deleting the znodes of an unfinished import");
     }
     return false;
 }
 
+static bool await_batch(struct import *import)
+{
+    if (!import->sent_count) return true;
+    if (!finish_post(import)) return false;
+    import->copied += import->sent_count;
+    import->sent_count = 0;
+    if (progress_is_due(import))
+        cli_message(&import->args, "copied %" PRIu64 " znodes so far", import->copied);
+    return true;
+}
+
+/* Only one batch is in flight, because the next one may contain its children. */
 static bool send_batch(struct import *import)
 {
     if (!import->batch_count) return true;
+    if (!await_batch(import)) return false;
     buffer_printf(&import->batch, "],\"id\":%" PRIu64 "}", import->id);
-    if (!post(import, IMPORT_TARGET "/add", buffer_slice(&import->batch))) return false;
-    import->copied += import->batch_count;
+    struct buffer unused = import->sent;
+    import->sent = import->batch;
+    import->sent_count = import->batch_count;
+    import->batch = unused;
     import->batch.size = import->batch_count = 0;
-    if (progress_is_due(import))
-        cli_message(&import->args, "copied %" PRIu64 " znodes so far", import->copied);
+    start_post(import, IMPORT_TARGET "/add", buffer_slice(&import->sent));
     return true;
 }
 
@@ -105,7 +133,8 @@ static bool finish(struct import *import)
     char body[64];
     snprintf(body, sizeof body, "{\"id\":%" PRIu64 ",\"zxid\":%" PRIu64 "}", import->id,
              larger(import->zxid, import->source.zxid));
-    return send_batch(import) && post(import, IMPORT_TARGET "/finish", slice_text(body));
+    return send_batch(import) && await_batch(import) &&
+           post(import, IMPORT_TARGET "/finish", slice_text(body));
 }
 
 static void write_znode(const struct znode_copy *znode, struct buffer *out)
@@ -189,7 +218,7 @@ static bool count_rechecked(void *context, const struct znode_copy *znode)
     return true;
 }
 
-static bool authenticate(struct import *import, const char *file)
+static bool read_credentials(struct import *import, const char *file, struct buffer *lines)
 {
     struct buffer content = {0};
     bool good = cli_input(&import->args, file, CREDENTIALS_MAX, &content);
@@ -203,7 +232,9 @@ static bool authenticate(struct import *import, const char *file)
                         file);
             import->status = EXIT_USAGE;
         }
-        good = !import->status && source_authenticate(&import->source, line);
+        good = !import->status;
+        buffer_add_slice(lines, line);
+        buffer_add_text(lines, "\n");
     }
     buffer_free(&content);
     return good;
@@ -231,10 +262,13 @@ static bool open_source(struct import *import)
     SSL_CTX *tls = NULL;
     if ((files.ca.path || files.cert.path) && !(tls = source_tls(&files, error, sizeof error)))
         return usage_error(import, error);
-    bool open = source_open(&import->source, hosts, tls);
+    const char *file = cli_option(args, "source-auth-file");
+    struct buffer credentials = {0};
+    bool open = (!file || read_credentials(import, file, &credentials)) &&
+                source_open(&import->source, &(struct source){hosts, tls, buffer_slice(&credentials)});
     SSL_CTX_free(tls);
-    const char *credentials = cli_option(args, "source-auth-file");
-    return open && (!credentials || authenticate(import, credentials)) && source_sync(&import->source);
+    buffer_free(&credentials);
+    return open;
 }
 
 static int report_source_failure(const struct import *import)
@@ -252,7 +286,6 @@ static int report_source_failure(const struct import *import)
 
 static int run(struct import *import)
 {
-    client_set_poll_hook(import->client, NULL, keep_source_alive, import);
     if (open_source(import) && begin(import) &&
         source_walk(&import->source, copy_znode, count_rechecked, import) && finish(import)) {
         printf("Imported %" PRIu64 " znodes with %" PRIu64
@@ -261,6 +294,7 @@ static int run(struct import *import)
         return EXIT_DONE;
     }
     int status = import->status ? import->status : report_source_failure(import);
+    await_target(import);
     if (import->id)
         cli_message(&import->args,
                     "the cluster rejects ZooKeeper sessions until an import is complete; run this "
@@ -273,12 +307,13 @@ int import_zookeeper_command(int argc, char **argv)
     struct import import = {0};
     int status;
     if (!cli_read(&import.args, &usage, argc, argv, &status)) return status;
-    if (!(import.client = cli_client(&import.args))) return EXIT_NO_RESPONSE;
+    if (!(import.target.client = cli_client(&import.args))) return EXIT_NO_RESPONSE;
     signal(SIGPIPE, SIG_IGN);
     status = run(&import);
     source_close(&import.source);
-    client_close(import.client);
-    response_free(&import.response);
+    client_close(import.target.client);
+    response_free(&import.target.response);
+    buffer_free(&import.sent);
     buffer_free(&import.batch);
     buffer_free(&import.item);
     return status;
