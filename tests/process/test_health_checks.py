@@ -56,9 +56,10 @@ def serve() -> Iterator[Callable[..., int]]:
         server.server_close()
 
 
-def reason(node: Node, client: Start, *options: str, timeout: str = "1m", ca: str = "") -> str:
+def reason(node: Node, client: Start, *options: str, timeout: str = "1m", ca: str = "", output: bool = True) -> str:
     """Returns why the first check failed, or "" if it passed."""
     node.request("PUT", "/v1/groups/web?ttl=5m&suspect=1s&rise=1")
+    options += ("--check-output",) if output else ()
     wrapper = client("member", "web", "a", "--check-timeout", timeout, *options, environment={"SSL_CERT_FILE": ca})
 
     def result() -> list[str]:
@@ -106,6 +107,12 @@ def test_the_output_of_a_script_becomes_text(node: Node, client: Start) -> None:
     assert not reason(node, client, "--check", "head -c 1000000 /dev/zero")
 
 
+def test_output_is_published_only_on_request(node: Node, client: Start, serve: Callable[..., int]) -> None:
+    assert reason(node, client, "--check", "echo secret; exit 2", output=False) == "exit status 2"
+    assert reason(node, client, "--check-http", f"http://127.0.0.1:{serve()}/503", output=False) == "HTTP status 503"
+    assert not reason(node, client, "--check", "[ /dev/stdout -ef /dev/null ]", output=False)
+
+
 def test_a_reason_lasts_until_the_next_report(node: Node) -> None:
     token = node.request("PUT", f"{MEMBER}?ttl=5m")[2]["token"]
     for query, expected in ("health=fail&health_reason=a", "a"), ("load=1", "a"), ("health=pass", None), ("health_reason=b", "b"):
@@ -124,6 +131,6 @@ def test_the_start_period_ends_with_the_first_success(client: Start, tmp_path: P
 def test_invalid_options(client: Start) -> None:
     url = " --check-http=https://127.0.0.1"
     for options in ("--check-header=a:b", "--check-header=a" + url, "--check-header=a:" + url, "--check-tls-name=a",
-                    "--check-tls-name=a:1" + url, "--check-start-period=1s", "--grace=soon"):
+                    "--check-tls-name=a:1" + url, "--check-start-period=1s", "--check-output", "--grace=soon"):
         code, _, said = ended(client("lock", "a", *options.split(), "--", "true"))
         assert code == 125 and options.partition("=")[0] in said

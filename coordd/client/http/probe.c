@@ -203,7 +203,7 @@ bool probe_http(const struct http_probe *probe, char *error, size_t error_size)
     if (redirected) follow_redirects(&transfer, &service, probe->follow_until_ms);
     if (passed && (redirected ? transfer.status / 100 == 5 : transfer.status / 100 != 2)) {
         mask_request(&transfer.body, &service);
-        const char *body = target_text(&transfer.body);
+        const char *body = probe->reports_body ? target_text(&transfer.body) : "";
         passed = FAILURE(error, error_size, "HTTP status %ld%s%s%s", transfer.status,
                          redirected ? " after a redirect" : "", *body ? ": " : "", body);
     }

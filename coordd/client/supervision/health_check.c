@@ -82,6 +82,8 @@ bool health_check_configure(struct health_check *check, const struct cli_args *a
         cli_message(args, "--check-timeout needs --check, --check-http or --check-tcp");
     else if (timeout && !check->timeout_ms)
         cli_message(args, "--check-timeout must be greater than 0");
+    else if (cli_option(args, "check-output") && !command && !url)
+        cli_message(args, "--check-output needs --check or --check-http");
     else if (check->start_period_ms && !check->enabled)
         cli_message(args, "--check-start-period needs --check, --check-http or --check-tcp");
     else
@@ -118,18 +120,24 @@ static int await_shell(pid_t shell, int output, struct check_report *report)
     return status;
 }
 
+static _Noreturn void exec_shell(struct cli_args *args, const char *command)
+{
+    signals_restore();
+    cli_export(args);
+    execl("/bin/sh", "sh", "-c", command, (char *)NULL);
+    _exit(EXIT_NOT_FOUND);
+}
+
 static bool run_shell(struct cli_args *args, const char *command, struct check_report *report)
 {
+    if (!cli_option(args, "check-output")) exec_shell(args, command);
     int ends[2];
     pid_t shell = pipe2(ends, O_CLOEXEC) ? -1 : fork();
     if (shell < 0) return FAILURE(report->cause, sizeof report->cause, "%s", strerror(errno));
     if (shell == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDOUT_FILENO);
-        signals_restore();
-        cli_export(args);
-        execl("/bin/sh", "sh", "-c", command, (char *)NULL);
-        _exit(EXIT_NOT_FOUND);
+        exec_shell(args, command);
     }
     close(ends[1]);
     int status = await_shell(shell, ends[0], report);
@@ -146,6 +154,7 @@ static _Noreturn void run_checks(const struct health_check *check, struct cli_ar
     struct http_probe http = {.url = cli_option(args, "check-http"),
                               .headers = cli_option(args, "check-header"),
                               .tls_name = cli_option(args, "check-tls-name"),
+                              .reports_body = cli_option(args, "check-output") != NULL,
                               .follow_until_ms = check->started_ms + check->limit_ms / 4 * (command ? 2 : 3)};
     int null = open("/dev/null", O_RDWR);
     setpgid(0, 0);

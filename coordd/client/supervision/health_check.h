@@ -15,6 +15,8 @@
     {"check-header", "HEADER...", "Header for --check-http, as 'NAME: VALUE'; may be repeated", true},       \
     {"check-tls-name", "NAME", "Server name for an https:// check (default: the URL's host)", true},         \
     {"check-tcp", "HOST:PORT", "Health check: an address that must accept a connection", true},              \
+    {"check-output", NULL, "Add the start of the script's standard output or of the HTTP response to the "   \
+                           "reason for a failure. For a member, all readers of the group see it", true},     \
     {"check-timeout", "DURATION", "Time limit of the checks (default: half the time between two checks)", true}
 /* clang-format on */
 
