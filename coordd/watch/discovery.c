@@ -31,8 +31,8 @@ struct subscription {
     uint64_t since;    /* the revision of the copy with which the client has started, or 0 */
     uint64_t start;    /* Entries up to this position are compared with that copy. 0: it has not started. */
     uint64_t position; /* The client has the entries up to this one. */
-    uint64_t load_position; /* the same for the loads */
-    /* It receives loads once this many sweeps have finished, because older ones could replace what the client
+    uint64_t report_position[REPORT_KINDS]; /* the same for the reports */
+    /* It receives reports once this many sweeps have finished, because older ones could replace what the client
      * has just read. 0: it wants none. */
     uint64_t first_sweep;
 };
@@ -47,7 +47,7 @@ struct subscriptions {
 struct shared_page {
     const struct feed *feed;
     enum stream_form form;
-    bool of_loads;
+    enum report_kind kind; /* REPORT_KINDS for a page of members */
     uint64_t from, to;
     struct chunk *chunk;
 };
@@ -175,6 +175,9 @@ static void add_load_reader(struct discovery *discovery, struct subscription *su
 {
     discovery->sweeps.readers++;
     subscription->feed->load_readers++;
+    /* Earlier heartbeat times are no better than those of its copy, and would make a reconnect expensive. */
+    subscription->report_position[REPORT_HEARTBEAT] =
+        subscription->feed->roster.report_position[REPORT_HEARTBEAT];
     subscription->first_sweep = load_sweep_request(&discovery->sweeps, &subscription->feed->sweep);
 }
 
@@ -286,11 +289,20 @@ static bool update_feed(struct step *step, struct feed *feed)
 
 /* --- loads --- */
 
-static bool lacks_loads(const struct subscription *subscription)
+/* Returns the first kind of which the client lacks a report, or REPORT_KINDS. */
+static enum report_kind lacking_kind(const struct subscription *subscription)
 {
     const struct feed *feed = subscription->feed;
-    return subscription->first_sweep && feed->sweep.finished >= subscription->first_sweep &&
-           subscription->load_position < feed->roster.load_position;
+    if (!subscription->first_sweep || feed->sweep.finished < subscription->first_sweep) return REPORT_KINDS;
+    enum report_kind kind = 0;
+    while (kind < REPORT_KINDS && subscription->report_position[kind] >= feed->roster.report_position[kind])
+        kind++;
+    return kind;
+}
+
+static bool lacks_reports(const struct subscription *subscription)
+{
+    return lacking_kind(subscription) != REPORT_KINDS;
 }
 
 uint64_t discovery_loads_next_ms(const struct watches *watches)
@@ -322,7 +334,7 @@ void discovery_loads_receive(struct watches *watches, struct arena *arena,
         !load_sweep_receive(&discovery->sweeps, &feed->sweep, &feed->roster, response, watches->view.now_ms))
         return;
     CHAIN_EACH (subscription, &feed->subscriptions, of_feed)
-        if (lacks_loads(subscription)) discovery_wake(watches, subscription->watcher);
+        if (lacks_reports(subscription)) discovery_wake(watches, subscription->watcher);
 }
 
 /* --- sending --- */
@@ -350,8 +362,8 @@ static void write_page(struct roster_writer *writer, struct subscription *subscr
         if (subscription->start || subscription->since < roster->floor) subscription->since = 0;
         subscription->start = roster->position;
         subscription->position = 0;
-        if (subscription->load_position) {
-            subscription->load_position = 0;
+        if (subscription->report_position[REPORT_LOAD]) {
+            subscription->report_position[REPORT_LOAD] = 0;
             subscription->first_sweep =
                 load_sweep_request(&writer->watches->discovery->sweeps, &subscription->feed->sweep);
         }
@@ -368,12 +380,12 @@ static void write_page(struct roster_writer *writer, struct subscription *subscr
     }
 }
 
-static bool send_shared_page(struct step *step, struct subscription *subscription, bool of_loads,
+static bool send_shared_page(struct step *step, struct subscription *subscription, enum report_kind kind,
                              uint64_t *position)
 {
     for (size_t i = 0; i < step->page_count; i++) {
         const struct shared_page *page = &step->pages[i];
-        if (page->feed != subscription->feed || page->of_loads != of_loads || page->from != *position ||
+        if (page->feed != subscription->feed || page->kind != kind || page->from != *position ||
             page->form != subscription->watcher->form)
             continue;
         send_chunk(step->watches, subscription->watcher, page->chunk, false);
@@ -388,14 +400,16 @@ static bool send_page(struct step *step, struct subscription *subscription)
 {
     const struct subscription before = *subscription;
     struct watcher *watcher = before.watcher;
-    bool of_loads = !lacks_members(subscription);
-    uint64_t *position = of_loads ? &subscription->load_position : &subscription->position, from = *position;
+    bool of_reports = !lacks_members(subscription);
+    enum report_kind kind = of_reports ? lacking_kind(subscription) : REPORT_KINDS;
+    uint64_t *position = of_reports ? &subscription->report_position[kind] : &subscription->position;
+    uint64_t from = *position;
     bool shares = before.start && before.position >= before.start && !has_gap(&before) &&
                   !watcher->subscriptions->restriction;
-    if (shares && send_shared_page(step, subscription, of_loads, position)) return true;
+    if (shares && send_shared_page(step, subscription, kind, position)) return true;
     struct roster_writer writer = {step->watches, &before.feed->roster, &step->apply, watcher->form, {0}};
-    if (of_loads)
-        *position = roster_write_loads(&writer, from, PAGE_BYTES);
+    if (of_reports)
+        *position = roster_write_reports(&writer, kind, from, PAGE_BYTES);
     else
         write_page(&writer, subscription);
     bool admitted = writer.text.size <= WATCH_SMALL_BYTES || watch_memory_admits(step->watches, watcher);
@@ -407,7 +421,7 @@ static bool send_page(struct step *step, struct subscription *subscription)
         send_chunk(step->watches, watcher, chunk, false);
         if (shares && step->page_count < SHARED_PAGES)
             step->pages[step->page_count++] =
-                (struct shared_page){before.feed, watcher->form, of_loads, from, *position, chunk};
+                (struct shared_page){before.feed, watcher->form, kind, from, *position, chunk};
         else
             chunk_release(chunk);
     }
@@ -431,7 +445,7 @@ static void serve(struct step *step, struct watcher *watcher)
     for (size_t i = 0; i < watcher->subscriptions->count; i++) {
         struct subscription *subscription = &watcher->subscriptions->items[i];
         if (!update_feed(step, subscription->feed)) return;
-        while (lacks_members(subscription) || lacks_loads(subscription)) {
+        while (lacks_members(subscription) || lacks_reports(subscription)) {
             if (sent && boottime_ms() >= step->until_ms) return;
             if (!has_room(watches, watcher) || !send_page(step, subscription)) return;
             sent = true;

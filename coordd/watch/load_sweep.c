@@ -7,7 +7,9 @@ enum {
     PAUSE_MS = 20, /* A burst of changes causes few sweeps. Each member adds 1 ms, up to the period. */
     REPEAT_MS = 2000,
     QUERY_MEMBERS = 256,
-    NODE_BYTES_PER_MS = 8000 /* All readers of a node share this rate equally. */
+    /* All readers of a node share these rates equally. */
+    NODE_BYTES_PER_MS = 8000,
+    NODE_HEARTBEAT_BYTES_PER_MS = 1000
 };
 
 static void schedule_next(struct load_sweeps *all, struct load_sweep *sweep)
@@ -30,6 +32,9 @@ static void begin(struct load_sweep *sweep, uint64_t now_ms)
     sweep->changed_bytes = 0;
     sweep->periodic = now_ms >= sweep->periodic_ms;
     if (sweep->periodic) sweep->periodic_ms = now_ms + PERIOD_MS;
+    sweep->all_heartbeats = sweep->periodic && now_ms >= sweep->heartbeats_ms;
+    if (sweep->all_heartbeats) sweep->heartbeats_ms = now_ms;
+    sweep->heartbeat_bytes = 0;
 }
 
 static const struct roster_entry *entry_from(const struct roster *roster, const struct key *name)
@@ -58,13 +63,22 @@ struct member_loads load_sweep_query(struct load_sweeps *all, struct load_sweep 
 static bool is_news(const struct load_sweep *sweep, const struct roster_entry *entry,
                     const struct member_load *load)
 {
-    const struct roster_load *known = entry->load;
+    const struct roster_report *known = entry->reports[REPORT_LOAD];
     uint64_t digest = member_load_digest(load);
     if (digest != (known ? member_load_digest(&known->value) : 0)) return true;
     if (!known || !digest) return false;
     /* If the entry has moved, clients may have received the member again, without its load. */
     return known->entry_position != entry->position ||
            (sweep->periodic && known->value.reported_ms != load->reported_ms);
+}
+
+/* Between the periodic refreshes, only a member that clients have received without its heartbeat needs one. */
+static bool needs_heartbeat(const struct load_sweep *sweep, const struct roster_entry *entry,
+                            const struct member_load *load)
+{
+    const struct roster_report *known = entry->reports[REPORT_HEARTBEAT];
+    if (sweep->all_heartbeats) return load->token != 0;
+    return load->reported_ms && (!known || known->entry_position != entry->position);
 }
 
 bool load_sweep_receive(struct load_sweeps *all, struct load_sweep *sweep, struct roster *roster,
@@ -77,15 +91,23 @@ bool load_sweep_receive(struct load_sweeps *all, struct load_sweep *sweep, struc
         struct roster_entry *entry = roster_find(roster, loads[i].id);
         if (!entry) continue;
         sweep->next_name = key_after(entry->by_name.key);
-        if (!roster_lists(roster, entry) || !is_news(sweep, entry, &loads[i])) continue;
-        roster_set_load(roster, entry, &loads[i]);
-        sweep->changed_bytes += member_load_bytes(&loads[i]);
+        if (!roster_lists(roster, entry)) continue;
+        if (is_news(sweep, entry, &loads[i])) {
+            roster_set_report(roster, REPORT_LOAD, entry, &loads[i]);
+            sweep->changed_bytes += member_load_bytes(&loads[i]);
+        }
+        if (needs_heartbeat(sweep, entry, &loads[i])) {
+            roster_set_report(roster, REPORT_HEARTBEAT, entry, &loads[i]);
+            sweep->heartbeat_bytes += member_heartbeat_bytes(&loads[i]);
+        }
     }
     if (entry_from(roster, &sweep->next_name)) {
         heap_set(&all->timers, &sweep->timer, now_ms);
         return false;
     }
     sweep->finished = sweep->begun;
+    if (sweep->all_heartbeats)
+        sweep->heartbeats_ms += (uint64_t)sweep->heartbeat_bytes * all->readers / NODE_HEARTBEAT_BYTES_PER_MS;
     sweep->earliest_ms = now_ms + larger(lesser(PAUSE_MS + roster->count, PERIOD_MS),
                                          (uint64_t)sweep->changed_bytes * all->readers / NODE_BYTES_PER_MS);
     schedule_next(all, sweep);

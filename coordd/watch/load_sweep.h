@@ -14,7 +14,9 @@ struct load_sweep {
     bool periodic;        /* This sweep also counts a report that repeats the previous values. */
     uint64_t periodic_ms; /* when the next such sweep is due */
     uint64_t earliest_ms; /* No sweep begins before this time. */
-    size_t changed_bytes;
+    size_t changed_bytes, heartbeat_bytes;
+    bool all_heartbeats;    /* This periodic sweep refreshes the heartbeat times of all members. */
+    uint64_t heartbeats_ms; /* No further sweep does that before this time. */
 };
 
 struct load_sweeps {

@@ -42,21 +42,22 @@ static void uncount(struct roster *roster, struct roster_entry *entry)
     if (entry->absent) CHAIN_REMOVE(&roster->absent, entry, of_absent);
 }
 
-static void drop_load(struct roster *roster, struct roster_load *load)
+static void drop_report(struct roster *roster, enum report_kind kind, struct roster_report *report)
 {
-    if (!load) return;
-    size_t bytes = sizeof *load + load->value.metrics.size;
-    sorted_remove(&roster->loads, &load->by_position);
+    if (!report) return;
+    size_t bytes = sizeof *report + report->value.metrics.size;
+    sorted_remove(&roster->reports[kind], &report->by_position);
     roster->bytes -= bytes;
     *roster->total_bytes -= bytes;
-    free(load);
+    free(report);
 }
 
 static void drop(struct roster *roster, struct roster_entry *entry)
 {
     size_t bytes = sizeof *entry + entry->by_name.key.size;
     uncount(roster, entry);
-    drop_load(roster, entry->load);
+    for (enum report_kind kind = 0; kind < REPORT_KINDS; kind++)
+        drop_report(roster, kind, entry->reports[kind]);
     sorted_remove(&roster->by_name, &entry->by_name);
     sorted_remove(&roster->by_position, &entry->by_position);
     roster->dropped = larger(roster->dropped, entry->position);
@@ -138,7 +139,7 @@ bool roster_differs(const struct roster *roster, const struct roster_entry *entr
            (entry->standing != STANDING_FIT && entry->standing != STANDING_EXCLUDED);
 }
 
-/* --- reported loads --- */
+/* --- the leader's reports --- */
 
 struct roster_entry *roster_find(const struct roster *roster, struct slice id)
 {
@@ -148,30 +149,34 @@ struct roster_entry *roster_find(const struct roster *roster, struct slice id)
     return item && slice_equal(item->key, key_slice(&name)) ? (struct roster_entry *)item : NULL;
 }
 
-void roster_set_load(struct roster *roster, struct roster_entry *entry, const struct member_load *value)
+void roster_set_report(struct roster *roster, enum report_kind kind, struct roster_entry *entry,
+                       const struct member_load *value)
 {
-    size_t bytes = sizeof(struct roster_load) + value->metrics.size;
-    struct roster_load *load = memory_new(bytes);
-    load->position = ++roster->load_position;
-    load->entry_position = entry->position;
-    load->value = *value;
-    load->value.id = slice_skip(entry->by_name.key, roster->selection.group.size + 1);
-    load->value.calls = &load->calls;
-    load->value.metrics.data = load->metrics;
-    if (value->calls) load->calls = *value->calls;
-    if (value->metrics.size) memcpy(load->metrics, value->metrics.data, value->metrics.size);
-    load->by_position.key = position_key(load->position_key, load->position);
-    drop_load(roster, entry->load);
-    entry->load = load;
-    sorted_add(&roster->loads, &load->by_position);
+    size_t metrics_size = kind == REPORT_LOAD ? value->metrics.size : 0;
+    size_t bytes = sizeof(struct roster_report) + metrics_size;
+    struct roster_report *report = memory_new(bytes);
+    report->position = ++roster->report_position[kind];
+    report->entry_position = entry->position;
+    report->value = *value;
+    report->value.id = slice_skip(entry->by_name.key, roster->selection.group.size + 1);
+    report->value.calls = &report->calls;
+    report->value.metrics = slice_of(report->metrics, metrics_size);
+    if (value->calls) report->calls = *value->calls;
+    if (metrics_size) memcpy(report->metrics, value->metrics.data, metrics_size);
+    report->by_position.key = position_key(report->position_key, report->position);
+    drop_report(roster, kind, entry->reports[kind]);
+    entry->reports[kind] = report;
+    sorted_add(&roster->reports[kind], &report->by_position);
     roster->bytes += bytes;
     *roster->total_bytes += bytes;
 }
 
-const struct roster_load *roster_load_after(const struct roster *roster, uint64_t position)
+const struct roster_report *roster_report_after(const struct roster *roster, enum report_kind kind,
+                                                uint64_t position)
 {
     uint8_t bytes[8];
-    return (const struct roster_load *)sorted_seek(&roster->loads, position_key(bytes, position + 1));
+    return (const struct roster_report *)sorted_seek(&roster->reports[kind],
+                                                     position_key(bytes, position + 1));
 }
 
 /* --- loading --- */
@@ -181,7 +186,7 @@ void roster_clear(struct roster *roster)
     while (roster->count) drop(roster, entry_after(roster, 0));
     buffer_free(&roster->leader);
     roster->dropped = ++roster->position;
-    roster->load_position++;
+    for (enum report_kind kind = 0; kind < REPORT_KINDS; kind++) roster->report_position[kind]++;
 }
 
 static void begin_loading(struct roster *roster, const struct member_log *log, struct apply *apply)

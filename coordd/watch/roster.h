@@ -7,8 +7,14 @@
 #include "coord/primitive/group/member_load.h"
 #include "coordd/watch/member_log.h"
 
-/* The loads have their own order of changes. A member that has never reported a measurement has none. */
-struct roster_load {
+/* The Raft leader's reports about members. Each kind has its own event and its own order of changes. */
+enum report_kind {
+    REPORT_LOAD,      /* A member that has never reported a measurement has none. */
+    REPORT_HEARTBEAT, /* the time of the latest heartbeat, and the remaining TTL */
+    REPORT_KINDS
+};
+
+struct roster_report {
     struct sorted_item by_position;
     uint64_t position, entry_position;
     struct member_load value;
@@ -22,7 +28,7 @@ struct roster_entry {
     CHAIN_LINK(roster_entry) of_absent;
     uint64_t position;
     uint64_t revision; /* of its last change, or 0 if that is not after the roster's floor */
-    struct roster_load *load;
+    struct roster_report *reports[REPORT_KINDS];
     enum standing standing;
     bool absent; /* It has left the selection, which some clients may not know yet. */
     uint8_t position_key[8];
@@ -40,8 +46,8 @@ struct roster {
     uint64_t dropped;  /* the newest position of an entry that was deleted */
     uint64_t floor;    /* The roster can update a copy of this revision or a later one. */
     uint64_t log_position;
-    struct sorted loads;
-    uint64_t load_position; /* of the newest load; never 0 once the roster is loaded */
+    struct sorted reports[REPORT_KINDS];
+    uint64_t report_position[REPORT_KINDS]; /* of the newest report; never 0 once the roster is loaded */
     enum { ROSTER_EMPTY, ROSTER_READING_GROUPS, ROSTER_READING_MEMBERS, ROSTER_LOADED } phase;
     struct key next_row;
     bool unranked; /* The following fields, except for the census, are out of date. */
@@ -69,8 +75,10 @@ void roster_clear(struct roster *roster);
 
 /* Returns the entry of a member of the roster's group, or NULL. */
 struct roster_entry *roster_find(const struct roster *roster, struct slice id);
-void roster_set_load(struct roster *roster, struct roster_entry *entry, const struct member_load *value);
-/* Returns the first load after `position`, or NULL. */
-const struct roster_load *roster_load_after(const struct roster *roster, uint64_t position);
+void roster_set_report(struct roster *roster, enum report_kind kind, struct roster_entry *entry,
+                       const struct member_load *value);
+/* Returns the first report after `position`, or NULL. */
+const struct roster_report *roster_report_after(const struct roster *roster, enum report_kind kind,
+                                                uint64_t position);
 
 #endif

@@ -41,7 +41,8 @@ void roster_write_entry(struct roster_writer *writer, const struct roster_entry 
     arena_rewind(writer->apply->arena, mark);
 }
 
-uint64_t roster_write_loads(struct roster_writer *writer, uint64_t position, size_t max_bytes)
+uint64_t roster_write_reports(struct roster_writer *writer, enum report_kind kind, uint64_t position,
+                              size_t max_bytes)
 {
     enum { EVENT_MEMBERS = 256 };
     struct arena mark = *writer->apply->arena;
@@ -49,14 +50,17 @@ uint64_t roster_write_loads(struct roster_writer *writer, uint64_t position, siz
     struct member_load *members = arena_alloc(writer->apply->arena, EVENT_MEMBERS * sizeof *members);
     struct member_loads loads = {.selection = roster->selection, .members = {members, 0}, .reset = !position};
     for (size_t bytes = 0; loads.members.count < EVENT_MEMBERS && bytes < max_bytes;) {
-        const struct roster_load *load = roster_load_after(roster, position);
-        position = load ? load->position : roster->load_position;
-        if (!load) break;
-        members[loads.members.count++] = load->value;
-        bytes += member_load_bytes(&load->value);
+        const struct roster_report *report = roster_report_after(roster, kind, position);
+        position = report ? report->position : roster->report_position[kind];
+        if (!report) break;
+        members[loads.members.count++] = report->value;
+        bytes += (kind == REPORT_LOAD ? member_load_bytes : member_heartbeat_bytes)(&report->value);
     }
-    write_event(writer, "load", &(struct discovered){.selection = roster->selection}, &member_loads_record,
-                &loads);
+    struct discovered subject = {.selection = roster->selection};
+    if (kind == REPORT_LOAD)
+        write_event(writer, "load", &subject, &member_loads_record, &loads);
+    else if (loads.members.count)
+        write_event(writer, "heartbeat", &subject, &member_heartbeats_record, &loads);
     arena_rewind(writer->apply->arena, mark);
     return position;
 }

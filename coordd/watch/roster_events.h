@@ -16,7 +16,9 @@ struct roster_writer {
 /* Writes the event that makes a client discard its copy. */
 void roster_write_list(struct roster_writer *writer);
 void roster_write_entry(struct roster_writer *writer, const struct roster_entry *entry);
-/* Writes about `max_bytes` of the loads after `position`, and returns the new position. 0 starts with a reset. */
-uint64_t roster_write_loads(struct roster_writer *writer, uint64_t position, size_t max_bytes);
+/* Writes about `max_bytes` of the reports after `position`, and returns the new position. The loads after 0 start with
+ * a reset. */
+uint64_t roster_write_reports(struct roster_writer *writer, enum report_kind kind, uint64_t position,
+                              size_t max_bytes);
 
 #endif

@@ -1,5 +1,6 @@
 """The stream that the discovered lists of a client share."""
 
+import re
 from typing import Any
 from urllib.parse import unquote
 
@@ -101,6 +102,32 @@ def test_the_load_follows_changes_of_the_group_and_reconnects(everyone: Any) -> 
         assert len(relay.matching("/members")) == reads, t.name
 
 
+def remaining_ms(found: Any) -> int:
+    value, = values(found, "expires_in_ms")
+    if isinstance(value, str):  # Java's driver writes a duration such as PT59M58.763S.
+        return round(sum(float(count) * 1000 * 60 ** "SMH".index(unit) for count, unit in re.findall(r"([\d.]+)(\w)", value)))
+    return int(value)
+
+
+def has_latest_heartbeat(t: Any, found: Any, below_ms: int) -> bool:
+    return values(found, "as_of") == [member(t)["as_of"]] and 3_000_000 < remaining_ms(found) < below_ms
+
+
+def test_the_stream_carries_heartbeats(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        relay = t.relay()
+        join(t, "m")
+        found = t.client([relay.url]).hold("discover", group=t.name)
+        eventually(lambda: relay.matching("/discover"), f"{t.name} streams")
+        first_ms = remaining_ms(found)
+        report_load(t, 0)
+        until(lambda: member(t)["expires_in_ms"] < first_ms, "a part of the TTL has passed")
+        relay.port = t.cluster.ports["n2"]  # This node fetches the heartbeats without waiting for the period.
+        relay.disconnect()
+        eventually(lambda: has_latest_heartbeat(t, found, first_ms), f"{t.name} has the heartbeat")
+
+
 def test_failing_streams_back_off_and_cause_no_reads(everyone: Any) -> None:
     ending = stream({"type": "bookmark", "revision": 1}, {"type": "end", "revision": 1})
 
@@ -146,4 +173,18 @@ def test_the_load_of_an_unchanged_group_is_refreshed(everyone: Any) -> None:
         for load in 1, 2:
             report_load(t, load)
             until(lambda: values(found, "load") == [load], f"{t.name} has the load {load}", pause_s=0.5)
+        assert len(relay.matching("/members")) == 1, t.name
+
+
+@pytest.mark.campaign
+def test_the_heartbeats_of_an_unchanged_group_are_refreshed(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        relay = t.relay()
+        join(t, "m")
+        found = t.client([relay.url]).hold("discover", group=t.name)
+        eventually(lambda: relay.matching("/discover"), f"{t.name} streams")
+        until(lambda: member(t)["expires_in_ms"] < 3_597_000, "the first refresh is over", pause_s=0.5)
+        report_load(t, 0)
+        until(lambda: has_latest_heartbeat(t, found, 3_590_000), f"{t.name} has the heartbeat", pause_s=0.5)
         assert len(relay.matching("/members")) == 1, t.name

@@ -185,6 +185,8 @@ func (d *Discovery) apply(events []memberEvent, revision int64, origin *pin) {
 			next.members = nil
 		case event.Type == "load":
 			next.applyLoads(event.Data.Members, event.Data.Reset)
+		case event.Type == "heartbeat":
+			next.applyHeartbeats(event.Data.Members)
 		case event.Type == "withdrawn" && found:
 			next.members = slices.Delete(next.members, at, at+1)
 		case event.Type == "serving" && event.Data.Member != nil:
@@ -208,6 +210,17 @@ func (l *memberList) applyLoads(loads []memberLoad, reset bool) {
 	for _, load := range loads {
 		if at, found := l.find(load.ID); found && l.members[at].Token == load.Token {
 			l.members[at] = load.into(*l.members[at])
+		}
+	}
+}
+
+// applyHeartbeats changes a list that is not shared yet.
+func (l *memberList) applyHeartbeats(heartbeats []memberLoad) {
+	for _, heartbeat := range heartbeats {
+		if at, found := l.find(heartbeat.ID); found && l.members[at].Token == heartbeat.Token {
+			member := *l.members[at]
+			member.AsOf, member.ExpiresInMs = heartbeat.AsOf, heartbeat.ExpiresInMs
+			l.members[at] = &member
 		}
 	}
 }

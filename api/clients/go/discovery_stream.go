@@ -43,15 +43,17 @@ type memberEvent struct {
 	} `json:"data"`
 }
 
+// memberLoad is an item of a "load" or "heartbeat" event.
 type memberLoad struct {
-	ID       string                `json:"id"`
-	Token    int64                 `json:"token"`
-	Load     float64               `json:"load"`
-	Inflight float64               `json:"inflight"`
-	Capacity float64               `json:"capacity"`
-	Metrics  json.RawMessage       `json:"metrics"`
-	AsOf     string                `json:"as_of"`
-	Calls    *api.GroupMemberCalls `json:"calls"`
+	ID          string                `json:"id"`
+	Token       int64                 `json:"token"`
+	Load        float64               `json:"load"`
+	Inflight    float64               `json:"inflight"`
+	Capacity    float64               `json:"capacity"`
+	Metrics     json.RawMessage       `json:"metrics"`
+	AsOf        string                `json:"as_of"`
+	Calls       *api.GroupMemberCalls `json:"calls"`
+	ExpiresInMs *int64                `json:"expires_in_ms"`
 }
 
 func (l memberLoad) into(m api.GroupMember) *api.GroupMember {

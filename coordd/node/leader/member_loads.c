@@ -16,7 +16,8 @@ void member_loads_tick(struct node *node)
 void member_loads_respond(struct node *node, uint64_t from, const struct member_loads *query)
 {
     if (!heartbeats_ready(node->heartbeats)) return;
-    struct member_loads response = member_loads_read(node->heartbeats, query, &node->turn);
+    struct member_loads response =
+        member_loads_read(node->heartbeats, node->leases, node->now_ms, query, &node->turn);
     if (from == node->identity.node)
         discovery_loads_receive(node->watches, &node->turn, &response);
     else

@@ -1,6 +1,7 @@
 // links: daemon support
 /* Discovery streams when the node runs out of time or memory, or misses changes. tests/api/test_discover.py has the rest. */
 #include "base/memory_share.h"
+#include "coordd/watch/discovery_loads.h"
 #include "coordd/watch/roster.h"
 
 #define OTHER_PRIMITIVE (&group_primitive)
@@ -109,10 +110,69 @@ static void the_largest_roster_yields_to_the_memory_budget(void **state)
     memory_set_limit(UINT64_MAX);
 }
 
+/* Responds as a leader that has just had a heartbeat of each member. Returns how many of those the stream gets. */
+static size_t heartbeats_after(struct world *world, struct stream *stream, uint64_t pause_ms)
+{
+    struct member_loads query;
+    world->view.now_ms += pause_ms;
+    for (size_t i = 0; i < 20; i++) {
+        turn(world);
+        while (discovery_loads_query(world->watches, &world->arena, &query)) {
+            struct member_load *loads = arena_alloc(&world->arena, query.members.count * sizeof *loads);
+            const struct member_load *wanted = query.members.items;
+            for (size_t k = 0; k < query.members.count; k++)
+                loads[k] = (struct member_load){
+                    .id = wanted[k].id, .token = 1, .reported_ms = world->view.now_ms, .expires_in_ms = 777};
+            query.members.items = loads;
+            discovery_loads_receive(world->watches, &world->arena, &query);
+        }
+    }
+    buffer_add_byte(&stream->text, 0);
+    size_t count = occurrences(stream, "\"expires_in_ms\":777");
+    buffer_free(&stream->text);
+    return count;
+}
+
+static void only_the_periodic_refresh_sends_all_heartbeats(void **state)
+{
+    struct stream first = {0}, resumed = {0};
+    for (size_t i = 0; i < 20; i++) put_member(*state, "a", i, 1);
+    discover(*state, &first, "a;load", 20);
+    assert_int_equal(heartbeats_after(*state, &first, 0), 20);
+    put_member(*state, "a", 7, 1);
+    assert_int_equal(heartbeats_after(*state, &first, 1000), 1);
+    discover(*state, &resumed, "a;load", 21);
+    assert_int_equal(heartbeats_after(*state, &resumed, 1000), 0);
+    assert_int_equal(heartbeats_after(*state, &resumed, 23000), 20);
+    assert_int_equal(heartbeats_after(*state, &first, 0), 20);
+}
+
+static void many_readers_get_heartbeats_less_often(void **state)
+{
+    enum { MEMBERS = 100, READERS = 4000 }; /* One refresh has about 33 MB. */
+    struct world *world = *state;
+    struct stream stream = {0}, others[READERS / 250] = {0};
+    struct buffer groups = {0};
+    for (size_t i = 0; i < MEMBERS; i++) put_member(world, "a", i, 1);
+    for (size_t i = 0; i < 250; i++) buffer_add_text(&groups, i ? ",b;load" : "b;load");
+    buffer_add_byte(&groups, 0);
+    for (size_t i = 0; i < READERS / 250; i++)
+        discover(world, &others[i], (const char *)groups.data, MEMBERS);
+    discover(world, &stream, "a;load", MEMBERS);
+    assert_int_equal(heartbeats_after(world, &stream, 0), MEMBERS);
+    assert_int_equal(heartbeats_after(world, &stream, 25000), 0);
+    assert_int_equal(heartbeats_after(world, &stream, 25000), MEMBERS);
+    for (size_t i = 0; i < READERS / 250; i++) buffer_free(&others[i].text);
+    buffer_free(&groups);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(the_largest_roster_yields_to_the_memory_budget),
-                                       TEST(a_slow_node_works_in_steps), TEST(a_snapshot_causes_a_new_list),
+                                       TEST(a_slow_node_works_in_steps),
+                                       TEST(only_the_periodic_refresh_sends_all_heartbeats),
+                                       TEST(many_readers_get_heartbeats_less_often),
+                                       TEST(a_snapshot_causes_a_new_list),
                                        TEST(only_copies_that_lack_a_forgotten_change_get_a_new_list)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,7 +58,7 @@ def _with_load(member: Any, known: Any) -> Any:
 
 
 def _apply_loads(members: list[Any], data: Json) -> None:
-    if data["reset"]:
+    if data.get("reset"):
         members[:] = [each if UNMEASURED.items() <= each.items() else each | UNMEASURED for each in members]
     for load in data["members"]:
         at, known = _find(members, load["id"])
@@ -175,7 +175,7 @@ class Discovery:
             data = event["data"]
             if event["type"] == "list":
                 members.clear()
-            elif event["type"] == "load":
+            elif event["type"] in ("load", "heartbeat"):
                 _apply_loads(members, data)
             elif event["type"] in ("serving", "withdrawn"):
                 at, known = _find(members, data["id"])

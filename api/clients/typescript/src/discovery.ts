@@ -150,7 +150,7 @@ class WatchedGroup implements Discovery {
     const members = [...this.members];
     for (const { type, data } of events) {
       if (type === "list") members.length = 0;
-      if (data && type === "load") applyLoads(members, data);
+      if (data && (type === "load" || type === "heartbeat")) applyLoads(members, data);
       if (!data || (type !== "serving" && type !== "withdrawn")) continue;
       const at = placeOf(members, data.id);
       const known = members[at]?.id === data.id ? members.splice(at, 1) : this.#snapshot.members;

@@ -18,9 +18,10 @@ export interface Selection {
   version: string | undefined;
 }
 
+/** The data of a `load` or `heartbeat` event. */
 export interface Loads {
-  reset: boolean;
-  members: Pick<GroupMember, "id" | "token" | "load" | "inflight" | "capacity" | "metrics" | "as_of" | "calls">[];
+  reset?: boolean;
+  members: (Pick<GroupMember, "id" | "token"> & Partial<GroupMember>)[];
 }
 
 export interface MemberEvent {

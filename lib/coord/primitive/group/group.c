@@ -541,9 +541,9 @@ static const struct operation operations[] = {
          "`serving` adds or replaces a member, and `withdrawn` removes one if it is there. The copies are "
          "complete at each `bookmark`, whose revision resumes the stream on any node as `since`. "
          "In `serving`, the fields `load`, `inflight`, `capacity`, `metrics`, `as_of`, `expires_in_ms` and "
-         "`calls` have the values of a new member. With `;load`, a `load` event updates them, except for "
-         "`expires_in_ms`, in the members with the same `id` and `token`. If it has `reset`, first clear the "
-         "measurements of all members. "
+         "`calls` have the values of a new member. With `;load`, `load` and `heartbeat` events update them "
+         "in the members with the same `id` and `token`. The latter has only `as_of` and `expires_in_ms`. "
+         "If a `load` event has `reset`, first clear the measurements of all members. "
          "Without `groups`, the stream has what `coordd dns` needs to rank all readable groups: a `group` "
          "event with each panic threshold, and a `member` event with the standing of each member that has "
          "not left.",

@@ -2,9 +2,11 @@ package coordd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.BiFunction;
 
 /** Updates immutable lists of members. Like a node, it orders them by the UTF-8 bytes of their IDs. */
 final class MemberLists {
@@ -13,6 +15,9 @@ final class MemberLists {
     /** The fields that only the Raft leader knows. */
     record Load(double load, double inflight, double capacity, Json metrics, @JsonName("as_of") String asOf,
             Api.GroupMemberCalls calls) {}
+
+    /** The fields that every heartbeat changes. */
+    record Heartbeat(@JsonName("as_of") String asOf, @JsonName("expires_in_ms") Duration expiresIn) {}
 
     private MemberLists() {}
 
@@ -24,6 +29,7 @@ final class MemberLists {
             switch (event.text("type")) {
                 case "list" -> members.clear();
                 case "load" -> applyLoads(members, data);
+                case "heartbeat" -> update(members, data, (member, item) -> withHeartbeat(member, item.as(Heartbeat.class)));
                 case "serving", "withdrawn" -> {
                     List<Api.GroupMember> known = isAt(members, at, data.text("id")) ? List.of(members.remove(at)) : last;
                     if (event.text("type").equals("serving")) {
@@ -38,12 +44,17 @@ final class MemberLists {
 
     private static void applyLoads(List<Api.GroupMember> members, Json data) {
         if (data.flag("reset")) {
-            members.replaceAll(each -> withLoad(each, new Load(0, 0, 0, Json.NULL, each.asOf(), NO_CALLS)));
+            members.replaceAll(each -> withLoad(each, new Load(0, 0, 0, Json.NULL, each.asOf(), NO_CALLS), each.expiresIn()));
         }
-        for (Json load : data.get("members").elements()) {
-            int at = placeOf(members, load.text("id"));
-            if (isAt(members, at, load.text("id")) && members.get(at).token() == load.number("token")) {
-                members.set(at, withLoad(members.get(at), load.as(Load.class)));
+        update(members, data, (member, item) -> withLoad(member, item.as(Load.class), member.expiresIn()));
+    }
+
+    private static void update(List<Api.GroupMember> members, Json data,
+            BiFunction<Api.GroupMember, Json, Api.GroupMember> change) {
+        for (Json item : data.get("members").elements()) {
+            int at = placeOf(members, item.text("id"));
+            if (isAt(members, at, item.text("id")) && members.get(at).token() == item.number("token")) {
+                members.set(at, change.apply(members.get(at), item));
             }
         }
     }
@@ -54,13 +65,21 @@ final class MemberLists {
             return to;
         }
         Api.GroupMember from = known.get(at);
-        return withLoad(to, new Load(from.load(), from.inflight(), from.capacity(), from.metrics(), from.asOf(), from.calls()));
+        return withLoad(to, loadOf(from, from.asOf()), from.expiresIn());
     }
 
-    private static Api.GroupMember withLoad(Api.GroupMember to, Load from) {
+    private static Api.GroupMember withHeartbeat(Api.GroupMember to, Heartbeat from) {
+        return withLoad(to, loadOf(to, from.asOf()), from.expiresIn());
+    }
+
+    private static Load loadOf(Api.GroupMember member, String asOf) {
+        return new Load(member.load(), member.inflight(), member.capacity(), member.metrics(), asOf, member.calls());
+    }
+
+    private static Api.GroupMember withLoad(Api.GroupMember to, Load from, Duration expiresIn) {
         return new Api.GroupMember(to.id(), to.state(), to.address(), to.weight(), to.zone(), to.version(), to.tags(), to.meta(),
                 from.load(), to.health(), from.inflight(), from.capacity(), from.metrics(), from.asOf(), to.token(), to.lease(),
-                to.expiresIn(), to.ttl(), to.joined(), to.since(), to.eligible(), to.guarded(), to.leads(), to.probationUntil(),
+                expiresIn, to.ttl(), to.joined(), to.since(), to.eligible(), to.guarded(), to.leads(), to.probationUntil(),
                 to.ejectedUntil(), to.flaps(), to.breaker(), to.halfOpenUntil(), from.calls(), to.sticky(), to.starting(),
                 to.healthReason(), to.warning());
     }
