@@ -145,8 +145,9 @@ release
 # These tests install packages, so they run in the machine's network.
 run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,static,static_files,fresh_clone,installation_lines}.py
 step "building the fake node" fake_node
+# The deselected case expects that Asia/Gaza is rejected. The static program knows that zone, as test_static.py checks.
 run_tests env "TEST_COORDD=$static_binary" "TEST_FAKE_NODE=$ENGINE_DIR/builds/amd64/tests/api/fake_node" \
-    "${pytest[@]}" -m "not campaign" tests/api
+    "${pytest[@]}" -m "not campaign" tests/api --deselect api/test_times.py::test_without_tzdata_there_are_zones
 
 bash $engine up build || skip "no Docker engine starts here"
 bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||
