@@ -29,6 +29,7 @@ type Client struct {
 	discovery   discoveryStream
 	current     atomic.Pointer[endpoint] // All requests go to this node until it fails.
 	renewsAt    atomic.Pointer[endpoint] // If it is set, renewals go to this node instead.
+	sandbox     atomic.Bool              // A response has come from a sandbox.
 
 	open         context.Context // It ends when Close is called.
 	markClosed   context.CancelFunc

@@ -188,6 +188,9 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 	}
 	if result.err == nil {
 		e.lastResponse.Store(int64(now()))
+		if result.header["Coord-Sandbox"] != nil {
+			e.client.sandbox.Store(true)
+		}
 	} else if ctx.Err() != nil {
 		result.err = errSilent
 	}

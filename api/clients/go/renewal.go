@@ -15,6 +15,8 @@ const (
 	concurrentRenewals = 16
 	renewalBatch       = 2000
 	tickLimit          = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
+	// In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
+	sandboxTick = 100 * time.Millisecond
 )
 
 // keep starts to renew a grant. One timer serves all grants of the client, and a goroutine runs only during a renewal.
@@ -37,9 +39,16 @@ func (c *Client) keep(g *Grant) {
 }
 
 func (c *Client) scheduleForLocked(g *Grant) {
-	if next := min(c.renewalTickLocked(g), g.stopAt, g.limit, now()+tickLimit); next < c.nextTick {
+	if next := min(c.renewalTickLocked(g), g.stopAt, g.limit, now()+c.tickLimit()); next < c.nextTick {
 		c.scheduleLocked(next)
 	}
+}
+
+func (c *Client) tickLimit() time.Duration {
+	if c.sandbox.Load() {
+		return sandboxTick
+	}
+	return tickLimit
 }
 
 // renewalTickLocked lets renewals share a tick, which inspects all grants. The delay grows with their number, up to 1% of the TTL.
@@ -60,11 +69,14 @@ func (c *Client) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := now()
-	next := at + tickLimit
+	next := at + c.tickLimit()
 	var idle []*Grant
 	for g := range c.grants {
 		if !g.validLocked(at) {
 			continue
+		}
+		if c.sandbox.Load() {
+			g.renewAt = min(g.renewAt, at)
 		}
 		if next = min(next, g.stopAt, g.limit); g.renewAt > at {
 			next = min(next, c.renewalTickLocked(g))

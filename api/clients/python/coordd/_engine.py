@@ -29,6 +29,7 @@ from .errors import Error, Lost
 ADOPTED = "there is no standby, because this program would adopt it as a child; use an init process, or pass standby=True"
 CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
 TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
+SANDBOX_TICK = 0.1  # In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 LAG_LIMIT = 0.01  # A tick that is later than this suggests competition for the interpreter lock.
 TICK_PAUSE = 50e-6  # A tick scans all grants, so renewals wait this long per grant for the next one, and at most TTL/50.
 CLOSE_LIMIT = 5.0
@@ -86,7 +87,8 @@ class Engine:
     def schedule(self, tenure: Tenure) -> None:
         if self.closed:
             self._lose_all("the client was closed")
-        elif tenure.renew_at < self._next_tick or tenure.limit < self._next_tick:
+        elif (tenure.renew_at < self._next_tick or tenure.limit < self._next_tick
+              or self.nodes.sandbox and now() + SANDBOX_TICK < self._next_tick):
             self.renewal_loop.call_soon_threadsafe(self._tick)
 
     def _publish_settings(self, first: Tenure) -> bool:
@@ -180,6 +182,8 @@ class Engine:
         time = now()
         for tenure in tenures:
             tenure.ask_for_progress(time)
+            if self.nodes.sandbox:
+                tenure.renew_at = min(tenure.renew_at, time)
             if tenure.renew_at <= time and not tenure.may_renew(time):
                 tenure.renew_at = time + tenure.ttl / 50
         self._due = deque(flows.due_renewals([tenure for tenure in tenures if tenure.may_renew(time)], time))
@@ -188,7 +192,7 @@ class Engine:
         if due_soon and not (self._renewals or self._reserving or self._renewal_streams.has_reserve(self.nodes.for_renewals)):
             self._spawn(self._reserving, self._reserve(tenures))
         times = [self._next_event(each, time) if each.renew_at > time else min(each.stop_at, each.limit) for each in tenures]
-        self._tick_by(min([time + TICK_LIMIT, *times]))
+        self._tick_by(min([time + (SANDBOX_TICK if self.nodes.sandbox else TICK_LIMIT), *times]))
         if self._settings:
             standby.revive()
 

@@ -193,6 +193,7 @@ class Nodes:
         self.on_move: Callable[[int], object] | None = None  # It receives the new position.
         self._renews_at: Endpoint | None = None
         self.closings = 0
+        self.sandbox = False  # Whether the latest success came from a sandbox.
         self.waits: set[Request] = set()
         self.lock_calls: set[object] = set()
         self.lock_waiters: set[object] = set()
@@ -273,7 +274,7 @@ class Nodes:
             finally:
                 self.waits.discard(request)
             if isinstance(outcome, Response) and outcome.status < 300:
-                request.successful_wait = asked
+                request.successful_wait, self.sandbox = asked, outcome.from_sandbox
                 if request.pin and not request.pin.cluster:
                     request.pin.learn(outcome.cluster)
             result = None
@@ -328,6 +329,8 @@ class Nodes:
             outcome = yield Exchange(node, encode_batch(node, self.token(), items, pin), 0, limit)
             cluster = outcome.cluster if isinstance(outcome, Response) else ""
             result = interpret_batch(outcome, len(groups))
+            if isinstance(result, list):
+                self.sandbox = outcome.from_sandbox
         finally:
             for call in calls:
                 call.node, call.sent, call.outcome, call.cluster = node, sent, result, cluster

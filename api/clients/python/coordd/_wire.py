@@ -284,3 +284,7 @@ class Response:
     @property
     def from_node(self) -> bool:
         return "\r\ncoord-node:" in self._head
+
+    @property
+    def from_sandbox(self) -> bool:
+        return "\r\ncoord-sandbox:" in self._head

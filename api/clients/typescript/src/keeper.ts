@@ -15,6 +15,7 @@ const CONCURRENT_RENEWALS = 16;
 const CONCURRENT_CLEANUPS = 16;
 const BATCH_MAX = 2000;
 const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spare most new grants a timer of their own.
+const SANDBOX_TICK = 100; // In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 const CLOSE_LIMIT = 5000;
 const CLOSED = "the client was closed";
 
@@ -83,7 +84,7 @@ export class Keeper {
     if (this.closing.aborted) return tenure.lose(CLOSED);
     this.#tenures.add(tenure);
     this.standby?.cover(tenure);
-    const due = Math.min(this.#renewalTick(tenure), tenure.stopAt, tenure.limit, now() + TICK_LIMIT);
+    const due = Math.min(this.#renewalTick(tenure), tenure.stopAt, tenure.limit, now() + this.#tickLimit);
     if (due < this.#tickAt) this.#schedule(due);
     tenure.tickAt = this.#tickAt;
   }
@@ -109,6 +110,10 @@ export class Keeper {
     }
   }
 
+  get #tickLimit(): number {
+    return this.nodes.sandbox ? SANDBOX_TICK : TICK_LIMIT;
+  }
+
   /** A tick inspects all grants. The more there are, the longer a renewal waits to share one, up to 1% of its TTL. */
   #renewalTick(tenure: Tenure): number {
     return tenure.renewAt + Math.min(this.#tenures.size, tenure.ttl) / 100;
@@ -128,8 +133,9 @@ export class Keeper {
     for (const tenure of this.#tenures) if (!tenure.valid()) this.drop(tenure);
     const tenures = [...this.#tenures];
     const time = now();
+    if (this.nodes.sandbox) for (const each of tenures) each.renewAt = Math.min(each.renewAt, time);
     this.#due = dueRenewals(tenures, time).reverse();
-    let next = tenures.length || (this.#scopes && !this.closing.aborted) ? time + TICK_LIMIT : Infinity;
+    let next = tenures.length || (this.#scopes && !this.closing.aborted) ? time + this.#tickLimit : Infinity;
     for (const each of tenures) {
       next = Math.min(next, each.stopAt, each.limit, each.renewAt > time ? this.#renewalTick(each) : Infinity);
     }

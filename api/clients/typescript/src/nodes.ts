@@ -133,6 +133,8 @@ function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error
 export class Nodes {
   all: Connections[];
   current: Connections;
+  /** Whether the latest response of a node came from a sandbox. */
+  sandbox = false;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
   readonly #pools = { ordinary: new Gate(POOL_SIZE), ending: new Gate(POOL_SIZE) };
@@ -225,6 +227,7 @@ export class Nodes {
     let result;
     try {
       const outcome = await node.exchange(batchMessage(groups.map(encodeGroup), pin), 0, limit);
+      if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
       result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome);
     } catch {
@@ -310,6 +313,7 @@ export class Nodes {
       doubtfulWaits.add(asked); // It stays in the set if the caller cancels during the exchange.
       const outcome = await node.exchange(message, wait, limit, signal, request.lane === "renewal");
       if (!known) doubtfulWaits.delete(asked);
+      if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       try {
         const result = interpret(request, outcome);
         if ("cause" in result && result.doubtful) doubtfulWaits.add(asked);

@@ -8,6 +8,7 @@ const INVALID = "the response is not valid HTTP/1.1";
 export class Response {
   status = 0;
   fromNode = false;
+  fromSandbox = false;
   cluster = "";
   retryAfter = 0;
   complete = false;
@@ -61,6 +62,7 @@ export class Response {
     this.#missing = this.#chunked ? 0 : Number(length ?? Infinity);
     this.reusable = head[7] === "1" && this.#missing !== Infinity && !/\nconnection:.*close/.test(head);
     this.fromNode = head.includes("\ncoord-node:");
+    this.fromSandbox = head.includes("\ncoord-sandbox:");
     this.cluster = /\ncoord-cluster:[ \t]*(\S*)/.exec(head)?.[1] ?? "";
     this.retryAfter = Number(/\nretry-after:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0) * 1000;
     return true;

@@ -16,6 +16,8 @@ final class Keeper {
 
     private static final int CONCURRENT_RENEWALS = 16;
     private static final int BATCH = 2000;
+    /** In a sandbox, each tick renews all grants, so that they survive when a test advances the clock. */
+    private static final long SANDBOX_TICK = 100 * Clock.MILLISECOND;
 
     final Transport transport;
     final Jobs jobs;
@@ -63,6 +65,9 @@ final class Keeper {
     /** Renewals share a tick, which inspects all grants. Their delay grows with their number, up to 1% of the TTL. */
     private long nextEvent(Tenure tenure) {
         long renewal = tenure.renewAt + Math.min(kept.size() * Clock.MILLISECOND, tenure.ttl) / 100;
+        if (transport.sandbox) {
+            renewal = Math.min(renewal, Clock.now() + SANDBOX_TICK);
+        }
         return Math.min(renewal, Math.min(tenure.stopAt, tenure.limit));
     }
 
@@ -80,6 +85,9 @@ final class Keeper {
         List<Tenure> idle = new ArrayList<>();
         for (Tenure tenure : all()) {
             if (tenure.isValidAt(at)) {
+                if (transport.sandbox) {
+                    tenure.renewAt = Math.min(tenure.renewAt, at);
+                }
                 next = Math.min(next, tenure.renewAt > at ? nextEvent(tenure) : Math.min(tenure.stopAt, tenure.limit));
                 if (!tenure.renewing) {
                     idle.add(tenure);

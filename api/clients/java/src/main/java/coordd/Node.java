@@ -50,6 +50,9 @@ final class Node {
             if (outcome.setback() == null && !outcome.refused()) {
                 request.pin.learn(response.cluster);
             }
+            if (response.fromSandbox) {
+                host.transport.sandbox = true;
+            }
             lastResponse = Clock.now();
             keepOpen.run();
             if (ended.fired() || !response.reusable || !offer(pool, connection)) {

@@ -16,6 +16,7 @@ final class Response {
 
     int status;
     boolean fromNode;
+    boolean fromSandbox;
     String cluster = "";
     boolean reusable;
     long retryAfter;
@@ -53,6 +54,7 @@ final class Response {
             case "transfer-encoding:" -> chunked = value.endsWith("chunked");
             case "connection:" -> reusable &= !value.contains("close");
             case "coord-node:" -> fromNode = true;
+            case "coord-sandbox:" -> fromSandbox = true;
             case "coord-cluster:" -> cluster = value;
             case "retry-after:" -> retryAfter = value.matches("\\d{1,9}") ? number(value, 10) * Clock.SECOND : 0;
             default -> { }

@@ -30,6 +30,8 @@ final class Transport {
     final long timeout;
     /** When a node last decided a request that was not a renewal. */
     volatile long lastDecision;
+    /** A response has come from a sandbox. */
+    volatile boolean sandbox;
 
     private final boolean spread;
     private final AtomicReference<Node> current;
