@@ -12,6 +12,7 @@ from ._engine import Engine
 from ._grants import Signal
 from ._retry import T
 from ._signals import reraise_signal, suppress
+from ._time import monotonic
 from .errors import Closed, Error, Stopped
 
 STOP_POLL = 0.05  # An event loop cannot wait for a threading.Event.
@@ -121,6 +122,10 @@ async def await_(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) 
 
 class _Loop(asyncio.SelectorEventLoop):
     _csock: socket.socket | None
+
+    def time(self) -> float:
+        """The timers must keep running while a test freezes the application's clock."""
+        return monotonic()
 
     def _write_to_self(self) -> None:
         """This part of `call_soon_threadsafe` would otherwise swallow a signal handler's TimeoutError."""

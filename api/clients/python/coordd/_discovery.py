@@ -114,14 +114,19 @@ class Discovery:
         self._start(failing=not first)
 
     def _start(self, failing: bool = False) -> None:
-        self._process = os.getpid()
         engine = self._engine()
+        self._process, self._redirections = os.getpid(), Nodes.redirections
         self._follower = Remote(engine.loop, self._follow(engine, failing))
         self._follower.start()
 
     def _current(self) -> Snapshot:
         if self._process != os.getpid() and not self._closed:  # The background thread does not survive a fork.
             self._start()
+        elif self._redirections != Nodes.redirections and not self._closed:  # The list is from the node of another test.
+            self._follower.cancel()
+            self._snapshot = Snapshot([], None)
+            with suppress(RuntimeError):  # An asyncio client can continue only on its own event loop.
+                self._start()
         return self._snapshot
 
     async def _follow(self, engine: Engine, failing: bool) -> None:

@@ -25,6 +25,7 @@ RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
 PROBE_INTERVAL = 3.0
 REPLAY_LIMIT = 0.25  # How long the first repetition of an earlier wait may take when no wait is left.
+SANDBOX_REPLAY_LIMIT = 0.05  # It delays each test that stops a worker.
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 CONNECTIONS = {False: 32, True: 16}  # For requests that do not wait, by whether they are urgent.
 IDLE_CONNECTIONS = sum(CONNECTIONS.values())
@@ -183,6 +184,7 @@ class Nodes:
     """The nodes of a client, one for each address of each endpoint. All requests go to one node until that node fails."""
 
     redirect: ClassVar[Endpoint | None] = None  # A test fixture sends the requests of all clients here.
+    redirections: ClassVar[int] = 0  # How often `redirect` has changed.
 
     def __init__(self, config: Config) -> None:
         self.config = config
@@ -289,7 +291,7 @@ class Nodes:
                     request.doubtful_waits.remove(asked)
             asked = earlier.pop()
             if not wait:  # These arguments may start a new wait. The timeout closes the connection, which cancels it.
-                limit = min(limit, REPLAY_LIMIT * (failures + 1))
+                limit = min(limit, (SANDBOX_REPLAY_LIMIT if self.sandbox else REPLAY_LIMIT) * (failures + 1))
 
     def _decided(self, request: Request) -> None:
         if not (request.urgent or request.wait):

@@ -1,12 +1,17 @@
 """The clock and durations."""
 
+import functools
 import math
 import sys
 import time
+from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 
 Duration = float | timedelta
+
+# freezegun replaces time.monotonic in all modules, possibly before this one is imported. It does not look inside a partial.
+monotonic: Callable[[], float] = functools.partial(getattr(sys.modules.get("freezegun.api"), "real_monotonic", time.monotonic))
 
 _CLOCK: Any = getattr(time, "CLOCK_MONOTONIC" if sys.platform == "darwin" else "CLOCK_BOOTTIME", None)
 
@@ -15,7 +20,7 @@ if _CLOCK is not None:
         """Unlike time.monotonic(), this clock keeps running while the machine is suspended."""
         return time.clock_gettime(_CLOCK)
 else:
-    now = time.monotonic
+    now = monotonic
 
 
 def seconds(duration: Duration) -> float:

@@ -4,58 +4,62 @@ import asyncio
 import concurrent.futures
 import os
 import queue
-import re
-import shutil
-import subprocess
-import tempfile
-import time
-from collections.abc import Callable, Sequence
-from contextlib import ExitStack
-from pathlib import Path
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from datetime import datetime
+from typing import Any, overload
 
 from . import _background as background
+from . import _test_grants as grants
+from . import _test_program as program
 from . import _threads as threads
 from ._app import App
 from ._blocking import Client, Task, _clients
 from ._config import Endpoint, FilePath
-from ._engine import Engine
-from ._grants import Tenure
+from ._grants import BaseGrant, BaseMember, Tenure
 from ._retry import Nodes
 from ._signals import reraise_signal, suppress
-from ._time import Duration, now, seconds
+from ._test_sandbox import Sandbox
+from ._time import Duration, milliseconds, now, seconds
 from ._worker import Worker
 from .errors import Error, Permanent, Refused, Release, Retry
 
 __all__ = ["Node"]
-START_LIMIT = 60.0
 POLL = 0.005
-READY = re.compile(r'"fact":"ready".*"listen":"([^"]+)"')
+SANDBOX_URL = "COORDD_SANDBOX_URL"
+ENDLESS = "36500d"
 
 
 class Node:
-    """Runs an empty node for a `with` block. Meanwhile, every client in this process uses it, whatever its endpoints are.
+    """Provides an empty node for a `with` block. Meanwhile, every client in this process uses it, whatever its endpoints are.
 
-    The program is `binary`, or else $COORD_BINARY, or else `coordd` on the PATH."""
+    It runs `binary`, or else uses the sandbox at $COORDD_SANDBOX_URL. Without both, it runs $COORD_BINARY, or else the program
+    of the package coordd-server, or else `coordd` on the PATH."""
 
     url: str
     client: Client
 
     def __init__(self, binary: FilePath | None = None) -> None:
-        name = os.fspath(binary or os.environ.get("COORD_BINARY") or "coordd")
-        if not (found := shutil.which(name)):
-            raise Error(f"cannot find the program {name!r}; put coordd on the PATH, or set COORD_BINARY to its path")
-        self._binary = found
+        self._shared_url = "" if binary else os.environ.get(SANDBOX_URL, "")
+        self._binary = "" if self._shared_url else program.find(binary)
+        self._sandbox: Sandbox | None = None
+        self._outage: float | None = None  # How far the clock has been advanced during the current outage.
 
     def __enter__(self) -> "Node":
         with ExitStack() as stack:
-            # These variables would configure the node, or send child processes to a real cluster.
-            variables = {name: os.environ.pop(name) for name in list(os.environ) if name.startswith("COORDD_")}
-            stack.callback(lambda: os.environ.update(variables))
-            self.url = os.environ["COORDD_ENDPOINTS"] = self._start(stack)
+            if self._shared_url:
+                self.url, self._sandbox = self._shared_url, Sandbox(self._shared_url)
+                stack.enter_context(self._sandbox.reserved())
+            else:
+                self.url, is_sandbox = program.start(self._binary, stack)
+                self._sandbox = Sandbox(self.url) if is_sandbox else None
+            # These variables would send child processes to a real cluster.
+            names = [name for name in os.environ if name.startswith("COORDD_") and name != SANDBOX_URL]
+            stack.callback(os.environ.update, {name: os.environ.pop(name) for name in names})
+            os.environ["COORDD_ENDPOINTS"] = self.url
             stack.callback(lambda: os.environ.pop("COORDD_ENDPOINTS", None))
-            stack.callback(setattr, Nodes, "redirect", Nodes.redirect)
-            Nodes.redirect = Endpoint(self.url)
+            stack.callback(_redirect, Nodes.redirect)
+            _redirect(self._sandbox.endpoint if self._sandbox else Endpoint(self.url))
             stack.callback(_disconnect)
             self.client = Client(self.url)
             self.client.call("lease.revoke", {"id": str(self.client.call("lease.create")["lease"])})  # Now the level has risen.
@@ -65,34 +69,64 @@ class Node:
     def __exit__(self, *_: object) -> None:
         self._stack.close()
 
-    def _start(self, stack: ExitStack) -> str:
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coordd-")))
-        with open(directory / "log", "wb") as output:
-            process = stack.enter_context(subprocess.Popen(
-                [self._binary, "serve", "--data-dir", directory / "data", "--listen", "127.0.0.1:0", "--log-format", "json"],
-                stdin=subprocess.DEVNULL, stdout=output, stderr=output))
-        stack.callback(process.kill)
-        end = now() + START_LIMIT
-        while process.poll() is None and now() < end:
-            if ready := READY.search((directory / "log").read_text(errors="replace")):
-                return f"http://{ready[1]}"
-            time.sleep(POLL)
-        raise Error(f"{self._binary} did not start: {(directory / 'log').read_text(errors='replace')}")
+    def _control(self, operation: str, arguments: dict[str, str]) -> datetime:
+        if not self._sandbox:
+            raise Error(f"{operation} needs a sandbox, but {self._binary} has rejected `coordd sandbox`; use a newer coordd")
+        return self._sandbox.call(operation, arguments)
+
+    def advance(self, duration: Duration) -> datetime:
+        """Moves the node's clock, and returns its new time when everything that was due has happened.
+
+        Holders keep their grants, unless the node is in an outage that lasts too long for their TTL."""
+        time = self._control("advance", {"by": f"{milliseconds(duration)}ms"})
+        if self._outage is None:
+            grants.signal_ended(self.client)
+        else:
+            self._outage += seconds(duration)
+            grants.signal_outlasted(self._outage)
+        return time
+
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        """Makes the node unavailable for a `with` block. Its data stays."""
+        if self._outage is not None:
+            raise Error("an outage is already in progress")
+        self._control("outage", {"for": ENDLESS})
+        self._outage = 0
+        try:
+            yield
+        finally:
+            self._outage = None
+            self._control("outage", {"for": "0"})
+
+    @overload
+    def lose(self, grant: BaseGrant[Any] | BaseMember[Any], /) -> None: ...
+    @overload
+    def lose(self, kind: grants.Kind, name: str, /) -> None: ...
+
+    def lose(self, grant: BaseGrant[Any] | BaseMember[Any] | grants.Kind, name: str = "", /) -> None:
+        """Ends a grant at the node. When this returns, its holders in this process have their stop signal.
+
+        The name of a task is QUEUE/ID, that of a member is GROUP/ID, and that of a session is its owner."""
+        if self._outage is not None:
+            raise Error("lose cannot reach the node during an outage; advance the clock by the grant's TTL instead")
+        if isinstance(grant, str) and name:
+            grants.end_named(self.client, grant, name)
+        elif isinstance(grant, (BaseGrant, BaseMember)):
+            grants.end(self.client, (grant.current if isinstance(grant, BaseMember) else grant)._tenure)
+        else:
+            raise TypeError('lose needs a grant, or its kind and name, as in lose("lock", "billing")')
+        grants.signal_ended(self.client)
 
     def lose_lock(self, name: str) -> None:
-        """Breaks a lock. Its holders in this process get their stop signal immediately, instead of at their next renewal."""
-        lock = self.client.call("lock.get", {"name": name})
-        if not (lock and lock["holders"]):
-            raise Error(f"the lock {name!r} is not held")
-        tokens = {holder["token"] for holder in lock["holders"]}
-        self.client.call("lock.break", {"name": name})
-        _signal(lambda tenure: name in tenure.names and tenure.token in tokens, "the test has broken the lock")
+        """The same as lose("lock", name)."""
+        self.lose("lock", name)
 
     def run_until_empty(self, tasks: App | str | Sequence[str], handler: Callable[[Task], Any] | None = None, *,
                         raise_errors: bool = True, timeout: Duration = 60) -> None:
         """Runs the tasks of an App, or of queues with `handler`, in this thread until none is ready or claimed.
 
-        It does not wait for delays or backoffs. It then raises the first exception other than Retry, Release or Permanent."""
+        Use `advance` to skip delays and backoffs. It raises the first exception other than Retry, Release or Permanent."""
         if isinstance(tasks, App):
             with tasks._handler() as handler:
                 errors = _drain(tasks.client, tasks.queues, handler, timeout)
@@ -105,17 +139,14 @@ class Node:
                 raise error
 
 
-def _signal(selected: Callable[[Tenure], bool], reason: str) -> None:
-    for engine in list(Engine.instances):
-        for tenure in filter(selected, engine.tenures.copy()):
-            with suppress(RuntimeError):  # The loop is closed.
-                tenure.lose(reason)
-                engine.loop.call_soon_threadsafe(engine.drop, tenure)  # This also wakes up a loop in another thread.
+def _redirect(node: Endpoint | None) -> None:
+    Nodes.redirect = node
+    Nodes.redirections += 1
 
 
 def _disconnect() -> None:
     """Leftover renewals and releases must not reach the next node, where their tokens mean something else."""
-    _signal(lambda _: True, "the test node has stopped")
+    grants.signal(lambda _: True, "the test node has stopped")
     for client in list(_clients):
         client.close()  # It connects again at its next use.
 
@@ -127,7 +158,7 @@ def _has_work(client: Client, name: str) -> bool:
         if error.code != "queue_not_found":
             raise
         return False
-    return bool(state and state["ready"] + state["claimed"])
+    return bool(state and (state["claimed"] or state["ready"] and not state["paused"]))
 
 
 def _drain(client: Client, queues: Sequence[str], handler: Callable[[Task], Any], timeout: Duration) -> list[Exception]:

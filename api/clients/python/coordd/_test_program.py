@@ -1,0 +1,60 @@
+"""Finds and runs the coordd program for the test fixture."""
+
+import importlib
+import importlib.util
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from ._config import FilePath
+from ._time import now
+from .errors import Error
+
+START_LIMIT = 60.0
+POLL = 0.005
+USAGE_ERROR = 2
+READY = re.compile(r'"fact":"ready".*"listen":"([^"]+)"')
+
+
+class _Rejected(Error):
+    """The program has rejected its arguments."""
+
+
+def find(binary: FilePath | None) -> str:
+    name = os.fspath(binary or os.environ.get("COORD_BINARY") or "")
+    if not name and importlib.util.find_spec("coordd_server"):
+        name = importlib.import_module("coordd_server").binary()
+    if not (found := shutil.which(name or "coordd")):
+        raise Error(f"cannot find the program {name or 'coordd'!r}; install coordd-server, put coordd on the PATH, "
+                    "set COORD_BINARY to its path, or set COORDD_SANDBOX_URL")
+    return found
+
+
+def start(binary: str, stack: ExitStack) -> tuple[str, bool]:
+    """Runs a node until the stack is closed. Returns its URL, and whether it is a sandbox."""
+    directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coordd-")))
+    try:
+        return _run([binary, "sandbox"], directory, stack), True
+    except _Rejected:
+        return _run([binary, "serve", "--data-dir", str(directory / "data")], directory, stack), False
+
+
+def _run(command: list[str], directory: Path, stack: ExitStack) -> str:
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("COORDD_")}
+    with open(directory / "log", "wb") as output:
+        process = stack.enter_context(subprocess.Popen(
+            [*command, "--listen", "127.0.0.1:0", "--log-format", "json"], env=variables | {"TMPDIR": str(directory)},
+            stdin=subprocess.DEVNULL, stdout=output, stderr=output))
+    stack.callback(process.kill)
+    end = now() + START_LIMIT
+    while process.poll() is None and now() < end:
+        if ready := READY.search((directory / "log").read_text(errors="replace")):
+            return f"http://{ready[1]}"
+        time.sleep(POLL)
+    kind = _Rejected if process.poll() == USAGE_ERROR else Error
+    raise kind(f"{command[0]} did not start: {(directory / 'log').read_text(errors='replace')}")
