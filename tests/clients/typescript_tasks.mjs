@@ -254,7 +254,8 @@ describe("tasks and bursts", () => {
     assert.deepEqual((await c.call("lock.get", { name: "turns" })).holders, []);
   }));
 
-  it("renews the locks of a large session in linear time", () => c.withSession({ ttl }, async (session) => {
+  const ordinary = new Coordd(process.env.COORDD_ENDPOINTS, quiet); // A sandbox's client inspects its grants every 100 ms.
+  it("renews the locks of a large session in linear time", () => ordinary.withSession({ ttl }, async (session) => {
     const tenures = await Promise.all(range(400).map(async (number) => (await session.lock(`large/${number}`)).tenure));
     const start = performance.now();
     const inspections = mock.method(tenures[0], "valid").mock;

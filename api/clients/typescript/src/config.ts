@@ -91,6 +91,8 @@ function loadTls([ca, cert, key]: TlsFiles): { contents: TlsContents; context: S
 
 export class Config {
   endpoints: [Endpoint, ...Endpoint[]];
+  /** The endpoints come from the environment or the default, so a test fixture may replace them. */
+  readonly implicit: boolean;
   readonly timeout: number;
   readonly standby: boolean;
   readonly spread: boolean;
@@ -102,6 +104,7 @@ export class Config {
   #tls: { versions: string; contents: TlsContents; context: SecureContext } | undefined;
 
   constructor(urls: string | readonly string[] | undefined, options: ClientOptions) {
+    this.implicit = urls === undefined || urls === null;
     urls ??= variable("COORDD_ENDPOINTS") ?? "http://127.0.0.1:7400";
     const list = typeof urls === "string" ? urls.split(",") : urls;
     this.spread = options.spread ?? spreadVariable();

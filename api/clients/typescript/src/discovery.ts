@@ -6,6 +6,7 @@ import { DiscoveryStream, Subscription, type Loads, type MemberEvent, type Selec
 import { Refused, Unavailable } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { Pin } from "./pin.js";
+import { onRedirect } from "./redirect.js";
 import { Request, type Fields } from "./request.js";
 import { either, onAbort } from "./signals.js";
 import { now, sleep } from "./time.js";
@@ -60,6 +61,8 @@ export async function discover(keeper: Keeper, group: string, options: DiscoverO
 
 class WatchedGroup implements Discovery {
   readonly #closed = new AbortController();
+  /** Aborted when the list is closed, or starts over at another test node. */
+  #following = new AbortController();
   readonly #keeper: Keeper;
   readonly #query: Fields & Selection;
   #snapshot: Snapshot = { members: [], revision: 0 };
@@ -70,6 +73,7 @@ class WatchedGroup implements Discovery {
     const [stop, detach] = either(keeper.closing, signal);
     onAbort(this.#closed.signal, onAbort(stop, () => this.#closed.abort(stop.reason)));
     onAbort(this.#closed.signal, detach);
+    onAbort(this.#closed.signal, () => this.#following.abort(this.#closed.signal.reason));
   }
 
   async start(readLater: boolean): Promise<this> {
@@ -84,7 +88,16 @@ class WatchedGroup implements Discovery {
       this.#keeper.warn(`starting without members of ${JSON.stringify(this.#query.group)}: ${error.message}`);
       void this.#follow(true);
     }
+    if (this.#keeper.nodes.config.implicit) onAbort(this.#closed.signal, onRedirect(() => this.#startOver()));
     return this;
+  }
+
+  /** A list that outlives a test must not keep the members of that test's node. */
+  #startOver(): void {
+    this.#following.abort();
+    this.#following = new AbortController();
+    this.#snapshot = { members: [], revision: 0 };
+    void this.#follow(false);
   }
 
   get members(): readonly GroupMember[] {
@@ -105,12 +118,13 @@ class WatchedGroup implements Discovery {
   }
 
   async #follow(unread: boolean): Promise<void> {
-    const { signal } = this.#closed;
+    const { signal } = this.#following;
     for (let failing = unread, pollUntil = now(); ; ) {
       const streams = !failing && now() >= pollUntil;
       if (streams && !(await this.#followStream())) pollUntil = now() + POLL_PERIOD;
       const since = failing ? 0 : this.#snapshot.revision;
       await sleep(since ? PAUSE + PAUSE_PER_MEMBER * this.members.length : RETRY_PAUSE, signal);
+      if (signal.aborted) return;
       try {
         this.#snapshot = await this.#read(streams ? 0 : since);
         failing = false;
@@ -130,7 +144,7 @@ class WatchedGroup implements Discovery {
     const subscription = new Subscription(this.#query, revision, pin, (events) => this.#apply(events));
     void this.#readWhileLate(subscription, ended.signal);
     return DiscoveryStream.of(this.#keeper.nodes)
-      .serve(subscription, this.#closed.signal)
+      .serve(subscription, this.#following.signal)
       .finally(() => ended.abort());
   }
 
@@ -172,7 +186,7 @@ class WatchedGroup implements Discovery {
   }
 
   async #readPages(query: Fields, since: number, patience: number | undefined): Promise<Snapshot> {
-    const [{ signal }, pin] = [this.#closed, new Pin()];
+    const [{ signal }, pin] = [this.#following, new Pin()];
     const read = async (args: Fields) => {
       signal.throwIfAborted();
       const request = new Request("group.members", args, { pin });

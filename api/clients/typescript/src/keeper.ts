@@ -49,11 +49,9 @@ function dueRenewals(tenures: Tenure[], time: number): Tenure[][] {
 /** The grants of all clients in this process whose timers are running. */
 const active = new Map<Keeper, Set<Tenure>>();
 
-/** Lets the holders of a lock notice immediately that a test has broken it. */
-export async function renewLocksNamed(name: string): Promise<void> {
-  for (const [keeper, tenures] of [...active]) {
-    for (const tenure of [...tenures]) if (tenure.names.includes(name)) await keeper.renew([tenure]);
-  }
+/** Returns those grants for the test fixture, each with the nodes of its client. */
+export function allGrants(): [Nodes, Tenure][] {
+  return [...active].flatMap(([keeper, tenures]) => [...tenures].map((tenure): [Nodes, Tenure] => [keeper.nodes, tenure]));
 }
 
 export class Keeper {
@@ -300,6 +298,6 @@ export class Keeper {
       await settle(this.#pending, end - now());
       await new Promise(setImmediate); // This lets the interrupted operations start their cleanups.
     } while (this.#pending.size && now() < end);
-    for (const node of this.nodes.all) node.close();
+    this.nodes.close();
   }
 }

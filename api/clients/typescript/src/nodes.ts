@@ -8,6 +8,7 @@ import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import { Gate } from "./gate.js";
 import { Host } from "./host.js";
 import { Pin } from "./pin.js";
+import { testNode } from "./redirect.js";
 import { batchMessage, type BatchItem, type Request } from "./request.js";
 import type { Response } from "./response.js";
 import { now, settle, sleep } from "./time.js";
@@ -19,6 +20,7 @@ const ADDRESS_AGE = 30_000; // How long the addresses of a name are used before 
 const ADDRESS_AGE_AFTER_FAILURE = 1000;
 const LOOKUP_WAIT = 250; // How long an ordinary request waits for new addresses before it uses the old ones.
 const REPLAY_LIMIT = 250; // How long the first repetition of an earlier wait may take when no wait is left.
+const SANDBOX_REPLAY_LIMIT = 50; // It delays each test that stops a worker.
 const NOT_FORWARDED = [403, 404, 405]; // The responses of a proxy that does not forward a path.
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
@@ -131,10 +133,10 @@ function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error
 
 /** The nodes of a client. All requests go to one node until that node fails. */
 export class Nodes {
-  all: Connections[];
-  current: Connections;
   /** Whether the latest response of a node came from a sandbox. */
   sandbox = false;
+  #all: Connections[];
+  #current: Connections;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
   readonly #pools = { ordinary: new Gate(POOL_SIZE), ending: new Gate(POOL_SIZE) };
@@ -148,26 +150,44 @@ export class Nodes {
 
   constructor(readonly config: Config) {
     const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => {
-      this.all = hosts.flatMap((host) => host.nodes);
-      if (!this.all.includes(this.current)) this.current = hosts[0].nodes[0];
-      this.#renewsAt = this.all.find((node) => node === this.#renewsAt);
+      this.#all = hosts.flatMap((host) => host.nodes);
+      if (!this.#all.includes(this.#current)) this.#current = hosts[0].nodes[0];
+      this.#renewsAt = this.#all.find((node) => node === this.#renewsAt);
     });
     const hosts: [Host, ...Host[]] = [hostOf(config.endpoints[0]), ...config.endpoints.slice(1).map(hostOf)];
     this.#named = hosts.filter((host) => host.named);
-    this.all = hosts.flatMap((host) => host.nodes);
-    this.current = hosts[0].nodes[0];
+    this.#all = hosts.flatMap((host) => host.nodes);
+    this.#current = hosts[0].nodes[0];
+  }
+
+  /** The test node that currently replaces these nodes. */
+  get testNode(): Nodes | undefined {
+    return this.config.implicit ? testNode() : undefined;
+  }
+
+  get all(): Connections[] {
+    return (this.testNode ?? this).#all;
+  }
+
+  get current(): Connections {
+    return (this.testNode ?? this).#current;
+  }
+
+  close(): void {
+    for (const node of this.#all) node.close();
   }
 
   /** If a node only has no room for a wait, the renewals keep their connections to it. */
   leave(node: Connections, onlyFull = false): void {
+    if (this.testNode) return this.testNode.leave(node);
     if (node === (this.#renewsAt ?? this.current)) this.#renewsAt = onlyFull ? node : undefined;
-    if (node === this.current) this.current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node;
+    if (node === this.current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node;
     this.#resolve(ADDRESS_AGE_AFTER_FAILURE);
   }
 
   /** Resolves all names in the background, so that a failover needs no lookup. */
   #resolve(maxAge: number): void {
-    if (!this.#named.length || now() - this.#resolvedAt < maxAge) return;
+    if (!this.#named.length || this.testNode || now() - this.#resolvedAt < maxAge) return;
     this.#resolvedAt = now();
     this.#lookups = settle(this.#named.map((host) => host.resolve()), LOOKUP_WAIT).then(() => (this.#lookups = undefined));
   }
@@ -278,7 +298,7 @@ export class Nodes {
     let wait = request.wait;
     const waitEnd = sent + wait;
     for (let failures = 1; ; failures++) {
-      const node = (request.lane === "renewal" && this.#renewsAt) || this.current;
+      const node = (request.lane === "renewal" && !this.testNode && this.#renewsAt) || this.current;
       const result = await this.#attempt(request, node, wait, limit, failures, signal);
       if ("value" in result) return { value: result.value as T, sent };
       setbacks.set(node, result);
@@ -328,7 +348,7 @@ export class Nodes {
         if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
         asked = next;
         // These arguments may start a new wait. The timeout closes the connection, which cancels it.
-        if (!wait) limit = Math.min(limit, REPLAY_LIMIT * attempt);
+        if (!wait) limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * attempt);
       }
     }
   }

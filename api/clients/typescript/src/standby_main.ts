@@ -78,7 +78,7 @@ function setRoute(client: number, route: Route | undefined): void {
     keepers.delete(client);
     void keeper?.close();
   } else if (keeper) {
-    for (const node of keeper.nodes.all) node.close();
+    keeper.nodes.close();
     keeper.nodes = new Nodes(Config.fromRoute(route));
   } else {
     keepers.set(client, new Keeper(new Nodes(Config.fromRoute(route))));

@@ -7,7 +7,7 @@ import { LazyAbort } from "./signals.js";
 import { now, waitOf } from "./time.js";
 
 const RENEW_AT = 1 / 3; // These are fractions of the TTL.
-const STOP_AT = 3 / 4;
+export const STOP_AT = 3 / 4;
 const STALL_TTLS = 3; // A term or a membership then expires after one more TTL.
 const OPERATIONS = {
   lock: { renew: "lock.renew", release: "lock.release" },

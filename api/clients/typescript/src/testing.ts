@@ -1,26 +1,32 @@
-// Starts a real node for an application's tests. It works with every test runner.
+// Provides a real node for an application's tests. It works with every test runner.
 
-import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import type { Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
 import type { ClientOptions, Middleware, Task } from "./api.js";
 import { Coordd } from "./client.js";
+import { Config } from "./config.js";
 import { Permanent, Refused, Release, Retry } from "./errors.js";
-import { renewLocksNamed } from "./keeper.js";
 import { queuesOf, type NamedTask } from "./named.js";
-import { deadline, sleep } from "./time.js";
+import { Nodes } from "./nodes.js";
+import { redirectTo } from "./redirect.js";
+import { end as endGrant, endNamed, Holders, type GrantKind } from "./testing_grants.js";
+import { startProgram, type Program } from "./testing_program.js";
+import { exchange, Sandbox } from "./testing_sandbox.js";
+import { milliseconds, sleep } from "./time.js";
+import type { Duration } from "./types.js";
 
-const START_LIMIT = 60_000;
 const DRAIN_INTERVAL = 10;
+const ENDLESS = "36500d";
+const NO_CREDENTIALS = { token: "", ca: "", cert: "", key: "" };
 
 type Worker = (signal: AbortSignal) => Promise<void>;
 type Handler = (task: Task<never>) => unknown;
 
+export type { GrantKind };
+
 export interface TestNodeOptions extends Pick<ClientOptions, "middleware" | "onWarning" | "timeout"> {
-  /** The coordd program (default: the variable COORD_BINARY, or else `coordd` on the PATH). */
+  /**
+   * The coordd program. The default is the sandbox at COORDD_SANDBOX_URL, or else the program in COORD_BINARY, or else that of
+   * the package coordd-server, or else `coordd` on the PATH.
+   */
   binary?: string | undefined;
 }
 
@@ -29,50 +35,32 @@ export interface DrainOptions {
   raiseErrors?: boolean | undefined;
 }
 
+export interface Outage extends AsyncDisposable {
+  /** Returns when the node serves again. A second call does nothing. */
+  end(): Promise<void>;
+}
+
 export interface TestNode extends AsyncDisposable {
   readonly url: string;
   readonly client: Coordd;
+  /**
+   * Moves the node's clock, and returns its new time when everything that was due has happened. Holders keep their grants,
+   * unless the node is in an outage that lasts too long for their TTL.
+   */
+  advance(duration: Duration): Promise<Date>;
+  /** Makes the node unavailable until the outage is ended. Its data stays. */
+  outage(): Promise<Outage>;
+  /** Ends a grant at the node. When this returns, its holders in this process have received their stop signal. */
+  lose(grant: { check(): void }): Promise<void>;
+  /** The name of a task is QUEUE/ID, that of a member is GROUP/ID, and that of a session is its owner. */
+  lose(kind: GrantKind, name: string): Promise<void>;
   /** Breaks a lock. When this returns, its holders in this process have received their stop signal. */
   loseLock(name: string): Promise<void>;
-  /** Runs tasks one at a time until none is ready or claimed. It does not wait for a delay or a backoff. */
+  /** Runs tasks one at a time until none is ready or claimed. Use `advance` to skip a delay or a backoff. */
   drain(tasks: readonly NamedTask[], options?: DrainOptions): Promise<void>;
   drain<Payload>(queue: string, handler: (task: Task<Payload>) => unknown, options?: DrainOptions): Promise<void>;
-  /** Closes the client, ends the node and deletes its data. */
+  /** Closes the client, and ends the node or releases the shared sandbox. */
   stop(): Promise<void>;
-}
-
-/** Returns the node's URL when it is ready, and a function that ends it. */
-async function launch(binary: string): Promise<[string, () => Promise<void>]> {
-  const directory = mkdtempSync(join(tmpdir(), "coordd-test-"));
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("COORDD_")));
-  const args = ["serve", "--data-dir", join(directory, "data"), "--listen", "127.0.0.1:0", "--log-format", "json"];
-  const child = spawn(binary, args, { env, stdio: ["ignore", "ignore", "pipe"] });
-  const handles = [child, child.stderr as Socket];
-  const closed = new Promise<undefined>((resolve) => child.once("close", () => resolve(undefined)));
-  const remove = () => {
-    if (child.pid) child.kill("SIGKILL");
-    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  };
-  const stop = async () => {
-    process.off("exit", remove);
-    for (const handle of handles) handle.ref();
-    remove();
-    await closed;
-  };
-  process.once("exit", remove);
-  let problem = "it did not become ready";
-  child.on("error", (error) => (problem = error.message));
-  const ready = new Promise<string>((resolve) => createInterface({ input: child.stderr }).on("line", (line) => {
-    problem = line;
-    if (line.includes('"fact":"ready"')) resolve(JSON.parse(line).listen);
-  }));
-  const address = await Promise.race([ready, closed]).finally(deadline(START_LIMIT, remove));
-  if (!address) {
-    await stop();
-    throw new Error(`cannot start ${binary}: ${problem}; put coordd on the PATH, or set COORD_BINARY to its path`);
-  }
-  for (const handle of handles) handle.unref(); // A test that forgets to stop the node still ends.
-  return [`http://${address}`, stop];
 }
 
 /** Returns a string that changes whenever the queue does, or nothing while the queue has work. */
@@ -121,13 +109,102 @@ async function runUntilEmpty(client: Coordd, queues: string[], work: Worker): Pr
   await Promise.all([work(stop.signal), watch()].map((each) => each.finally(() => stop.abort())));
 }
 
-/** Starts an empty node on a free port. The node and its client ignore the COORDD_* variables. */
+interface Server extends Pick<Program, "url" | "end"> {
+  /** The connections of the sandbox's operations and of redirected clients. */
+  nodes: Nodes;
+  sandbox: Sandbox | undefined;
+}
+
+async function obtainServer({ binary, onWarning }: TestNodeOptions): Promise<Server> {
+  const connect = (url: string) => new Nodes(new Config(url, { ...NO_CREDENTIALS, onWarning }));
+  const shared = !binary && process.env.COORDD_SANDBOX_URL;
+  if (shared) {
+    const nodes = connect(shared);
+    const sandbox = new Sandbox(shared, nodes);
+    return { url: shared, nodes, sandbox, end: await sandbox.reserve() };
+  }
+  const { url, isSandbox, end } = await startProgram(binary);
+  const nodes = connect(url);
+  return { url, nodes, sandbox: isSandbox ? new Sandbox(url, nodes) : undefined, end };
+}
+
+/** The methods that control time and failures. */
+function controls({ sandbox }: Server, client: Coordd, holders: Holders) {
+  /** The current outage, and how far the clock has been advanced during it. */
+  let outage: { length: number } | undefined;
+  const control = async (operation: string, args: Record<string, string>) => {
+    if (!sandbox) throw new Error(`${operation} needs a sandbox, but the program has rejected "coordd sandbox"; use a newer coordd`);
+    return sandbox.call(operation, args);
+  };
+  const endOutage = async (which = outage) => {
+    if (!outage || which !== outage) return;
+    outage = undefined;
+    await control("outage", { for: "0" });
+  };
+  const requireService = () => {
+    if (outage) throw new Error("lose cannot reach the node during an outage; advance the clock by the grant's TTL instead");
+  };
+  const methods: Pick<TestNode, "advance" | "outage" | "lose" | "loseLock"> = {
+    async advance(duration) {
+      const length = milliseconds(duration, "the duration");
+      const time = await control("advance", { by: `${length}ms` });
+      if (outage) holders.signalOutlasted((outage.length += length));
+      else await holders.signalEnded();
+      return time;
+    },
+    async outage() {
+      if (outage) throw new Error("an outage is already in progress");
+      await control("outage", { for: ENDLESS });
+      const started = (outage = { length: 0 });
+      const end = () => endOutage(started);
+      return { end, [Symbol.asyncDispose]: end };
+    },
+    async lose(grant: unknown, name?: string) {
+      requireService();
+      await (typeof grant === "string" && name ? endNamed(client, grant as GrantKind, name) : endGrant(grant));
+      await holders.signalEnded();
+    },
+    async loseLock(name) {
+      requireService();
+      await client.call("lock.break", { name });
+      await holders.signalEnded();
+    },
+  };
+  return { methods, endOutage };
+}
+
+/**
+ * Provides an empty node. The node and its client ignore the COORDD_* variables of real clusters. Until the node is stopped,
+ * it also serves all clients of this process that were created without endpoints.
+ */
 export async function startNode({ binary, ...options }: TestNodeOptions = {}): Promise<TestNode> {
-  const [url, end] = await launch(binary || process.env.COORD_BINARY || "coordd");
+  const server = await obtainServer({ binary, ...options });
+  try {
+    return await attach(server, options);
+  } catch (error) {
+    await server.end();
+    throw error;
+  }
+}
+
+async function attach(server: Server, options: TestNodeOptions): Promise<TestNode> {
+  const { url, nodes } = server;
   const drains = new Set<Failures>();
   const middleware = [recordFailures(drains), ...(options.middleware ?? [])];
-  const client = new Coordd(url, { ...options, middleware, token: "", ca: "", cert: "", key: "" });
-  const stop = () => client.close().finally(end);
+  const client = new Coordd(url, { ...options, middleware, ...NO_CREDENTIALS });
+  await client.delete("coordd-test/absent", { timeout: "60s" }); // After a write, the node knows its cluster.
+  const holders = new Holders((await exchange(nodes, "GET", "/livez")).cluster);
+  const { methods, endOutage } = controls(server, client, holders);
+  const endRedirect = redirectTo(nodes);
+  const close = async () => {
+    holders.signalRedirected();
+    endRedirect();
+    await client.close();
+    nodes.close();
+    await server.end();
+  };
+  let stopped: Promise<void> | undefined;
+  const stop = () => (stopped ??= endOutage().finally(close));
   const drain = async (queues: string[], work: Worker, { raiseErrors = true }: DrainOptions = {}) => {
     const failures: Failures = { queues, errors: new Map() };
     drains.add(failures);
@@ -135,12 +212,8 @@ export async function startNode({ binary, ...options }: TestNodeOptions = {}): P
     if (raiseErrors && failures.errors.size) throw failures.errors.values().next().value;
   };
   return {
-    url, client, stop,
+    url, client, stop, ...methods,
     [Symbol.asyncDispose]: stop,
-    async loseLock(name) {
-      await client.call("lock.break", { name });
-      await renewLocksNamed(name);
-    },
     drain(target: string | readonly NamedTask[], second?: Handler | DrainOptions, third?: DrainOptions) {
       return typeof target === "string"
         ? drain([target], (signal) => client.work(target, { signal }, second as Handler), third)

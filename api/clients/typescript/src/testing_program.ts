@@ -1,0 +1,72 @@
+// Finds and runs the coordd program for the test fixture.
+
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import type { Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { deadline } from "./time.js";
+
+const START_LIMIT = 60_000;
+const USAGE_ERROR = 2;
+const ADVICE = "install coordd-server, put coordd on the PATH, set COORD_BINARY to its path, or set COORDD_SANDBOX_URL";
+
+export interface Program {
+  url: string;
+  isSandbox: boolean;
+  /** Ends the node and deletes its data. */
+  end(): Promise<void>;
+}
+
+/** The package is a dependency of the project under test, and not of this library. */
+function packagedBinary(): string | undefined {
+  const load = createRequire(resolve("package.json"));
+  try {
+    load.resolve("coordd-server");
+  } catch {
+    return undefined;
+  }
+  return load("coordd-server").binary;
+}
+
+/** Returns when the node is ready. It is an ordinary node if the program is too old for a sandbox. */
+export function startProgram(binary: string | undefined): Promise<Program> {
+  return launch(binary || process.env.COORD_BINARY || packagedBinary() || "coordd", true);
+}
+
+async function launch(binary: string, isSandbox: boolean): Promise<Program> {
+  const directory = mkdtempSync(join(tmpdir(), "coordd-test-"));
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("COORDD_")));
+  const command = isSandbox ? ["sandbox"] : ["serve", "--data-dir", join(directory, "data")];
+  const args = [...command, "--listen", "127.0.0.1:0", "--log-format", "json"];
+  const child = spawn(binary, args, { env: { ...env, TMPDIR: directory }, stdio: ["ignore", "ignore", "pipe"] });
+  const handles = [child, child.stderr as Socket];
+  const closed = new Promise<undefined>((resolve) => child.once("close", () => resolve(undefined)));
+  const remove = () => {
+    if (child.pid) child.kill("SIGKILL");
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  };
+  const end = async () => {
+    process.off("exit", remove);
+    for (const handle of handles) handle.ref();
+    remove();
+    await closed;
+  };
+  process.once("exit", remove);
+  let problem = "it did not become ready";
+  child.on("error", (error) => (problem = error.message));
+  const ready = new Promise<string>((resolve) => createInterface({ input: child.stderr }).on("line", (line) => {
+    problem = line;
+    if (line.includes('"fact":"ready"')) resolve(JSON.parse(line).listen);
+  }));
+  const address = await Promise.race([ready, closed]).finally(deadline(START_LIMIT, remove));
+  if (!address) {
+    await end();
+    if (isSandbox && child.exitCode === USAGE_ERROR) return launch(binary, false);
+    throw new Error(`cannot start ${binary}: ${problem}; ${ADVICE}`);
+  }
+  for (const handle of handles) handle.unref(); // A test that forgets to stop the node still ends.
+  return { url: `http://${address}`, isSandbox, end };
+}
