@@ -188,8 +188,8 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 	}
 	if result.err == nil {
 		e.lastResponse.Store(int64(now()))
-		if result.header["Coord-Sandbox"] != nil {
-			e.client.sandbox.Store(true)
+		if result.header["Coord-Sandbox"] != nil && !e.client.sandbox.Swap(true) {
+			e.client.offerToFixture()
 		}
 	} else if ctx.Err() != nil {
 		result.err = errSilent

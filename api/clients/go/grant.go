@@ -185,11 +185,8 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 	c := g.client
 	g.changing.Lock()
 	c.mu.Lock()
-	left, ttl, arguments := g.expiresAt-now(), g.ttl, g.identityLocked(g.Name)
-	changes := g.doubtfulChanges
-	if g.crashed && g.knowsLevel {
-		arguments["failed"] = true
-	}
+	left, ttl, changes := g.expiresAt-now(), g.ttl, g.doubtfulChanges
+	operation, arguments := g.releaseLocked()
 	c.mu.Unlock()
 	g.changing.Unlock()
 	confirmed := false
@@ -198,13 +195,6 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 	}
 	if left < -ttl {
 		return nil
-	}
-	if g.kind == lockSetKind {
-		arguments = api.Args{"lease": g.lease, "token": arguments["token"]}
-	}
-	operation := g.kind.release
-	if g.unrepeatable {
-		operation, arguments = "lease.revoke", api.Args{"id": g.lease}
 	}
 	r := repeatableRequest(operation, arguments).as(finishing).pinned(g.pin)
 	response, err := c.send(ctx, r, min(max(left, 0), c.config.Timeout), min(max(ttl/6, time.Second/2), responseLimit))
@@ -222,6 +212,19 @@ func (g *Grant) sendRelease(ctx context.Context) error {
 		return &LostError{Name: g.Name, Reason: "one of the locks was no longer held"}
 	}
 	return nil
+}
+
+// releaseLocked returns the request that releases the grant.
+func (g *Grant) releaseLocked() (operation string, arguments api.Args) {
+	switch arguments = g.identityLocked(g.Name); {
+	case g.unrepeatable:
+		return "lease.revoke", api.Args{"id": g.lease}
+	case g.kind == lockSetKind:
+		arguments = api.Args{"lease": g.lease, "token": g.token}
+	case g.crashed && g.knowsLevel:
+		arguments["failed"] = true
+	}
+	return g.kind.release, arguments
 }
 
 // identityLocked returns the arguments that identify the grant in a request.

@@ -2,13 +2,11 @@ package coordd
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sort"
 	"time"
 
 	"coordd/api"
-	"coordd/internal/hooks"
 )
 
 const (
@@ -281,18 +279,4 @@ func (g *Grant) renewBeforeUse(ctx context.Context) (t terms, sent time.Duration
 		err = response.decode(&t)
 	}
 	return t, response.sentAt, err
-}
-
-func init() {
-	hooks.RenewNow = func(client any, name string) {
-		c := client.(*Client)
-		c.mu.Lock()
-		grants := maps.Clone(c.grants)
-		c.mu.Unlock()
-		for g := range grants {
-			if slices.Contains(g.names, name) {
-				_ = g.renew(c.open, c.config.Timeout)
-			}
-		}
-	}
 }

@@ -16,7 +16,13 @@ import (
 const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
 
 // replayLimit is how long the first repetition of an earlier wait may take when no wait is left.
-const replayLimit = 250 * time.Millisecond
+// It is shorter in a sandbox, because it delays each test that stops a worker.
+func (c *Client) replayLimit() time.Duration {
+	if c.sandbox.Load() {
+		return 50 * time.Millisecond
+	}
+	return 250 * time.Millisecond
+}
 
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 var objectStates = []string{"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
@@ -177,7 +183,7 @@ func (c *Client) attempt(
 			return result, failed, err
 		}
 		if wait == 0 { // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
-			limit = min(limit, replayLimit*time.Duration(number))
+			limit = min(limit, c.replayLimit()*time.Duration(number))
 		}
 	}
 }

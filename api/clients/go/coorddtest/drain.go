@@ -13,7 +13,7 @@ import (
 )
 
 // Drain serves the handlers until their queues have no ready or claimed task. That includes the tasks that the handlers
-// enqueue. It does not wait for tasks that are delayed, such as a retry after a failure.
+// enqueue. It does not wait for tasks that are delayed, such as a retry after a failure; Advance skips a delay.
 //
 // It then fails the test with the first panic or error of a handler, unless a later attempt of that task has succeeded.
 // Retry, Release and Permanent do not count as errors.
