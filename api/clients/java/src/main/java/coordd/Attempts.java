@@ -11,6 +11,7 @@ import java.util.StringJoiner;
 final class Attempts {
     /** How long the first repetition of an earlier wait may take when no wait is left. */
     private static final long REPLAY_LIMIT = 250 * Clock.MILLISECOND;
+    private static final long SANDBOX_REPLAY_LIMIT = 50 * Clock.MILLISECOND; // It delays each test that stops a worker.
     /** A request that may wait leaves its pool after this time. */
     private static final long WAIT_START = 50 * Clock.MILLISECOND;
 
@@ -138,7 +139,8 @@ final class Attempts {
         Outcome outcome = exchange(wait, limit);
         while (!earlier.isEmpty() && outcome.refusedWith("idempotency_key_reused")) {
             // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
-            outcome = exchange(earlier.removeLast(), wait == 0 ? Math.min(limit, REPLAY_LIMIT * number) : limit);
+            long replayLimit = transport.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT;
+            outcome = exchange(earlier.removeLast(), wait == 0 ? Math.min(limit, replayLimit * number) : limit);
         }
         return outcome;
     }

@@ -41,6 +41,9 @@ final class Keeper {
             return;
         }
         kept.add(tenure);
+        if (transport.sandbox) {
+            TestHooks.SANDBOX_KEEPERS.add(this);
+        }
         schedule(nextEvent(tenure));
         if (tenure.session != null) {
             Tenure session = tenure.session.tenure();

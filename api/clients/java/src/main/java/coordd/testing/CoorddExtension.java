@@ -27,7 +27,7 @@ public final class CoorddExtension implements ParameterResolver {
         this(new String[0]);
     }
 
-    /** Creates the extension for {@code @RegisterExtension}. The flags are added to {@code coordd serve}. */
+    /** Creates the extension for {@code @RegisterExtension}. The flags are those of {@code coordd serve}. */
     public CoorddExtension(String... flags) {
         this.flags = flags.clone();
     }

@@ -1,94 +1,92 @@
 package coordd.testing;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import coordd.Api;
 import coordd.Client;
 import coordd.ClientBuilder;
-import coordd.Json;
+import coordd.Grant;
 import coordd.NamedTask;
 import coordd.RefusedException;
 import coordd.Running;
+import coordd.TestHooks;
 import coordd.WorkOptions;
-import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.Comparator;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
-import java.util.Objects;
-import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 
-/** An empty cluster of one real node. It runs the program that COORD_BINARY names, or else {@code coordd} from PATH. */
+/**
+ * An empty cluster of one real node. It uses the sandbox at COORDD_SANDBOX_URL, unless there are flags. Otherwise it runs the
+ * program that COORD_BINARY names, or else {@code coordd} from PATH.
+ */
 public final class TestNode implements AutoCloseable {
     private static final long BUSY = -1;
+    private static final String ENDLESS = "36500d";
 
     private final List<Client> clients = new CopyOnWriteArrayList<>();
-    private final CompletableFuture<String> url = new CompletableFuture<>();
-    private final Thread shutdownHook = new Thread(this::destroy);
-    private final Path directory;
-    private final Process process;
+    private final AtomicReference<Outage> outage = new AtomicReference<>();
+    private final String url;
+    private final Sandbox sandbox;
+    /** Why the node is not a sandbox, or null. */
+    private final String rejection;
+    private final Runnable stop;
+    private volatile String cluster;
     private volatile boolean allowTaskErrors;
 
-    private TestNode(String... flags) throws IOException {
-        directory = Files.createTempDirectory("coordd-test");
-        ProcessBuilder builder = new ProcessBuilder(System.getenv().getOrDefault("COORD_BINARY", "coordd"), "serve",
-                "--data-dir", directory.resolve("data").toString(), "--listen", "127.0.0.1:0", "--log-format", "json");
-        builder.command().addAll(List.of(flags));
-        builder.environment().keySet().removeIf(name -> name.startsWith("COORDD_"));
-        try {
-            process = builder.redirectErrorStream(true).start();
-        } catch (IOException e) {
-            Files.delete(directory);
-            throw new IOException(e.getMessage() + "; put coordd on PATH, or set COORD_BINARY to its path", e);
+    private interface Action {
+        void run() throws InterruptedException;
+    }
+
+    /** A period in which the node is unavailable. */
+    public final class Outage implements AutoCloseable {
+        /** How far the clock has been advanced during the outage. */
+        private final AtomicReference<Duration> advanced = new AtomicReference<>(Duration.ZERO);
+
+        private Outage() {}
+
+        /** Returns when the node serves again. Further calls do nothing. */
+        @Override
+        public void close() {
+            if (outage.compareAndSet(this, null)) {
+                sandbox.call("outage", "for=0");
+            }
         }
     }
 
-    /** Starts a node, and waits until it accepts writes. The flags are added to {@code coordd serve}. */
+    private TestNode(Sandbox sandbox, String rejection, Runnable stop) {
+        url = sandbox.url;
+        this.sandbox = sandbox;
+        this.rejection = rejection;
+        this.stop = stop;
+    }
+
+    /** Provides a node, and waits until it accepts writes. The flags are those of {@code coordd serve}. */
     public static TestNode start(String... flags) throws IOException, InterruptedException {
-        TestNode node = new TestNode(flags);
-        Runtime.getRuntime().addShutdownHook(node.shutdownHook);
-        Thread reader = new Thread(node::readLog, "coordd-test-log");
-        reader.setDaemon(true);
-        reader.start();
+        String shared = System.getenv().getOrDefault("COORDD_SANDBOX_URL", "");
+        TestNode node;
+        if (shared.isEmpty() || flags.length > 0) {
+            Program program = Program.start(flags);
+            node = new TestNode(new Sandbox(program.url()), program.rejection, program::stop);
+        } else {
+            Sandbox sandbox = new Sandbox(shared);
+            sandbox.reserve(Sandbox.WAIT_LIMIT);
+            node = new TestNode(sandbox, null, sandbox::release);
+        }
         boolean started = false;
         try {
-            node.url.get(1, TimeUnit.MINUTES);
             node.connect(Client.builder().token(""));
             node.settle();
+            node.cluster = node.rejection == null ? node.sandbox.header("Coord-Cluster") : null;
             started = true;
             return node;
-        } catch (ExecutionException | TimeoutException e) {
-            throw new IOException("the node did not start: " + Objects.requireNonNullElse(e.getCause(), e), e);
         } finally {
             if (!started) {
                 node.close();
             }
         }
-    }
-
-    private void readLog() {
-        StringJoiner seen = new StringJoiner("\n");
-        try (BufferedReader log = process.inputReader(UTF_8)) {
-            for (String line = log.readLine(); line != null; line = log.readLine()) {
-                if (!url.isDone()) {
-                    seen.add(line);
-                    if (line.startsWith("{") && Json.parse(line).get("fact").equals(Json.of("ready"))) {
-                        url.complete("http://" + Json.parse(line).get("listen").as(String.class).split(",")[0]);
-                    }
-                }
-            }
-        } catch (IOException e) {
-            seen.add(e.toString());
-        }
-        url.completeExceptionally(new IOException(seen.toString()));
     }
 
     /** Sends a write without an effect, and so waits for the work that the node has started by itself. */
@@ -98,7 +96,7 @@ public final class TestNode implements AutoCloseable {
 
     /** Returns the endpoint of the node. */
     public String url() {
-        return url.join();
+        return url;
     }
 
     /** Returns a client that is closed with the node. */
@@ -113,9 +111,92 @@ public final class TestNode implements AutoCloseable {
         return client;
     }
 
-    /** Takes a lock from its holders. For the clients of this object, the lock is invalid when the method returns. */
+    private Instant control(String operation, String query) {
+        if (rejection != null) {
+            throw new IllegalStateException(operation + " needs a sandbox, but the program has rejected \"coordd sandbox\"; "
+                    + "use a newer coordd, and no flags for a cluster: " + rejection);
+        }
+        return sandbox.call(operation, query);
+    }
+
+    /**
+     * Moves the node's clock, and returns its new time when everything that was due has happened.
+     * Holders keep their grants, unless the node is in an outage that lasts too long for their TTL.
+     */
+    public Instant advance(Duration duration) {
+        if (duration.isNegative()) {
+            throw new IllegalArgumentException("the clock cannot be advanced by the negative duration " + duration);
+        }
+        Instant time = control("advance", "by=" + duration.plusNanos(999_999).toMillis() + "ms");
+        Outage current = outage.get();
+        if (current == null) {
+            uninterrupted(this::signalEnded);
+        } else {
+            TestHooks.signalOutlasted(cluster, current.advanced.accumulateAndGet(duration, Duration::plus));
+        }
+        return time;
+    }
+
+    /** Makes the node unavailable until the result is closed. Its data stays. */
+    public Outage outage() {
+        if (outage.get() != null) {
+            throw new IllegalStateException("an outage is already in progress");
+        }
+        control("outage", "for=" + ENDLESS);
+        Outage started = new Outage();
+        outage.set(started);
+        return started;
+    }
+
+    /** Ends a grant at the node. It is invalid when the method returns. For a task, pass {@code task.claim()}. */
+    public void lose(Grant grant) {
+        loseBy(() -> TestHooks.end(grant));
+    }
+
+    /** Ends a grant that the test cannot reach. It is invalid for all its holders in this process when the method returns. */
+    public void lose(GrantKind kind, String name) {
+        loseBy(() -> kind.end(client(), name));
+    }
+
+    /** Takes a lock from its holders. For the holders in this process, the lock is invalid when the method returns. */
     public void loseLock(String name) throws InterruptedException {
-        client().call(Api.lockBreak(name).reason("test"));
+        loseBy(() -> client().call(Api.lockBreak(name).reason("test")));
+    }
+
+    private void loseBy(Action ending) {
+        if (outage.get() != null) {
+            throw new IllegalStateException(
+                    "lose cannot reach the node during an outage; advance the clock by the grant's TTL instead");
+        }
+        uninterrupted(() -> {
+            ending.run();
+            signalEnded();
+        });
+    }
+
+    /** The caller may be a holder whose stop signal is an interruption. That must not cancel the action. */
+    private static void uninterrupted(Action action) {
+        CompletableFuture<Throwable> failure = new CompletableFuture<>();
+        new Thread(() -> {
+            try {
+                action.run();
+                failure.complete(null);
+            } catch (InterruptedException | RuntimeException | Error e) {
+                failure.complete(e);
+            }
+        }, "coordd-test-loss").start();
+        Throwable thrown = failure.join();
+        if (thrown != null) {
+            throw thrown instanceof RuntimeException unchecked ? unchecked : new IllegalStateException(thrown);
+        }
+    }
+
+    /** Only a sandbox reveals the clients that the application has created itself. */
+    private void signalEnded() throws InterruptedException {
+        if (rejection == null) {
+            TestHooks.signalEnded(cluster);
+            return;
+        }
         for (Client client : clients) {
             client.renewAll();
         }
@@ -127,7 +208,7 @@ public final class TestNode implements AutoCloseable {
     }
 
     /**
-     * Serves the handlers until their queues have no ready or claimed task. It does not wait for delayed tasks or retries.
+     * Serves the handlers until their queues have no ready or claimed task. Use {@link #advance} to skip a delay.
      * It then throws the {@linkplain Running#firstTaskError first error} of a handler, a checked one inside an AssertionError.
      */
     public void drain(NamedTask.Handler... handlers) throws InterruptedException {
@@ -179,23 +260,17 @@ public final class TestNode implements AutoCloseable {
         return claims;
     }
 
-    /** Closes the clients, kills the node and deletes its data. */
+    /** Closes the clients. It then kills the node and deletes its data, or releases the shared sandbox. */
     @Override
     public void close() {
-        clients.forEach(Client::close);
-        if (Runtime.getRuntime().removeShutdownHook(shutdownHook)) {
-            destroy();
-        }
-    }
-
-    private void destroy() {
-        process.destroyForcibly().onExit().join();
-        try (Stream<Path> files = Files.walk(directory)) {
-            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(file);
+        try {
+            Outage current = outage.get();
+            if (current != null) {
+                current.close();
             }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
+        } finally {
+            clients.forEach(Client::close);
+            stop.run();
         }
     }
 }

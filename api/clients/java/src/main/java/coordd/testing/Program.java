@@ -1,0 +1,123 @@
+package coordd.testing;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import coordd.Json;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.StringJoiner;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
+
+/** A coordd process with its temporary directory. */
+final class Program {
+    private static final int USAGE_ERROR = 2;
+
+    /** Why the program has rejected the command {@code sandbox}, or null if it runs a sandbox. */
+    final String rejection;
+
+    private final CompletableFuture<String> url = new CompletableFuture<>();
+    private final Thread shutdownHook = new Thread(this::destroy);
+    private final Path directory;
+    private final Process process;
+
+    private Program(String rejection, String... flags) throws IOException {
+        this.rejection = rejection;
+        directory = Files.createTempDirectory("coordd-test");
+        ProcessBuilder builder = new ProcessBuilder(System.getenv().getOrDefault("COORD_BINARY", "coordd"));
+        builder.command().addAll(rejection == null ? List.of("sandbox")
+                : List.of("serve", "--data-dir", directory.resolve("data").toString()));
+        builder.command().addAll(List.of("--listen", "127.0.0.1:0", "--log-format", "json"));
+        builder.command().addAll(List.of(flags));
+        builder.environment().keySet().removeIf(name -> name.startsWith("COORDD_"));
+        builder.environment().put("TMPDIR", directory.toString());
+        try {
+            process = builder.redirectErrorStream(true).start();
+        } catch (IOException e) {
+            Files.delete(directory);
+            String advice = "; put coordd on PATH, set COORD_BINARY to its path, or set COORDD_SANDBOX_URL";
+            throw new IOException(e.getMessage() + advice, e);
+        }
+    }
+
+    /** Runs a sandbox, or an ordinary node if the program rejects that command or one of the flags. */
+    static Program start(String... flags) throws IOException, InterruptedException {
+        Program sandbox = new Program(null, flags);
+        try {
+            return sandbox.awaitReady();
+        } catch (IOException e) {
+            if (sandbox.process.exitValue() != USAGE_ERROR) {
+                throw e;
+            }
+            return new Program(e.getMessage(), flags).awaitReady();
+        }
+    }
+
+    private Program awaitReady() throws IOException, InterruptedException {
+        Runtime.getRuntime().addShutdownHook(shutdownHook);
+        Thread reader = new Thread(this::readLog, "coordd-test-log");
+        reader.setDaemon(true);
+        reader.start();
+        boolean started = false;
+        try {
+            url.get(1, TimeUnit.MINUTES);
+            started = true;
+            return this;
+        } catch (ExecutionException | TimeoutException e) {
+            process.waitFor(1, TimeUnit.SECONDS); // Its output ends just before it has an exit status.
+            throw new IOException("the node did not start: " + Objects.requireNonNullElse(e.getCause(), e), e);
+        } finally {
+            if (!started) {
+                stop();
+            }
+        }
+    }
+
+    private void readLog() {
+        StringJoiner seen = new StringJoiner("\n");
+        try (BufferedReader log = process.inputReader(UTF_8)) {
+            for (String line = log.readLine(); line != null; line = log.readLine()) {
+                if (!url.isDone()) {
+                    seen.add(line);
+                    if (line.startsWith("{") && Json.parse(line).get("fact").equals(Json.of("ready"))) {
+                        url.complete("http://" + Json.parse(line).get("listen").as(String.class).split(",")[0]);
+                    }
+                }
+            }
+        } catch (IOException e) {
+            seen.add(e.toString());
+        }
+        url.completeExceptionally(new IOException(seen.toString()));
+    }
+
+    String url() {
+        return url.join();
+    }
+
+    /** Kills the process and deletes its data. */
+    void stop() {
+        if (Runtime.getRuntime().removeShutdownHook(shutdownHook)) {
+            destroy();
+        }
+    }
+
+    private void destroy() {
+        process.destroyForcibly().onExit().join();
+        try (Stream<Path> files = Files.walk(directory)) {
+            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(file);
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+}
