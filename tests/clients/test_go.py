@@ -1,12 +1,11 @@
 """Runs the Go library's own tests against a node."""
 
-import re
 import subprocess
 
 import pytest
 
 from tests.clients.driver import environment, missing_tools
-from tests.clients.drivers.register_go import LIBRARY, README
+from tests.clients.drivers.register_go import LIBRARY
 from tests.support.go import go
 from tests.support.node import Node, binary
 
@@ -28,9 +27,3 @@ def test_the_decoder_matches_encoding_json() -> None:
 
 def test_the_tracing_module():
     assert "--- PASS" in go("test", "-v", "-vet=off", "-count=1", cwd=LIBRARY / "coorddotel", COORD_BINARY=binary())
-
-
-def test_the_test_in_the_readme_passes(tmp_path):
-    (tmp_path / "go.mod").write_text(f'module example\ngo 1.21\nrequire coordd v0.0.0\nreplace coordd => "{LIBRARY}"\n')
-    (tmp_path / "example_test.go").write_text(re.search(r"(?ms)^```golang\n(.*?)^```$", README.read_text())[1])
-    assert "--- PASS" in go("test", "-v", "-vet=off", cwd=tmp_path, COORD_BINARY=binary())

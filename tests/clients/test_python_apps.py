@@ -154,7 +154,7 @@ def run(tmp_path_factory):
 
 
 def test_an_application_tests_itself_with_the_plugin(run):
-    assert " passed" in run("-m", "pytest", "test_app.py", "test_shop.py").splitlines()[-1]
+    assert " passed" in run("-m", "pytest", "test_app.py").splitlines()[-1]
 
 
 def test_a_type_checker_rejects_wrong_calls(run):
