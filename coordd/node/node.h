@@ -31,6 +31,7 @@ struct node_settings {
      * cluster. */
     const char *join;
     bool observer;       /* The node asks to join as a member that does not vote. */
+    bool stays_alone;    /* The node is a sandbox, and rejects new members. */
     bool without_repair; /* A damaged node refuses to start instead of repairing itself. */
     const char *damage;  /* What the previous process passed to damage_found, or NULL. */
     /* If node_open fails and only different settings can help, it sets this to true. May be NULL. */

@@ -89,7 +89,7 @@ static void skip_outage(struct control *control)
     set_skipped(control, control->skipped_ms + jump_ms);
 }
 
-/* Returns false when the skip is complete. */
+/* Returns false when the skip has ended. */
 static bool skip_to_next_event(struct control *control)
 {
     struct node *node = control->sandbox->node;
@@ -128,6 +128,21 @@ static void begin(struct control *control, struct call *call)
     }
 }
 
+static void finish(struct control *control, struct call *call)
+{
+    const struct skip *skip = &control->skip;
+    if (!skip->unknown_lease) {
+        respond(control, call, OUTCOME_OK, (struct slice){0});
+        return;
+    }
+    respond(control, call, OUTCOME_PRECONDITION_FAILED,
+            arena_printf(&call->arena,
+                         "the clock stopped %llu ms short, because the lease L%llx is renewed too rarely to "
+                         "tell whether its "
+                         "client is alive; end that lease, or give it a TTL of at most 60s",
+                         (unsigned long long)skip->left_ms, (unsigned long long)skip->unknown_lease));
+}
+
 static void continue_call(struct control *control, struct call *call)
 {
     bool skips = control->skip.left_ms > 0;
@@ -135,7 +150,7 @@ static void continue_call(struct control *control, struct call *call)
         respond(control, call, OUTCOME_OUTCOME_UNKNOWN,
                 SLICE("the client closed its side of the connection"));
     else if (!skip_to_next_event(control))
-        respond(control, call, OUTCOME_OK, (struct slice){0});
+        finish(control, call);
     else if (mailbox_view(control->sandbox->mailbox).storage_full)
         respond(control, call, OUTCOME_STORAGE_FULL, SLICE("the sandbox's temporary directory is full"));
 }

@@ -28,7 +28,7 @@ static bool create_directory(struct sandbox_node *sandbox)
     return false;
 }
 
-/* The settings have no peer address, so the node can neither join a cluster nor accept a member. */
+/* The settings have no peer address, so the node cannot join a cluster. */
 bool sandbox_node_start(struct sandbox_node *sandbox)
 {
     const struct config *config = sandbox->config;
@@ -43,6 +43,7 @@ bool sandbox_node_start(struct sandbox_node *sandbox)
                                      .leader_priority = config->leader_priority,
                                      .log_keep_bytes = config->log_keep_mb << 20,
                                      .level = config->max_level,
+                                     .stays_alone = true,
                                      .mailbox = sandbox->mailbox,
                                      .figures = sandbox->figures,
                                      .admin = config->admin_token_file != NULL};

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import select
 import subprocess
 import threading
 import time
@@ -85,6 +86,11 @@ def test_it_is_reached_by_any_name_but_not_from_other_sites(box):
     assert (status, headers["Coord-Sandbox"]) == (200, "true")
     assert box.code("POST", "/v1/sandbox/reset", {"Origin": "https://example.com"}) == (403, "cross_site")
     assert not [path for path in box.ok("GET", "/v1/openapi.json")["paths"] if "sandbox" in path]
+
+
+def test_it_accepts_no_member(box):
+    status, _, problem = box.request("POST", "/v1/cluster/members", {"name": "n2", "id": "1" * 16, "peer": "127.0.0.1:1"})
+    assert (status, problem["code"]) == (422, "change_refused") and "sandbox" in problem["detail"]
 
 
 @pytest.mark.parametrize("action", ["advance", "advance?by=-1s", "advance?by=soon", "advance?by=36501d", "advance?by=1s&for=1s",
@@ -277,6 +283,43 @@ def test_any_client_that_renews_regularly_keeps_its_grant_until_it_stops(box):
     assert holders(box, "a") == ["a"]
     box.control("advance?by=1m")
     assert holders(box, "a") == []
+
+
+@pytest.mark.timing
+def test_a_holder_that_has_stalled_before_the_advance_keeps_its_grant(box):
+    token = box.ok("POST", "/v1/locks/a/acquire?ttl=60s&owner=a")["token"]
+    until(lambda: box.ok("GET", "/v1/locks/a")["holders"][0]["expires_in_ms"] < 58_500, "a long silence", pause_s=0.05)
+    with box.client() as client:
+        client.send("POST", "/v1/sandbox/advance?by=1h")
+        assert not select.select([client.connection.sock], [], [], 0.2)[0]
+        box.ok("POST", f"/v1/locks/a/renew?token={token}")
+        assert read_answer(client.connection)[0] == 200
+    assert holders(box, "a") == ["a"]
+
+
+@pytest.mark.timing
+def test_a_worker_can_finish_a_task_before_the_clock_reaches_its_timeout(box):
+    box.ok("POST", "/v1/queues/jobs/tasks", {"payload": 1, "delay": "1h", "timeout": "5m"})
+    command = [binary(), "work", "jobs", "--tasks", "1", "--endpoints", f"http://127.0.0.1:{box.port}", "--", "sleep", "0.3"]
+    with subprocess.Popen(command) as worker:
+        try:
+            until(lambda: "\ncoordd_waiters 1\n" in box.ok("GET", "/metrics"), "the worker waits", limit_s=20, pause_s=0.05)
+            box.control("advance?by=70m")
+            assert [(task["state"], task["attempts"]) for task in tasks(box, "jobs")] == [("done", 1)]
+        finally:
+            worker.kill()
+
+
+def test_it_does_not_guess_whether_a_rarely_renewed_lease_is_abandoned(tmp_path):
+    with Sandbox(tmp_path, "--etcd-listen", "127.0.0.1:0") as box:
+        lease = box.ok("POST", "/v1/leases?ttl=1h")["lease"]
+        box.control("advance?by=1m")
+        status, _, problem = box.request("POST", "/v1/sandbox/advance?by=1d")
+        assert (status, problem["code"]) == (412, "precondition_failed") and lease in problem["detail"]
+        box.ok("DELETE", f"/v1/leases/{lease}")
+        box.ok("PUT", f"/v1/kv/a?lease={box.ok('POST', '/v1/leases?ttl=4s')['lease']}", "1")
+        box.control("advance?by=1d")
+        assert box.code("GET", "/v1/kv/a") == (404, "key_not_found")
 
 
 def test_health_checks_do_not_follow_the_frequent_renewals(box, tmp_path):

@@ -439,6 +439,10 @@ void cluster_request_take(struct node *node, struct call *call)
 {
     struct membership_request what = {.operation = call->work.operation,
                                       .member.node = call->request.member_id};
+    if (node->settings.stays_alone && call->work.operation == operation_cluster_add) {
+        pending_refuse(node->pending, call, OUTCOME_CHANGE_REFUSED, "a sandbox has only one node");
+        return;
+    }
     call->work.wait = CALL_AWAITS_CLUSTER;
     begin(node, (struct cluster_request){.what = what, .call = call}, call->work.args, 0);
 }

@@ -16,11 +16,14 @@ struct skip {
     uint64_t began_ms;   /* On the monotonic clock. A lease that is renewed after this is not shortened. */
     bool serves_etcd;    /* Ordinary leases may belong to clients of etcd. */
     uint64_t settled_ms; /* When the node had finished the work of the last jump; 0: it has not yet. */
+    uint64_t claims;     /* A digest of the tasks that were claimed at the last jump. */
+    uint64_t
+        unknown_lease; /* If it is not 0, the skip has ended early because this lease is renewed too rarely. */
 };
 
 /* Returns whether the node serves requests and has done everything that is due. If not, its next turn does not wait. */
 bool skipping_settle(struct node *node);
-/* Call this before each turn. It returns false when the skip is complete. Otherwise it sets *jump_ms, possibly to 0,
+/* Call this before each turn. It returns false when the skip has ended. Otherwise it sets *jump_ms, possibly to 0,
  * and the caller must move wallclock_ms forward by that much and then call skipping_follow_clock. */
 bool skipping_step(struct node *node, struct skip *skip, uint64_t *jump_ms);
 void skipping_follow_clock(struct node *node);
