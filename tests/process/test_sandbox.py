@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from tests.support.node import binary, read_answer, until
+from tests.support.node import Node, binary, read_answer, until
 from tests.support.sandbox import Sandbox
 from tests.support.stream import Ended, Stream
 
@@ -74,6 +74,11 @@ def test_it_ignores_the_variables_of_a_real_node_and_leaves_no_data(node, tmp_pa
         assert len(list(box.temporary.iterdir())) == 1
     assert not list(box.temporary.iterdir())
     assert before == {file: file.read_bytes() for file in node.data.rglob("*") if file.is_file()}
+
+
+def test_serve_ignores_the_variable_of_the_fixtures(tmp_path):
+    with Node(tmp_path, environment={"COORDD_SANDBOX_URL": "http://127.0.0.1:1"}) as node:
+        assert node.request("GET", "/readyz")[0] == 200
 
 
 def test_it_names_a_temporary_directory_that_it_cannot_use(run, tmp_path):
