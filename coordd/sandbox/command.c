@@ -91,7 +91,7 @@ static bool is_signalled(const sigset_t *signals)
 }
 
 /* Returns true if a signal has ended the sandbox, and false after a failure. */
-static bool serve(struct sandbox_node *sandbox, struct config *config, const sigset_t *signals)
+static bool serve(struct sandbox_node *sandbox, const sigset_t *signals)
 {
     struct control control = {.sandbox = sandbox};
     bool healthy = true;
@@ -101,8 +101,9 @@ static bool serve(struct sandbox_node *sandbox, struct config *config, const sig
         sandbox_node_turn(sandbox);
     }
     if (!open_ports(sandbox)) return false;
-    config->data_dir = sandbox->directory;
-    serving_announce("ready", config, sandbox->api);
+    struct config shown = *sandbox->config;
+    shown.data_dir = sandbox->directory;
+    serving_announce("ready", &shown, sandbox->api);
     for (uint64_t tick_ms = 0; healthy && !is_signalled(signals);) {
         sandbox_node_turn(sandbox);
         healthy = control_step(&control);
@@ -114,7 +115,7 @@ static bool serve(struct sandbox_node *sandbox, struct config *config, const sig
     return healthy;
 }
 
-static bool run(struct config *config, const struct secret_set *admin)
+static bool run(const struct config *config, const struct secret_set *admin)
 {
     sigset_t signals;
     umask(077);
@@ -122,7 +123,7 @@ static bool run(struct config *config, const struct secret_set *admin)
     serving_block_signals(&signals);
     zones_open();
     struct sandbox_node sandbox = {.config = config, .admin = admin, .mailbox = mailbox_new()};
-    bool served = serve(&sandbox, config, &signals);
+    bool served = serve(&sandbox, &signals);
     sandbox_node_discard(&sandbox);
     if (sandbox.api) api_stop(sandbox.api, STOP_LIMIT_MS);
     api_free_thread_caches();

@@ -258,7 +258,8 @@ def test_a_hold_stream_keeps_its_lock_until_max_hold(box):
 
 
 @pytest.mark.timing
-@pytest.mark.parametrize("arguments", [["lock", "a"], ["elect", "a"], ["once", "a"], ["member", "a", "m"]], ids=lambda each: each[0])
+@pytest.mark.parametrize("arguments", [["lock", "a"], ["elect", "a"], ["once", "a"], ["member", "a", "m"]],
+                         ids=lambda each: each[0])
 def test_a_command_keeps_its_grant(box, arguments):
     with wrapper(box, *arguments, "--ttl", "60s") as process:
         leases = {lease["lease"] for lease in box.ok("GET", "/v1/leases")["leases"]}
