@@ -12,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.node import Node  # noqa: E402
 from tests.support.sandbox import Sandbox  # noqa: E402
 
-ROUNDS = 21
+ROUNDS = 11
 
 
 def report(title, work, prepare=lambda: None):
