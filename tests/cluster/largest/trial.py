@@ -69,6 +69,18 @@ def in_thread(function, /, *arguments, **keywords):
     return future
 
 
+@contextlib.contextmanager
+def rare_thread_switches():
+    """By default, each thread that waits for the interpreter lock wakes up every 5 ms. A thousand of them then occupy all
+    cores for seconds, and no node runs. The threads still switch whenever they use a socket."""
+    before = sys.getswitchinterval()
+    sys.setswitchinterval(1)
+    try:
+        yield
+    finally:
+        sys.setswitchinterval(before)
+
+
 def exceeds_a_limit(response):
     """True if a valid request was rejected because of the work or the result that it would have caused."""
     return not response.ok and any(words in response.body for words in LIMIT_ERRORS)
@@ -298,8 +310,9 @@ class Trial(contextlib.ExitStack):
         """Each request has its own client, and all clients start at the same time. Most of them call the leader."""
         start = threading.Barrier(len(requests))
         nodes = itertools.cycle([self.leader] * 4 + self.followers)
-        clients = [in_thread(send, request, node, start.wait) for request, node in zip(requests, nodes)]
-        return [client.result() for client in clients]
+        with rare_thread_switches():
+            clients = [in_thread(send, request, node, start.wait) for request, node in zip(requests, nodes)]
+            return [client.result() for client in clients]
 
     def burst(self, requests, manner="burst", also=lambda response: False):
         """The nodes may reject requests because of overload, but they must respond, and serve some."""
