@@ -7,13 +7,18 @@ from http.client import HTTPSConnection
 from tests.etcd.programs.stores import ADMIN
 from tests.etcd.servers import EtcdMember
 from tests.support.authority import Authority, client_context
-from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster, free_ports
 from tests.support.mounts import founding
 from tests.support.node import BROKEN, Client, until
 
 
 class SmallMember(EtcdMember):
     launcher = ("prlimit", f"--data={1 << 30}")
+
+    def add_zookeeper_port(self):
+        """It opens at the next start. Version 0.7 lacks this setting."""
+        self.zookeeper_address = f"127.0.0.1:{free_ports(1)[0]}"
+        self.flags += ["--zookeeper-listen", self.zookeeper_address]
 
 
 class SecuredCluster(Cluster):

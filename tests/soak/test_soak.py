@@ -1,6 +1,7 @@
 """Uses everything together, through an upgrade and a series of faults. README.md describes the options and the checks."""
 
 import contextlib
+import itertools
 import os
 import random
 import time
@@ -12,9 +13,10 @@ from tests.cluster.damage import REPAIRING
 from tests.etcd.programs.control_plane import control_plane
 from tests.etcd.programs.kubernetes import PACKAGES
 from tests.etcd.programs.program import from_conda
-from tests.soak import faults, workloads
+from tests.soak import backlog, faults, workloads
 from tests.soak.resources import Curves
 from tests.soak.secured import SecuredCluster
+from tests.soak.zookeeper import ZooKeeperClients
 from tests.support.celery_workers import Site, secured_url
 from tests.support.dns import Dns
 from tests.support.kubernetes import deploy
@@ -25,6 +27,7 @@ pytestmark = [pytest.mark.campaign, needs_released]
 DURATION_S = 60 * float(os.environ.get("TEST_SOAK_MINUTES", 60))
 SEED = int(os.environ.get("TEST_SOAK_SEED", 1))
 FAULTS_S = 0.4 * DURATION_S
+DISCOVERY_CLIENTS = 300
 SLOW, FILLED, DAMAGED = "n1", "n2", "n3"
 
 
@@ -48,6 +51,19 @@ def clients(cluster, tmp_path_factory):
             directory = tmp_path_factory.mktemp(name)
             drivers += [stack.enter_context(Driver(*each, directory)) for each in language.drivers(directory).items()]
         yield [driver.client(cluster.urls, token=token, ca=cluster.authority.ca, timeout=60) for driver in drivers]
+
+
+@pytest.fixture
+def fleet(cluster, clients):
+    token = cluster.new_token("fleet", "/groups/app-fleet")
+    return [client.driver.client(cluster.urls, token=token, ca=cluster.authority.ca, timeout=60)
+            for client in itertools.islice(itertools.cycle(clients), DISCOVERY_CLIENTS)]
+
+
+@pytest.fixture
+def zookeeper(cluster):
+    with ZooKeeperClients(cluster) as clients:
+        yield clients
 
 
 @pytest.fixture
@@ -94,27 +110,32 @@ def start_workloads(cluster, load, clients, kubernetes):
         load.add(f"tasks {client.driver.name}", 1.5, workloads.run_tasks(cluster, producer, client))
 
 
-def upgrade_and_set_limits(cluster, load):
+def upgrade_and_set_limits(cluster, load, zookeeper):
+    tasks = backlog.rounds(cluster)
+    next(tasks)  # The old version stores the first backlog.
     faults.upgrade(cluster, load)
+    load.add("backlog", 1, tasks)
+    zookeeper.start(load)
     cluster.call("PUT", f"cluster/history?keep={min(DURATION_S / 4, 900):.0f}s")  # An hour's run has the default.
     load.add("team at its quota", 2, workloads.stay_at_quota(cluster))
     faults.diagnosed(cluster, load, "quota_full", "/quotas/team")
 
 
-def lose_the_majority(cluster, load, grants):
+def lose_the_majority(cluster, load, grants, zookeeper):
     """This is the only fault that may cost a healthy client its grants."""
     grants.release()
     faults.kill_all(cluster, load)
     faults.recovered(cluster, load)
     grants.take()
+    zookeeper.remember_sessions()
 
 
 @pytest.mark.expects("storage_full", "outcome_unknown")
-def test_everything_together(cluster, clients, kubernetes, celery, dns, tmp_path, request):
+def test_everything_together(cluster, clients, fleet, zookeeper, kubernetes, celery, dns, tmp_path, request):
     print(f"\n{DURATION_S / 60:g} minutes, seed {SEED}")
     grants = workloads.Grants(clients)
-    steps = [(upgrade_and_set_limits,), *((faults.kill_leader, name) for name in cluster.nodes),
-             (lose_the_majority, grants), (faults.slow_link, SLOW),
+    steps = [(upgrade_and_set_limits, zookeeper), *((faults.kill_leader, name) for name in cluster.nodes),
+             (lose_the_majority, grants, zookeeper), (faults.slow_link, SLOW),
              (faults.damage_disk, DAMAGED, random.Random(SEED)),
              *((faults.fill_disk, FILLED, leader, random.Random(SEED)) for leader in (FILLED, SLOW)),
              (faults.restore_elsewhere, tmp_path / "restored")]
@@ -126,6 +147,7 @@ def test_everything_together(cluster, clients, kubernetes, celery, dns, tmp_path
         grants.take()
         load.add("celery", 2, workloads.use_celery(celery))
         load.add("dns", 1, workloads.resolve(dns, grants))
+        load.add("discovery", 5, workloads.discover(cluster, fleet))
         for number, (step, *arguments) in enumerate(steps, 1):
             load.run_until(load.began + FAULTS_S * number / len(steps))
             load.log(step.__name__)
@@ -133,6 +155,7 @@ def test_everything_together(cluster, clients, kubernetes, celery, dns, tmp_path
             faults.recovered(cluster, load)
             grants.check()
             load.continues()
+            zookeeper.check()
             workloads.check_holds(list(load.holds))
             workloads.check_writes(cluster, dict(load.written), list(load.holds))
         fill_history(cluster)  # The full disk has shortened it.
@@ -143,6 +166,7 @@ def test_everything_together(cluster, clients, kubernetes, celery, dns, tmp_path
         faults.recovered(cluster, load)
         faults.diagnosed(cluster, load, "quota_full", "/quotas/team")
         grants.release()
+    zookeeper.check()
     workloads.check_holds(load.holds)
     workloads.check_writes(cluster, load.written, load.holds)
     print(f"Every node has all {len(load.written)} acknowledged keys, and none of {len(load.holds)} grants overlapped.")

@@ -17,6 +17,7 @@ from tests.support.node import until
 
 GRANT_TTL_S = 15  # The libraries' default.
 QUOTA_BYTES = 100_000
+GROUP_SIZE = 10
 Hold = collections.namedtuple("Hold", "token start end count")
 
 
@@ -161,6 +162,21 @@ def resolve(dns, grants):
         if complete and len(held) == 3 * len(grants.clients):
             listed = held
         yield "ok" if complete else "incomplete"
+
+
+def discover(cluster, clients):
+    """Each round replaces the oldest member of a group, and waits until every client's copy has exactly the new members."""
+    members = collections.deque()
+    copies = [client.hold("discover", group="app-fleet") for client in clients]
+    for number in itertools.count():
+        members.append(f"m{number}")
+        cluster.call("PUT", f"groups/app-fleet/members/{members[-1]}?ttl=1h")
+        if len(members) > GROUP_SIZE:
+            cluster.call("DELETE", f"groups/app-fleet/members/{members.popleft()}?force=true")
+        for copy in copies:
+            until(lambda: sorted(copy.tell("pick", count=0).result()["members"]) == sorted(members),
+                  f"a copy of {copy.driver.name} has {members[-1]}", 300, pause_s=0.2)
+        yield "ok"
 
 
 def use_celery(site):
