@@ -221,6 +221,14 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
     return 0;
 }
 
+time_t time(time_t *now)
+{
+    struct timespec exact;
+    if (clock_gettime(CLOCK_REALTIME, &exact)) return -1;
+    if (now) *now = exact.tv_sec;
+    return exact.tv_sec;
+}
+
 int flock(int file, int how)
 {
     if (!getenv("SHIM_LOCKLESS")) return (int)syscall(SYS_flock, file, how);

@@ -1,7 +1,6 @@
 """SASL with DIGEST-MD5 and Kerberos, with the library that kazoo uses and with ZooKeeper's own client."""
 
 import contextlib
-import glob
 import os
 import subprocess
 import time
@@ -11,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import java
+from tests.support.clocks import SHIM, needs_clock_shim
 from tests.zookeeper import jars
 from tests.zookeeper.kdc import AWAY, HOME, SERVICE, USER, Kdc
 from tests.zookeeper.servers import ZooKeeperNode
@@ -102,9 +102,10 @@ def test_only_principals_of_the_default_realm_are_shortened(own_node: Start, kdc
     assert identity(node) == f"{USER}@{AWAY}"
 
 
-def test_an_expired_ticket(own_node: Start, kdc: Kdc) -> None:
-    node = own_node(*kerberos_flags(kdc), preload=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0],
-                    environment={"FAKETIME": "+2h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"})
+@needs_clock_shim
+def test_an_expired_ticket(own_node: Start, kdc: Kdc, tmp_path: Path) -> None:
+    (tmp_path / "ahead").write_text("7200")
+    node = own_node(*kerberos_flags(kdc), preload=SHIM, environment={"SHIM_AHEAD": str(tmp_path / "ahead")})
     kdc.log_in(HOME)
     assert identity(node) is None and "Ticket expired" in node.log_text()
 
