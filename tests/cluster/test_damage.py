@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import os
 import re
+import shutil
 import time
 
 import pytest
@@ -19,6 +20,8 @@ def apply_faults(directories, first, count, clusters):
         running = [stack.enter_context(damage.new_cluster(directories.mktemp("damage"), i).launch()) for i in range(clusters)]
         outcomes = list(threads.map(damage.campaign, running, parts))
     assert any("repaired" in result for part in outcomes for _, _, result in part)
+    for cluster in running:  # Otherwise the campaign's cases would leave 11 GB, usually in memory.
+        shutil.rmtree(cluster.directory)
 
 
 def test_a_sample_of_faults(tmp_path_factory):
