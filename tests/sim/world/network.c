@@ -246,14 +246,18 @@ static void flap(const struct sim_node *sim, unsigned to)
     post_once(&nodes[to], sim->number, sim->id, PEER_URGENT, FLAPPED, slice_of(NULL, 0));
 }
 
+/* A real connection greets once. The repetitions replace lost greetings, but the reports that they trigger would take
+ * a quarter of the narrowest link. The availability runs lose nothing on a limited link, so they omit them there. */
 static void greet(struct sim_node *sim)
 {
     if (world.now_ms < sim->greet_at_ms) return;
+    bool repeats = sim->greet_at_ms;
     sim->greet_at_ms = world.now_ms + GREET_MS;
     for (size_t i = 0; i < sim->target_count; i++) {
-        post(sim, number_at(sim->targets[i].address), sim->targets[i].node, PEER_URGENT, GREETING,
-             slice_of(NULL, 0));
-        flap(sim, number_at(sim->targets[i].address));
+        unsigned to = number_at(sim->targets[i].address);
+        if (repeats && world.scenario && bandwidth_queued_bytes(sim->number, to) != UINT64_MAX) continue;
+        post(sim, to, sim->targets[i].node, PEER_URGENT, GREETING, slice_of(NULL, 0));
+        flap(sim, to);
     }
 }
 
