@@ -19,7 +19,7 @@ foreach(commit ${with_libraries})
   add_tier_test(${name} full nodes ${command} -m "not timing and not campaign")
   add_tier_test(${name}.campaign campaign timing ${command} -m "timing or campaign")
   set_tests_properties(${name} ${name}.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} TIMEOUT 2400
-    ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
+    ENVIRONMENT "${programs}")
 endforeach()
 
 # The last release's own tests of the state machine, the HTTP API and the command line.
