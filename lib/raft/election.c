@@ -2,6 +2,7 @@
 #include "raft/internal.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 
 /* What was to be said in the former term is of no use to anyone, and need not be true once the new one's
  * entries are saved with it. */
@@ -161,6 +162,10 @@ void raft_receive_vote(struct raft *raft, const struct raft_message *message)
         raft->hard.vote = message->from;
         raft_reset_election(raft);
     }
+    /* Two candidates may have split the vote. Only the one with the lower ID tries again soon. */
+    if (raft->role == RAFT_CANDIDATE && message->term == raft->hard.term &&
+        raft->settings.self < message->from)
+        raft->election_at_ms = lesser(raft->election_at_ms, raft->now_ms + 2 * raft->settings.heartbeat_ms);
     reply(raft, message, raft->hard.term, !grant);
 }
 

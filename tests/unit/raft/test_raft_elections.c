@@ -194,6 +194,23 @@ static void who_asks_first_when_the_leader_is_gone_is_left_to_stand(void **state
     net_free(net);
 }
 
+/* Only a bare quorum runs, and the election timeouts of all its nodes end at the same moment. */
+static void a_split_vote_is_repeated_before_the_next_timeout(void **state)
+{
+    (void)state;
+    for (size_t founders = 3; founders <= 5; founders += 2) {
+        struct net *net = net_new(founders, 1);
+        uint64_t quorum = founders / 2 + 1;
+        for (uint64_t id = quorum + 1; id <= founders; id++) net_crash(net, id);
+        net->now_ms += 2 * (uint64_t)T;
+        net_pass(net, 10);
+        for (uint64_t id = 1; id <= quorum; id++) assert_int_equal(net_status(net, id).role, RAFT_CANDIDATE);
+        assert_true(led_within(net, net_status(net, 1).term, T));
+        assert_int_equal(net_leader(net), 1);
+        net_free(net);
+    }
+}
+
 /* Links to a leader that flap, and refuse for a while, cost it nothing while a quorum hears it; when it is
  * gone for a quorum, another one leads. */
 static void a_quorum_must_miss_the_leader(void **state)
@@ -470,6 +487,7 @@ int main(void)
         cmocka_unit_test(a_later_term_is_saved),
         cmocka_unit_test(a_leader_that_is_gone_is_not_waited_for),
         cmocka_unit_test(who_asks_first_when_the_leader_is_gone_is_left_to_stand),
+        cmocka_unit_test(a_split_vote_is_repeated_before_the_next_timeout),
         cmocka_unit_test(a_quorum_must_miss_the_leader),
         cmocka_unit_test(a_turn_speaks_in_one_term),
         cmocka_unit_test(a_leader_without_a_quorum_steps_down),
