@@ -116,6 +116,13 @@ void peer_head_encode(struct slice body, uint8_t head[PEER_HEAD_SIZE])
     memcpy(head + 4, &crc, sizeof crc);
 }
 
+_Static_assert(PEERS_FRAME_MAX < 1 << 24, "the last byte of a size is free for its parity");
+
+void peer_head_toggle_parity(uint8_t head[PEER_HEAD_SIZE])
+{
+    head[3] ^= head[0] ^ head[1] ^ head[2];
+}
+
 bool peer_head_decode(const uint8_t head[PEER_HEAD_SIZE], uint32_t *size, uint32_t *crc)
 {
     memcpy(size, head, sizeof *size);

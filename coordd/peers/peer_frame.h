@@ -10,6 +10,9 @@
  * Frame      0 size u32 of the body   4 crc u32 (CRC-32C of size and body)
  *            8 mac[16], only with a shared secret in a session that is not bound   then the body
  *
+ * If both greetings have level 8 or higher, the last byte of a frame's size is the XOR of the other three. Without that
+ * parity, a damaged size is noticed only after so many bytes have arrived, which can take hours on a quiet link.
+ *
  * Two more fields of the greeting are stored in the padding of its strings. A node that supports only cluster
  * feature level 1 reads each string up to its terminator, and writes zeros in the padding.
  * - 119 level u8, if the name has at most 62 bytes: the highest level that the node supports (coord/level.h).
@@ -28,6 +31,7 @@
 
 enum {
     PEER_VERSION = 1,
+    PEER_PARITY_LEVEL = 8,
     PEER_GREETING_SIZE = 248,
     PEER_REFUSAL_SIZE = 128,
     PEER_NONCE_SIZE = 16,
@@ -72,6 +76,8 @@ bool peer_is_refusal(struct slice bytes, uint32_t *code, char text[PEER_REFUSAL_
 
 /* Encodes a frame header, excluding the MAC. */
 void peer_head_encode(struct slice body, uint8_t head[PEER_HEAD_SIZE]);
+/* Adds the parity to an encoded header, or removes it before decoding. A wrong parity leaves too large a size. */
+void peer_head_toggle_parity(uint8_t head[PEER_HEAD_SIZE]);
 /* Returns false if the size exceeds PEERS_FRAME_MAX, so that the caller allocates no memory for the frame. */
 bool peer_head_decode(const uint8_t head[PEER_HEAD_SIZE], uint32_t *size, uint32_t *crc);
 uint32_t peer_crc(struct slice body);

@@ -182,12 +182,27 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
     return *why ? PEER_REFUSES_NAME : 0;
 }
 
+/* Both sides must decide alike, so each reads its own level from its greeting, which a long name leaves without one. */
+static struct peer_greeting sent_greeting(const struct peer_session *session)
+{
+    struct peer_greeting mine;
+    struct slice sent =
+        slice_of(session->greetings + (session->dials ? 0 : PEER_GREETING_SIZE), PEER_GREETING_SIZE);
+    return peer_greeting_decode(sent, &mine) ? mine : (struct peer_greeting){0};
+}
+
+static bool both_support(const struct peer_session *session, uint64_t level)
+{
+    return sent_greeting(session).level >= level && session->theirs.level >= level;
+}
+
 static void agree(struct peer_session *session)
 {
     if (seals_frames(session)) {
         peer_seal_begin(&session->sealing, secret_of(session), session->dials, both_greetings(session));
         peer_seal_begin(&session->opening, secret_of(session), !session->dials, both_greetings(session));
     }
+    session->has_parity = both_support(session, PEER_PARITY_LEVEL);
     session->stage = PEER_AGREEING;
     peer_session_send(session, slice_of(NULL, 0));
 }
@@ -209,15 +224,11 @@ static bool describes_connection(const struct peer_greeting *greeting)
     return has_mark(greeting, strict_mark) || has_mark(greeting, tolerant_mark);
 }
 
-/* Both sides must decide alike, so this reads its own level from the greeting, which a long name leaves without one. */
 static void begin_proving(struct peer_session *session)
 {
     const struct peer_greeting *theirs = &session->theirs;
-    struct peer_greeting mine;
-    struct slice sent =
-        slice_of(session->greetings + (session->dials ? 0 : PEER_GREETING_SIZE), PEER_GREETING_SIZE);
-    bool can_bind = session->tls && peer_greeting_decode(sent, &mine) && mine.level >= PEERS_BINDING_LEVEL &&
-                    theirs->level >= PEERS_BINDING_LEVEL;
+    struct peer_greeting mine = sent_greeting(session);
+    bool can_bind = session->tls && both_support(session, PEERS_BINDING_LEVEL);
     session->proxied = can_bind && describes_connection(&mine) && describes_connection(theirs) &&
                        memcmp(mine.nonce, theirs->nonce, NONCE_BINDING_SIZE) != 0;
     session->bound = can_bind && !session->proxied;
@@ -305,10 +316,12 @@ static size_t take_frame(struct peer_session *session, struct slice bytes, struc
 {
     size_t head = seals_frames(session) ? SEALED_HEAD : PEER_HEAD_SIZE;
     uint32_t size, crc;
-    uint8_t mac[PEER_MAC_SIZE];
+    uint8_t fields[PEER_HEAD_SIZE], mac[PEER_MAC_SIZE];
     if (bytes.size < PEER_HEAD_SIZE) return 0;
-    if (!peer_head_decode(bytes.data, &size, &crc)) {
-        peer_session_end(session, "a frame that is too long");
+    memcpy(fields, bytes.data, sizeof fields);
+    if (session->has_parity) peer_head_toggle_parity(fields);
+    if (!peer_head_decode(fields, &size, &crc)) {
+        peer_session_end(session, "a frame whose size is damaged or too large");
         return 0;
     }
     if (session->stage == PEER_AGREEING && size) {
@@ -341,6 +354,7 @@ void peer_session_send(struct peer_session *session, struct slice body)
     uint8_t head[PEER_HEAD_SIZE], mac[PEER_MAC_SIZE];
     CHECK(session->stage == PEER_UP || session->stage == PEER_AGREEING);
     peer_head_encode(body, head);
+    if (session->has_parity) peer_head_toggle_parity(head);
     buffer_add(&session->out, head, sizeof head);
     if (seals_frames(session)) {
         peer_seal_next(&session->sealing, body, mac);

@@ -72,6 +72,7 @@ struct peer_session {
     size_t secret;     /* index into world->secrets, modulo their count */
     enum peer_stage stage;
     bool was_up, bound, proxied;
+    bool has_parity; /* of the frame sizes (peer_frame.h) */
     struct peer_greeting theirs;
     /* The dialling side's greeting, the accepting side's, and the TLS binding if the session is bound. */
     uint8_t greetings[2 * PEER_GREETING_SIZE + PEER_BINDING_SIZE];

@@ -82,6 +82,7 @@ static void say_greeting(struct drive *drive)
                                    .cluster = fields >> 6,
                                    .from = (fields >> 2 & 3),
                                    .to = (fields >> 4 & 3),
+                                   .level = (uint8_t)drive->world.level,
                                    .name = "n2",
                                    .address = "there:1"};
     struct slice twist = some(drive);
@@ -120,6 +121,7 @@ static void say_frame(struct drive *drive)
     struct slice body = some(drive);
     uint8_t head[PEER_HEAD_SIZE], mac[PEER_MAC_SIZE] = {0}, twist = choice(drive);
     peer_head_encode(body, head);
+    if (drive->session.has_parity) peer_head_toggle_parity(head);
     if (twist & 1) head[twist >> 5] ^= twist;
     buffer_add(&drive->wire, head, sizeof head);
     if (drive->secret.size) {
@@ -189,6 +191,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     drive.world = (struct peer_world){.identity = &drive.identity,
                                       .advertise = "here:1",
+                                      .level = kind & 16 ? PEER_PARITY_LEVEL : 0,
                                       .secrets = &drive.secret,
                                       .secret_count = drive.secret.size > 0};
     drive.session =

@@ -385,6 +385,7 @@ static void assert_not_taken(const char *why)
 
 enum { SEALED = PEER_HEAD_SIZE + PEER_MAC_SIZE };
 static const char unsealed[] = "a frame that was not authenticated with the cluster secret";
+static const char invalid_size[] = "a frame whose size is damaged or too large";
 
 static void three_frames(const char *secret)
 {
@@ -460,6 +461,55 @@ static void test_changed_frames(void **state)
     assert_not_taken(unsealed);
 }
 
+static void connect_levels(const char *secret, uint64_t level, uint64_t other_level, const char *name)
+{
+    make(&dialler, 5, 1, name, secret);
+    make(&accepter, 5, 2, "n2", secret);
+    dialler.world.level = level;
+    accepter.world.level = other_level;
+    begin(1);
+    talk(1000);
+}
+
+/* Waiting for the body would take hours on a link that carries only heartbeats. */
+static void test_damaged_size_is_seen_at_once(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        for (int bit = 0; bit < 32; bit++) {
+            connect_levels(secrets[i], 8, 8, "n1");
+            peer_session_send(&dialler.session, SLICE("aaaa"));
+            dialler.session.out.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+            buffer_add(&accepter.came, dialler.session.out.data, PEER_HEAD_SIZE);
+            assert_not_taken(invalid_size);
+        }
+}
+
+/* A name of 63 bytes leaves no space for the level in the greeting. */
+static void test_size_has_parity_only_if_both_announce_it(void **state)
+{
+    (void)state;
+    static const char long_name[] = "n23456789012345678901234567890123456789012345678901234567890123";
+    static const struct {
+        uint64_t level, other_level;
+        const char *name;
+        uint8_t parity;
+    } rows[] = {{8, 8, "n1", 7}, {9, 8, "n1", 7}, {8, 7, "n1", 0}, {7, 8, "n1", 0}, {8, 8, long_name, 0}};
+    static const uint8_t body[0x10204];
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const uint8_t size[] = {4, 2, 1, rows[i].parity};
+        connect_levels("", rows[i].level, rows[i].other_level, rows[i].name);
+        peer_session_send(&dialler.session, slice_of(body, sizeof body));
+        peer_session_send(&accepter.session, slice_of(body, sizeof body));
+        assert_memory_equal(dialler.session.out.data, size, sizeof size);
+        assert_memory_equal(accepter.session.out.data, size, sizeof size);
+        talk(1000);
+        assert_int_equal(dialler.frames, 1);
+        assert_int_equal(accepter.frames, 1);
+        drop_both();
+    }
+}
+
 static void test_too_long_a_frame(void **state)
 {
     (void)state;
@@ -469,7 +519,7 @@ static void test_too_long_a_frame(void **state)
         talk(1000);
         buffer_add(&accepter.came, &size, sizeof size);
         buffer_add(&accepter.came, &size, sizeof size);
-        assert_not_taken("a frame that is too long");
+        assert_not_taken(invalid_size);
     }
 }
 
@@ -546,6 +596,8 @@ int main(void)
         cmocka_unit_test(test_frames_twice_swapped_left_out),
         cmocka_unit_test(test_splices),
         cmocka_unit_test(test_changed_frames),
+        cmocka_unit_test(test_damaged_size_is_seen_at_once),
+        cmocka_unit_test(test_size_has_parity_only_if_both_announce_it),
         cmocka_unit_test(test_too_long_a_frame),
         cmocka_unit_test(test_frame_instead_of_ready),
         cmocka_unit_test(test_late_refusal),
