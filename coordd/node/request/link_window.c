@@ -9,6 +9,7 @@
 enum {
     LARGE_BYTES = LINK_WINDOW_MIN / 2, /* The flight of less data shows only the latency. */
     BAD_DELAY_MS = 1000,
+    BAD_CROSSING_MS = 2 * LINK_QUEUE_MS, /* A shorter delay counts if the measured rates explain it. */
     QUEUE_MARGIN = 3,
     GROWTH_MAX = 4,
     COMMIT_FLUSHES = 3 /* An entry may also wait for a flush in progress, on two nodes. */
@@ -60,9 +61,12 @@ void link_window_refresh(struct node *node)
 void link_window_applied(struct node *node, const struct ticket *ticket)
 {
     struct link_window *window = &node->request.link_window;
+    uint64_t flight_ms = larger(node->now_ms - ticket->admitted_ms, 1);
+    if (flight_ms > BAD_CROSSING_MS && link_window_forecast_ms(node, ticket->flight_bytes) > BAD_CROSSING_MS)
+        window->hindered_ms = node->now_ms;
     if (ticket->flight_bytes < LARGE_BYTES) return;
     window->flight_bytes = ticket->flight_bytes;
-    window->flight_ms = larger(node->now_ms - ticket->admitted_ms, 1);
+    window->flight_ms = flight_ms;
     window->total_ms = node->now_ms - ticket->requested_ms;
 }
 
