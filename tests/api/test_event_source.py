@@ -68,7 +68,7 @@ def test_cut_off_before_the_first_bookmark(own_node, watch):
         revision = int(client.request("DELETE", "/v1/kv/cut/0")[1]["Coord-Revision"])
         stream = watch(node, "/v1/watch?prefix=/kv/cut/&initial=true", {"Last-Event-ID": stream.last_id})
         assert [event["type"] for event in stream.until_revision(revision)] == ["reset", "present"]
-        assert stream.last_id == str(revision)
+        assert int(stream.last_id) >= revision  # The node also writes entries of its own.
 
 
 def test_trimmed_history(own_node, watch):
