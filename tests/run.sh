@@ -45,9 +45,10 @@ build() {
     local targets=(all) options=(-DCOORDD_TESTS=ON ${TEST_WERROR:+-DCOORDD_WERROR=ON}) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
-    build-tsan) # Its tests mostly wait.
-        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) optimization=-O0
-        [ "$tier" = campaign ] || targets+=(threaded_units)
+    build-tsan)
+        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim)
+        # The full tier's tests mostly wait. Those of the campaign also fill disks and open thousands of connections.
+        [ "$tier" = campaign ] || targets+=(threaded_units) optimization=-O0
         ;;
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
