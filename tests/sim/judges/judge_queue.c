@@ -411,8 +411,8 @@ static void judge_lost(const struct apply *apply, struct model_task *task)
 static void judge_ended_claim(const struct apply *apply, const struct command *command,
                               struct model_task *task)
 {
-    if (task->ended_index == apply->index || may_end_any(command)) return;
-    if (is_taken_back(apply, command, task)) return;
+    if (task->ended_index == apply->index || is_taken_back(apply, command, task)) return;
+    if (may_end_any(command)) return;
     if (is_unclaimed(command, task)) {
         model_not_claimed(task);
         return;
