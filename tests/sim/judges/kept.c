@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/lease/lease_clock.h"
 #include "coord/store/key.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
@@ -237,18 +236,6 @@ void kept_renewal(const struct call *call)
     arena_free(&arena);
 }
 
-/* The leader has proposed its expiry. On a narrow link, the commit takes seconds, which `commits` limits. */
-static bool awaits_commit(uint64_t lease)
-{
-    for (size_t n = 1; n <= world.node_count; n++) {
-        const struct node *node = nodes[n].node;
-        if (leads(&nodes[n]) && node->leader.expiry.index > node->status.commit &&
-            lease_clock_state(node->leases, lease) == LEASE_EXPIRING)
-            return true;
-    }
-    return false;
-}
-
 /* Members may be kept for longer, and sessions are renewed by their nodes. */
 static void look_at_leases(struct arena *arena)
 {
@@ -257,7 +244,7 @@ static void look_at_leases(struct arena *arena)
         uint64_t from_ms = ledger_time(&touched, row.id);
         if (from_ms < steady_ms) from_ms = steady_ms;
         if (row.kind == LEASE_MEMBER || row.kind == LEASE_SESSION ||
-            world.now_ms < from_ms + row.ttl_ms + late_ms() || awaits_commit(row.id))
+            world.now_ms < from_ms + row.ttl_ms + late_ms())
             continue;
         sim_fail("lease L%llx, of %llu ms, lives on %llu ms after anybody may have renewed it",
                  (number)row.id, (number)row.ttl_ms, (number)(world.now_ms - from_ms));
