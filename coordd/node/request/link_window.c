@@ -50,12 +50,19 @@ static uint64_t undisturbed_ms(const struct node *node)
            COMMIT_FLUSHES * flush_ms;
 }
 
+static size_t initial_bytes(const struct node *node)
+{
+    if (node_is_alone(node)) return 0;
+    size_t members = larger(raft_config_in_force(node->raft)->member_count, 1);
+    return larger(LINK_WINDOWS_INITIAL / members, LINK_WINDOW_MIN);
+}
+
 void link_window_refresh(struct node *node)
 {
     struct link_window *window = &node->request.link_window;
     if (node->now_ms < window->expires_ms) return;
     window->previous_ms = window->expected_ms = 0;
-    admission_set_link(node, node_is_alone(node) ? 0 : LINK_WINDOW_INITIAL);
+    admission_set_link(node, initial_bytes(node));
 }
 
 void link_window_applied(struct node *node, const struct ticket *ticket)

@@ -11,7 +11,7 @@
 enum {
     LINK_QUEUE_MS = 150,
     LINK_WINDOW_MIN = 64 * 1024,
-    LINK_WINDOW_INITIAL = 128 * 1024,
+    LINK_WINDOWS_INITIAL = 384 * 1024, /* Shared by all members, which may fill theirs at the same time. */
     LINK_WINDOW_MAX = 16 * 1024 * 1024
 };
 
