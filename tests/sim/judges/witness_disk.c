@@ -36,21 +36,26 @@ static bool is_config(const struct raft *raft, uint64_t index)
     return kept ? kept->kind == RAFT_CONFIG : placed;
 }
 
-static const struct known_entry *note_entry(const struct sim_node *sim, const struct raft *raft,
-                                            uint64_t index)
+static struct known_entry read_entry(const struct raft *raft, uint64_t index)
 {
-    uint64_t term = 0;
-    uint32_t chain = 0;
+    struct known_entry entry = {.config = is_config(raft, index)};
+    CHECK(raft_place(raft, index, &entry.term, &entry.chain));
+    return entry;
+}
+
+/* Only saved entries count: a single voter that crashes before it has saved its term uses that term again. */
+static const struct known_entry *note_entry(const struct sim_node *sim, struct known_entry saved, uint64_t index)
+{
     struct place *place = place_of(index);
-    CHECK(raft_place(raft, index, &term, &chain));
     for (const struct known_entry *entry = place->entries; entry; entry = entry->next) {
-        if (entry->chain == chain) return entry;
-        if (entry->term == term)
+        if (entry->chain == saved.chain) return entry;
+        if (entry->term == saved.term)
             sim_fail("%s has another entry %llu of term %llu than a node before", sim->name,
-                     (unsigned long long)index, (unsigned long long)term);
+                     (unsigned long long)index, (unsigned long long)saved.term);
     }
     struct known_entry *entry = memory_new(sizeof *entry);
-    *entry = (struct known_entry){place->entries, term, chain, is_config(raft, index)};
+    *entry = saved;
+    entry->next = place->entries;
     return place->entries = entry;
 }
 
@@ -91,7 +96,7 @@ static void take_over_log(struct sim_node *sim, const struct raft *raft)
     watch->base = watch->last = raft->log.base_index;
     watch->config_index = 0;
     for (uint64_t index = watch->base + 1; index <= raft->durable; index++)
-        keep_entry(watch, note_entry(sim, raft, index), index);
+        keep_entry(watch, note_entry(sim, read_entry(raft, index), index), index);
 }
 
 void disk_restarted(struct sim_node *sim, const struct raft *raft)
@@ -126,8 +131,7 @@ static void note_written(struct sim_node *sim, const struct raft *raft)
         written->capacity = written->count * 2;
         written->entries = memory_resize(written->entries, written->capacity * sizeof *written->entries);
     }
-    for (size_t i = 0; i < written->count; i++)
-        written->entries[i] = *note_entry(sim, raft, written->first + i);
+    for (size_t i = 0; i < written->count; i++) written->entries[i] = read_entry(raft, written->first + i);
 }
 
 static void keep_written(const struct sim_node *sim)
@@ -143,7 +147,8 @@ static void keep_written(const struct sim_node *sim)
     }
     if (written->count && written->first <= watch->config_index) /* replaced */
         watch->config_index = newest_config(watch, written->first);
-    for (size_t i = 0; i < written->count; i++) keep_entry(watch, &written->entries[i], written->first + i);
+    for (size_t i = 0; i < written->count; i++)
+        keep_entry(watch, note_entry(sim, written->entries[i], written->first + i), written->first + i);
 }
 
 void disk_flushed(const struct sim_node *sim)
