@@ -173,6 +173,12 @@ static bool came_back(const struct asked *asked)
     return sim && sim->node && asked->returned_to == sim->node && sim_is_member(sim) && !asked->told;
 }
 
+/* A transfer to a lease answers no request of that lease. Giving back a later one leaves the grant. */
+static bool precedes_its_requests(const struct grant *grant)
+{
+    return grant->first->index > grant->index;
+}
+
 /* Rolling back an upgrade leaves the earlier grant, which its node may never have seen. */
 static bool upgrades_unreturned(const struct grant *grant)
 {
@@ -189,7 +195,8 @@ static void look_at_returned(void)
     for (const struct grant *grant = ledger_held(); grant; grant = grant->next_held) {
         const struct asked *asked = grant->asked;
         if (grant->told || !came_back(asked) || !came_back(grant->first) || asked->keeps_place ||
-            asked->retry_key || upgrades_unreturned(grant) || !is_late(grant->given_ms + SESSION_MS))
+            asked->retry_key || precedes_its_requests(grant) || upgrades_unreturned(grant) ||
+            !is_late(grant->given_ms + SESSION_MS))
             continue;
         sim_fail("%s is held by token %llu, of which c%u never heard, and its node knows it",
                  grant->thing->path, (number)grant->token, asked->who);
