@@ -7,6 +7,7 @@
 #include "coord/lease/lease.h"
 #include "coord/primitive/backup.h"
 #include "coordd/process/log.h"
+#include "coordd/node/cluster/fitness.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"
@@ -153,7 +154,8 @@ static unsigned faults_of(const struct node *node)
     if (is_empty(node)) faults |= 1u << FAULT_EMPTY;
     if (!unknown_ms && session_is_late(node)) faults |= 1u << FAULT_NO_SESSION;
     if (node->readiness.lagging && !(faults & 1u << FAULT_NO_LEADER)) faults |= 1u << FAULT_LAGGING;
-    if (node->readiness.stuck && !node->leader.term) faults |= 1u << FAULT_STUCK;
+    if ((node->readiness.stuck || fitness_links_have_stalled(node)) && !node->leader.term)
+        faults |= 1u << FAULT_STUCK;
     if (!node->request.session.id && !node->disk.saving.blocked && !(faults & 1u << FAULT_NO_LEADER))
         faults |= 1u << FAULT_CATCHING_UP;
     return faults;

@@ -83,6 +83,12 @@ bool fitness_prefers(const struct node *node, uint64_t voter)
     return own && report_of(node, voter).quorum_bytes_per_s > BETTER_FACTOR * own;
 }
 
+bool fitness_links_have_stalled(const struct node *node)
+{
+    uint64_t stalled_ms = node->cluster.fitness.stalled_ms;
+    return stalled_ms && node->now_ms < stalled_ms + CALL_TIMEOUT_MS;
+}
+
 /* One flapping link does not show which of its ends is at fault. */
 bool fitness_is_unstable(const struct node *node, uint64_t voter)
 {
@@ -205,6 +211,8 @@ void fitness_tick(struct node *node)
         fitness->suffering_ms = node->now_ms;
     else if (!fitness->doubted_ms && served_bytes_per_s(node))
         fitness->doubted_ms = node->now_ms;
+    uint64_t served = is_in_doubt(node) ? served_bytes_per_s(node) : 0;
+    if (served && served <= STALLED_BYTES_PER_S) fitness->stalled_ms = node->now_ms;
     if (node->leader.term || !report_of(node, node->status.leader).wants_echoes) return;
     if (has_echoes(node))
         repeat_lost_echoes(node);

@@ -17,6 +17,7 @@ struct fitness {
     uint64_t check_ms;                 /* When the next check is due. */
     uint64_t suffering_ms;             /* Since when writes have suffered under this leader, or 0. */
     uint64_t doubted_ms;               /* Since when this leader has been in doubt, or 0. */
+    uint64_t stalled_ms;               /* When the links of this leader last carried no writes, or 0. */
     uint64_t echo_term, echo_until_ms; /* The results of the echoes count in that term, until that time. */
     struct echo {
         uint64_t to, sent_ms;
@@ -30,6 +31,8 @@ struct wire_report fitness_report(const struct node *node);
 void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_echo *wire);
 /* Whether this leader is in doubt, and the voter has shown that it would do much better. */
 bool fitness_prefers(const struct node *node, uint64_t voter);
+/* Whether this node led a moment ago, and its links carried no writes. They will do no better now. */
+bool fitness_links_have_stalled(const struct node *node);
 /* Whether a voter has recently proved unfit, or the diagnosis reports that it keeps crashing, pausing or losing its quorum. */
 bool fitness_is_unstable(const struct node *node, uint64_t voter);
 
