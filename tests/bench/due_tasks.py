@@ -18,7 +18,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.bench.compare.servers import CoorddAlone, ask  # noqa: E402
+from tests.bench.compare.servers import CoorddAlone, ask, cpu_s  # noqa: E402
 
 BATCH = 1000
 Sample = tuple[float, float]  # Elapsed time and the node's CPU time, in milliseconds.
@@ -35,8 +35,7 @@ class Probes:
         return response
 
     def clocks(self) -> Sample:
-        threads = Path(f"/proc/{self.pid}/task").glob("*/schedstat")
-        return time.monotonic() * 1000, sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
+        return time.monotonic() * 1000, cpu_s([self.pid]) * 1000
 
     def since(self, start: Sample) -> Sample:
         now = self.clocks()

@@ -1,11 +1,14 @@
 """The comparisons write each of their results into the benchmark page."""
 
+import os
 import re
 import shutil
+import threading
+import time
 
 import pytest
 
-from tests.bench.compare import compare, figures
+from tests.bench.compare import compare, figures, servers
 from tests.bench.secured import run as secured
 
 
@@ -30,3 +33,15 @@ def test_the_secured_results_are_the_headline(page, tmp_path):
     secured.publish("Measured here.", {row: dict.fromkeys(secured.COLUMNS, 777_000) for row in secured.ROWS})
     assert "Measured here." in page.read_text()
     assert "777,000" in (tmp_path / "README.md").read_text() and "777,000" in (tmp_path / "compare.svg").read_text()
+
+
+def test_cpu_time_includes_threads_that_have_ended():
+    def work():
+        while time.thread_time() < 0.05:
+            pass
+
+    before = servers.cpu_s([os.getpid()])
+    thread = threading.Thread(target=work)
+    thread.start()
+    thread.join()
+    assert servers.cpu_s([os.getpid()]) - before >= 0.05

@@ -15,6 +15,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2]))
 
 from tests.bench.compare.figures import commit, number, table, where, write  # noqa: E402
+from tests.bench.compare.servers import cpu_s  # noqa: E402
 from tests.clients.driver import environment  # noqa: E402
 from tests.clients.drivers import register_typescript  # noqa: E402
 from tests.support.go import toolchain  # noqa: E402
@@ -68,17 +69,12 @@ def wait_for_line(process):
     return line
 
 
-def cpu_seconds(process):
-    """Reads the CPU clock of all threads of the process. The clock ID is what clock_getcpuclockid() returns on Linux."""
-    return time.clock_gettime(~process.pid << 3 | 2)
-
-
 def time_pairs(process, way):
     """Returns the microseconds and the CPU microseconds of one lock and release."""
-    cpu, start = cpu_seconds(process), time.monotonic()
+    cpu, start = cpu_s([process.pid]), time.monotonic()
     process.stdin.write(f"{way}\n".encode())
     wait_for_line(process)
-    return (time.monotonic() - start) * 1e6 / PAIRS, (cpu_seconds(process) - cpu) * 1e6 / PAIRS
+    return (time.monotonic() - start) * 1e6 / PAIRS, (cpu_s([process.pid]) - cpu) * 1e6 / PAIRS
 
 
 def measure_locks(node, forms):

@@ -260,9 +260,8 @@ def versions(*systems):
 
 
 def cpu_s(pids):
-    """User and system time of them all."""
-    fields = (open(f"/proc/{pid}/stat", encoding="utf-8").read().rpartition(")")[2].split() for pid in pids)
-    return sum(int(each[11]) + int(each[12]) for each in fields) / os.sysconf("SC_CLK_TCK")
+    """Returns the CPU time of the processes, including their threads that have ended. The clock ID is that of clock_getcpuclockid(3)."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def wait_idle(pids):

@@ -17,6 +17,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2]))
 
+from tests.bench.compare.servers import cpu_s  # noqa: E402
 from tests.support.node import Node, binary, until  # noqa: E402
 from tests.support.npm import npm_install  # noqa: E402
 
@@ -60,17 +61,13 @@ def load(node, locks, keys, tasks):
 
 def cpu_percent(node, seconds):
     """Returns the CPU time of all the node's threads during the next seconds, in percent of one core."""
-    def used_ns():
-        return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{node.pid}/task").glob("*/schedstat"))
-    before, start = used_ns(), time.monotonic_ns()
+    before, start = cpu_s([node.pid]), time.monotonic()
     time.sleep(seconds)
-    return 100 * (used_ns() - before) / (time.monotonic_ns() - start)
+    return 100 * (cpu_s([node.pid]) - before) / (time.monotonic() - start)
 
 
 def measure(node, browser):
-    for _ in range(10):  # The node first finishes writing the loaded data to its store.
-        if cpu_percent(node, 0.5) < 2:
-            break
+    until(lambda: cpu_percent(node, WINDOW_S) < 2, "the node has finished its background work on the loaded data")
     yield f"| No page is open | | {cpu_percent(node, WINDOW_S):.2f} % |"
     for title, route in PAGES.items():
         print(f"http://127.0.0.1:{node.port}/ui/#/{route}", file=browser.stdin, flush=True)
