@@ -260,7 +260,7 @@ def versions(*systems):
 
 
 def cpu_s(pids):
-    """Returns the CPU time of the processes, including their threads that have ended. The clock ID is that of clock_getcpuclockid(3)."""
+    """Returns the CPU time of the processes, including ended threads. The clock ID is that of clock_getcpuclockid(3)."""
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 

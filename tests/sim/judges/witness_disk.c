@@ -44,7 +44,8 @@ static struct known_entry read_entry(const struct raft *raft, uint64_t index)
 }
 
 /* Only saved entries count: a single voter that crashes before it has saved its term uses that term again. */
-static const struct known_entry *note_entry(const struct sim_node *sim, struct known_entry saved, uint64_t index)
+static const struct known_entry *note_entry(const struct sim_node *sim, struct known_entry saved,
+                                            uint64_t index)
 {
     struct place *place = place_of(index);
     for (const struct known_entry *entry = place->entries; entry; entry = entry->next) {
