@@ -5,6 +5,7 @@
 makes DIRECTORY/{openapi.json.xz,data.tar.xz,life.json} with a released version, for the tests here.
 """
 
+import base64
 import json
 import lzma
 import os
@@ -15,7 +16,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.support.node import Node, until
+from tests.support.cluster import free_ports
+from tests.support.node import Client, until
+from tests.zookeeper import wire
+from tests.zookeeper.servers import ZooKeeperNode
 
 LOOKS = ["/v1/locks/a", "/v1/locks/shared", "/v1/locks/s", "/v1/elections/e", "/v1/queues/q", "/v1/queues/q/tasks",
          "/v1/schedules/n", "/v1/groups/g", "/v1/groups/g/members", "/v1/groups/g/shards", "/v1/groups/g/history",
@@ -29,6 +33,31 @@ WAITS = ["locks/a/acquire?lease={lease}&owner=waiter0", "locks/a/acquire?ttl=5m&
 WAITS_OF_LEVEL_3 = ["once/ours/begin?owner=next", "elections/e/campaign?candidate=c2&lease={lease}&priority=9&value=7",
                     "locks/acquire?names=a,free", "queues/none/claim?worker=w", "barriers/two/enter?id=w1&parties=2"]
 ALL = {"rules": [{"path": "*", "may": ["read", "use", "manage", "operate"]}]}
+ETCD_USER = {"name": "ann", "password": "a password"}
+DIGEST = "ann:another password"
+ZNODES = "/app", "/app/owner", "/app/job-0000000001", "/private"
+
+
+class NodeWithAllPorts(ZooKeeperNode):
+    def __init__(self, directory, **options):
+        self.etcd_port, = free_ports(1)
+        super().__init__(directory, "--etcd-listen", f"127.0.0.1:{self.etcd_port}", **options)
+
+    def etcd(self, path, body, token=None, status=200):
+        """Calls the JSON gateway, because the quick tier has no gRPC library."""
+        with Client(self.etcd_port) as client:
+            actual, _, response = client.request("POST", f"/v3/{path}", body, token and {"Authorization": token})
+        assert actual == status, (path, response)
+        return response
+
+
+def etcd_key(name):
+    return {"key": base64.b64encode(name.encode()).decode()}
+
+
+def znodes_of(client):
+    client.call(wire.auth(DIGEST))
+    return {path: [data.decode(), list(stat)] for path in ZNODES for data, stat in [client.call(wire.get_data(path))]}
 
 
 class Life:
@@ -114,6 +143,21 @@ class Life:
             self.do("POST", "/v1/queues/turns/tasks", {"payload": 1, "group": group})
         self.facts["turns"] = "aba"
 
+    def begin_of_level_8(self, admin):
+        """Znodes with a session and an ACL, and a user of the etcd API with a role."""
+        client = self.node.session()
+        client.call(wire.create("/app", b"settings"))
+        client.call(wire.create("/app/owner", b"me", wire.Mode.EPHEMERAL))
+        client.call(wire.create("/app/job-", b"first", wire.Mode.SEQUENTIAL))
+        client.call(wire.create("/private", b"secret", acl=[(wire.ALL, "digest", wire.digest_id(DIGEST))]))
+        self.facts["znodes"] = znodes_of(client)
+        self.facts["session"] = [client.session_id, client.password.hex()]
+        client.disconnect()
+        self.node.etcd("auth/role/add", {"name": "app"}, admin)
+        self.node.etcd("auth/role/grant", {"name": "app", "perm": {"permType": "READWRITE", **etcd_key("hers")}}, admin)
+        self.node.etcd("auth/user/add", ETCD_USER, admin)
+        self.node.etcd("auth/user/grant", {"user": "ann", "role": "app"}, admin)
+
     def wait(self, asked):
         """For what others have; the clients that do."""
         waiting = [self.node.client() for _ in asked]
@@ -155,6 +199,21 @@ class Life:
             assert self.node.request("PUT", "/v1/kv/team/large", "x" * 8000)[0] == 507
         for group in facts.get("turns", ""):
             assert self.do("POST", "/v1/queues/turns/claim")["tasks"][0]["group"] == group
+        if "znodes" in facts:
+            self.level_8_goes_on()
+
+    def level_8_goes_on(self):
+        session_id, password = self.facts["session"]
+        with self.node.session(session_id=session_id, password=bytes.fromhex(password)) as client:
+            assert client.reply(wire.get_data("/private")).error == wire.Error.NO_AUTH
+            assert znodes_of(client) == self.facts["znodes"]
+            assert client.call(wire.create("/app/job-", mode=wire.Mode.SEQUENTIAL)) == "/app/job-0000000002"
+            client.call(wire.CLOSE)
+        with self.node.session() as client:
+            assert client.reply(wire.get_data("/app/owner")).error == wire.Error.NO_NODE
+        token = self.node.etcd("auth/authenticate", ETCD_USER)["token"]
+        self.node.etcd("kv/put", etcd_key("hers"), token)
+        self.node.etcd("kv/put", etcd_key("others"), token, status=403)
 
     def level_3_goes_on(self):
         facts = self.facts
@@ -193,7 +252,7 @@ def make(binary, place):
     os.environ["TEST_COORDD"] = str(Path(binary).resolve())
     place.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as directory:
-        node = Node(directory).start()
+        node = NodeWithAllPorts(directory).start()
         life = Life(node, {"flags": flags(binary)})
         document = node.request("GET", "/v1/openapi.json")[2]
         life.begin()
@@ -205,6 +264,7 @@ def make(binary, place):
         node.flags += ["--admin-token-file", str(admin)]
         node.start()
         life.begin_of_level_3(admin.read_text())
+        life.begin_of_level_8(admin.read_text())
         waiting = life.wait(WAITS + WAITS_OF_LEVEL_3)
         leases = [f"/v1/leases/{each['lease']}" for each in life.do("GET", "/v1/leases")["leases"]]
         life.facts["looks"] = life.looks(LOOKS + LOOKS_OF_LEVEL_3 + LOOKS_OF_LEVEL_6 + leases)

@@ -12,7 +12,7 @@ from urllib.parse import urldefrag, urljoin
 import pytest
 
 from tests.released.layout import comparable
-from tests.released.life import Life, flags
+from tests.released.life import Life, NodeWithAllPorts, flags
 from tests.support.node import Node
 from tests.support.releases import changed
 
@@ -124,7 +124,7 @@ def test_its_data_go_on(version, tmp_path):
     subprocess.run(["tar", "-xJf", version / "data.tar.xz"], cwd=tmp_path, check=True)
     ahead = tmp_path / "ahead"
     ahead.write_text(str(facts["time"] - int(time.time())))
-    with Node(tmp_path, environment={"SHIM_AHEAD": str(ahead)}, preload=os.environ["TEST_SHIM"]) as node:
+    with NodeWithAllPorts(tmp_path, environment={"SHIM_AHEAD": str(ahead)}, preload=os.environ["TEST_SHIM"]) as node:
         life = Life(node, facts)
         now = life.looks(facts["looks"])
         assert not [found for path, then in facts["looks"].items() for found in changed(then, now[path], path)]

@@ -212,7 +212,7 @@ static void released_tables_never_change(void **state)
     static const struct {
         uint64_t level, tables;
     } released[] = {{1, 0x7ba652cf}, {2, 0x5a52ab0e}, {3, 0xab6c7a10}, {4, 0x74ff5924},
-                    {5, 0xb77e877b}, {6, 0x1bbd0432}, {7, 0xa4cbe8a4}};
+                    {5, 0xb77e877b}, {6, 0x1bbd0432}, {7, 0xa4cbe8a4}, {8, 0xa441dd6f}};
     for (size_t i = 0; i < sizeof released / sizeof *released; i++)
         assert_int_equal(level_tables(released[i].level), released[i].tables);
 }
