@@ -20,7 +20,7 @@
  * The branch for an old level must stay for as long as coordd promises to open data of that level.
  *
  * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12), 4 (24bcaf0), 5 (985bbc6c),
- * 6 (68ea2961) and 7 (ee5bd086). */
+ * 6 (68ea2961), 7 (ee5bd086) and 8 (35deba79). */
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 
@@ -30,7 +30,7 @@ struct apply;
 struct rows;
 
 #ifndef COORDD_LEVEL /* Tests override this to build a version with one more level. */
-#define COORDD_LEVEL 8
+#define COORDD_LEVEL 9
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 
