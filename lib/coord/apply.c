@@ -52,6 +52,7 @@ void apply_answer_again(struct apply *apply, enum outcome outcome, const struct 
 void apply_answer_to(struct apply *apply, uint64_t index, enum outcome outcome, const struct record *shape,
                      const void *data)
 {
+    if (index == apply->index) apply->settled = false; /* A wait can end in the entry that began it. */
     add_answer(apply, (struct answer){.to_index = index, .outcome = outcome, .shape = shape, .data = data});
 }
 

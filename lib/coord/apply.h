@@ -106,7 +106,7 @@ void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, ui
 /* Undoes everything since rows_savepoint. `before` is a copy of *apply from that moment. */
 void apply_roll_back(struct apply *apply, const struct apply *before);
 
-/* These functions respond to the current command or query, and apply_answer_to responds to an earlier
+/* These functions respond to the current command or query, and apply_answer_to responds to a
  * request that is waiting. `data` must be static or allocated in apply->arena. */
 void apply_answer(struct apply *apply, enum outcome outcome, const struct record *shape, const void *data);
 void apply_answer_detail(struct apply *apply, enum outcome outcome, const struct record *shape,
@@ -130,7 +130,7 @@ void apply_answer_to(struct apply *apply, uint64_t index, enum outcome outcome, 
 /* Announces a provisional grant. It becomes the response once the client's node has accepted it (offer.h). */
 void apply_offer_to(struct apply *apply, uint64_t index, enum outcome outcome, const struct record *shape,
                     const void *data);
-/* Declares that a later entry will respond to the current command. */
+/* Declares that apply_answer_to will respond to the current command, usually in a later entry. */
 void apply_waits(struct apply *apply);
 void apply_lease_change(struct apply *apply, uint64_t lease, uint64_t ttl_ms, uint64_t generation);
 void apply_renews(struct apply *apply, uint64_t lease);

@@ -76,6 +76,24 @@ static void a_place_that_is_over_is_not_given_again(void **state)
     assert_int_equal(coord_world_guarded(world, "k", NULL, 0, "barrier.enter", enters), OUTCOME_LEASE_OVER);
 }
 
+/* The last request begins to wait, and then finds a waiter whose fence has ended, which breaks the round. */
+static void a_wait_can_end_in_the_entry_that_began_it(void **state)
+{
+#define PARTY(id) "{\"name\":\"step\",\"id\":\"" id "\",\"parties\":2,\"wait\":\"1m\"}"
+    struct coord_world *world = *state;
+    assert_int_equal(DO("lock.acquire", "{\"name\":\"shard\"}"), OUTCOME_CREATED);
+    uint64_t token = world->index;
+    assert_int_equal(DO("barrier.enter", PARTY("a")), WAITS);
+    assert_int_equal(DO("barrier.enter", PARTY("b")), OUTCOME_CREATED);
+    assert_int_equal(coord_world_guarded(world, NULL, "shard", token, "barrier.enter", PARTY("a")), WAITS);
+    assert_int_equal(DO("barrier.enter", PARTY("c")), WAITS);
+    assert_int_equal(DO("lock.break", "{\"name\":\"shard\"}"), OUTCOME_OK);
+    assert_int_equal(coord_world_guarded(world, "k", NULL, 0, "barrier.enter", PARTY("b")),
+                     OUTCOME_BARRIER_BROKEN);
+    assert_int_equal(world->others, 2);
+    assert_int_equal(coord_world_guarded(world, "k", NULL, 0, "barrier.enter", PARTY("b")), WAITS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +102,7 @@ int main(void)
         COORD_TEST(one_transaction_begins_once),
         COORD_TEST(the_answer_after_a_wait_is_kept),
         COORD_TEST(a_place_that_is_over_is_not_given_again),
+        COORD_TEST(a_wait_can_end_in_the_entry_that_began_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
