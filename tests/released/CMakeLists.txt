@@ -11,26 +11,34 @@ foreach(commit ${released_versions})
   set_tests_properties(released.entries.${commit} PROPERTIES FIXTURES_REQUIRED released SKIP_REGULAR_EXPRESSION "^SKIPPED")
 endforeach()
 
-# The releases have client libraries from the fifth on.
-list(SUBLIST released_versions 4 -1 with_libraries)
-foreach(commit ${with_libraries})
-  set(name released.libraries.${commit})
-  set(command /usr/bin/python3 -B -m tests.released.libraries ${commit})
-  add_tier_test(${name} full nodes ${command} -m "not timing and not campaign")
-  add_tier_test(${name}.campaign campaign timing ${command} -m "timing or campaign")
-  set_tests_properties(${name} ${name}.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} TIMEOUT 2400
-    ENVIRONMENT "${programs}")
+# Adds a test that runs a module of this folder with the remaining arguments.
+function(add_old_suite name tier kind module)
+  add_tier_test(released.${name} ${tier} ${kind} /usr/bin/python3 -B -m tests.released.${module} ${ARGN})
+  set_tests_properties(released.${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} TIMEOUT 2400
+    ENVIRONMENT "${programs};TEST_SANITIZE=${COORDD_SANITIZE}")
+endfunction()
+
+# CI runs only the last release's tests that differ from today's, so a new release does not make it longer.
+set(untimed -m "not timing and not campaign")
+list(GET released_versions -1 last)
+add_old_suite(scripts full compute scripts ${last} $<TARGET_FILE:script_run>)
+add_old_suite(libraries full nodes libraries ${last} differing ${untimed})
+foreach(folder api process)
+  add_old_suite(${folder} full nodes server ${last} differing ${folder}/test_*.py ${untimed})
 endforeach()
 
-# The last release's own tests of the state machine, the HTTP API and the command line.
-list(GET released_versions -1 last)
-add_tier_test(released.scripts full compute /usr/bin/python3 -B -m tests.released.scripts ${last} $<TARGET_FILE:script_run>)
-set_tests_properties(released.scripts PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-foreach(folder api process)
-  set(name released.${folder})
-  set(command /usr/bin/python3 -B -m tests.released.server ${last} ${folder}/test_*.py)
-  add_tier_test(${name} full nodes ${command} -m "not timing and not campaign")
-  add_tier_test(${name}.campaign campaign timing ${command} -m "timing and not campaign")
-  set_tests_properties(${name} ${name}.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} TIMEOUT 2400
-    ENVIRONMENT "${programs};TEST_SANITIZE=${COORDD_SANITIZE}")
+# The campaign runs the whole suites: those of the libraries from the fifth release on, and the others from the seventh.
+list(SUBLIST released_versions 4 -1 commits)
+foreach(commit ${commits})
+  add_old_suite(libraries.${commit} campaign nodes libraries ${commit} all ${untimed})
+  add_old_suite(libraries.${commit}.timing campaign timing libraries ${commit} all -m "timing or campaign")
+endforeach()
+list(SUBLIST released_versions 6 -1 commits)
+foreach(commit ${commits})
+  add_old_suite(scripts.${commit} campaign compute scripts ${commit} $<TARGET_FILE:script_run>)
+  foreach(folder api process)
+    set(suite server ${commit} all ${folder}/test_*.py)
+    add_old_suite(${folder}.${commit} campaign nodes ${suite} ${untimed})
+    add_old_suite(${folder}.${commit}.timing campaign timing ${suite} -m "timing and not campaign")
+  endforeach()
 endforeach()

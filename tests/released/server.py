@@ -1,16 +1,13 @@
 """Runs a release's tests of the HTTP API, or of the process and the command line, against today's program.
 
-    python3 -m tests.released.server COMMIT PATTERN [PYTEST_ARGUMENT]...
+    python3 -m tests.released.server COMMIT all|differing PATTERN [PYTEST_ARGUMENT]...
 
 PATTERN selects files in the release's `tests` directory, such as 'api/test_*.py'.
 """
 
-import ast
-import functools
 import json
 import lzma
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -19,38 +16,14 @@ from typing import Any
 
 from pytest import ExitCode
 
+from tests.released.differing import select
 from tests.released.promises import relaxed
 from tests.released.tree import HERE, patched_tree
-from tests.support.node import TOP, Node, binary
+from tests.support.node import Node, binary
 
 # These compare the program with the files or the commit from which it was built, or test only the project's tools.
 OTHER_TESTS = ("api/test_manual.py", "api/test_console_files.py", "process/test_failure_reports.py",
                "process/test_library_versions.py", "process/test_config.py::test_the_version_names_the_commit")
-
-
-@functools.cache
-def imported_by(name: Path, tree: Path) -> set[Path]:
-    modules = []
-    for node in ast.walk(ast.parse((tree / name).read_bytes())):
-        if isinstance(node, ast.Import):
-            modules += [alias.name for alias in node.names]
-        elif isinstance(node, ast.ImportFrom):
-            modules += [node.module, *(f"{node.module}.{alias.name}" for alias in node.names)]
-    candidates = {folder / f"{module.replace('.', '/')}.py" for module in modules for folder in (Path(), name.parent)}
-    return {each for each in candidates if (tree / each).is_file()}
-
-
-def is_duplicate(test: Path, tree: Path, today: Path) -> bool:
-    """Whether today's tests have the same file with the same imports, and it reads no other file of the repository."""
-    seen, pending = set(), {test, test.with_name("conftest.py"), Path("tests/conftest.py")}
-    while pending:
-        seen.add(name := pending.pop())
-        source = (tree / name).read_bytes()
-        reads_files = name != Path("tests/support/node.py") and re.search(rb"\bTOP\b|\(__file__\)", source)
-        if reads_files or not (today / name).is_file() or (today / name).read_bytes() != source:
-            return False
-        pending |= imported_by(name, tree) - seen
-    return True
 
 
 def added_fields(old: Any, new: Any) -> set[str]:
@@ -63,28 +36,28 @@ def added_fields(old: Any, new: Any) -> set[str]:
     return added.union(*(added_fields(value, new.get(key)) for key, value in old.items()))
 
 
-def passes(test: Path, tree: Path, added: set[str], arguments: tuple[str, ...]) -> bool:
+def passes(test: Path, cases: list[str], tree: Path, added: set[str], arguments: tuple[str, ...]) -> bool:
     """Each file gets its own process, because the cases in a process share a node."""
     variables = {"TEST_COORDD": binary(), "PYTHONPATH": str(tree), "TEST_ADDED_FIELDS": " ".join(added)}
-    command = [sys.executable, "-B", "-m", "pytest", "-q", test, *(f"--deselect={each}" for each in OTHER_TESTS), *arguments]
+    command = [sys.executable, "-B", "-m", "pytest", "-q", *cases, *(f"--deselect={each}" for each in OTHER_TESTS), *arguments]
     print(f"{test}: Running pytest", flush=True)  # This line makes count.py require a summary.
     return subprocess.call(command, cwd=tree, env=os.environ | variables) in (ExitCode.OK, ExitCode.NO_TESTS_COLLECTED)
 
 
-def main(commit: str, pattern: str, *arguments: str) -> str | int:
+def main(commit: str, extent: str, pattern: str, *arguments: str) -> str | int:
     with patched_tree(commit) as tree:
         tests = sorted(path.relative_to(tree) for path in tree.glob(f"tests/{pattern}"))
         if not tests:
             return f"no file of {commit} matches tests/{pattern}"
-        needed = [test for test in tests if not is_duplicate(test, tree, TOP)]
-        print(f"{len(tests) - len(needed)} of {len(tests)} files run unchanged among today's tests.")
+        if not (needed := select(extent, tests, tree)):
+            return 0
         for folder in {Path("tests/support"), *(test.parent for test in tests)}:
             for path in (tree / folder).glob("*.py"):
                 path.write_bytes(relaxed(path.read_bytes()))
         shutil.copy(HERE / "promises.py", tree)
         with Node(tree / "build/node") as node, lzma.open(HERE / commit / "openapi.json.xz") as released:
             added = added_fields(json.load(released), node.request("GET", "/v1/openapi.json")[2])
-        failed = [str(test) for test in needed if not passes(test, tree, added, arguments)]
+        failed = [str(test) for test, cases in needed.items() if not passes(test, cases, tree, added, arguments)]
     return f"these tests of {commit} fail (see tests/released/README.md): {', '.join(failed)}" if failed else 0
 
 

@@ -2,7 +2,6 @@
 
 import os
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -74,17 +73,3 @@ def test_only_the_fields_that_an_old_schema_has_gained_count_as_added():
     old = {"lock": {"allOf": [{"properties": {"a": {}}}]}}
     new = {"lock": {"allOf": [{"properties": {"a": {}, "b": {}}}]}, "other": {"properties": {"c": {}}}}
     assert server.added_fields(old, new) == {"b"}
-
-
-@pytest.mark.parametrize("changed, in_trees, duplicate", [
-    ("api/test_other.py", ["new"], True), ("api/test_a.py", ["new"], False), ("support/b.py", ["new"], False),
-    ("api/noise.py", ["new"], False), ("support/b.py", ["old", "new"], False)])
-def test_a_file_is_omitted_only_if_nothing_that_it_uses_can_differ(tmp_path, changed, in_trees, duplicate):
-    files = {"conftest.py": "", "api/conftest.py": "import noise", "api/noise.py": "", "api/test_other.py": "",
-             "api/test_a.py": "from tests.support import a", "support/a.py": "from tests.support.b import c", "support/b.py": ""}
-    for tree in "old", "new":
-        for name, text in files.items():
-            path = tmp_path / tree / "tests" / name
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text("page = TOP / 'README.md'" if name == changed and tree in in_trees else text)
-    assert server.is_duplicate(Path("tests/api/test_a.py"), tmp_path / "old", tmp_path / "new") == duplicate
