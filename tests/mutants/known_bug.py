@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TEST_FORMS = {"unit": r"test_\w+ \w+", "script": r"\w+/\w+\.script", "sim": r"[1-9]\d*", "handoffs": r"[1-9]\d*",
-              "largest": r"[1-9]\d*", "availability": r"[1-9]\d*", "crash": r"[1-9]\d*"}
+              "largest": r"[1-9]\d*", "availability": r"[1-9]\d*", "crash": r"[1-9]\d*", "pytest": r"\w+\.\w+ test_\w+"}
 TEST_USAGE = ("`unit PROGRAM CASE`, `script AREA/NAME.script`, `sim SEED`, `handoffs SEED`, `largest SEED`, "
-              "`availability SEED` or `crash SEED`")
+              "`availability SEED`, `crash SEED` or `pytest TEST CASE`")
 
 
 class Failure(Exception):
@@ -42,6 +42,10 @@ def parse_test(top: Path, text: str) -> Test:
         program, case = arguments
         if not any(re.search(rf"\b{case}\b", path.read_text("utf-8")) for path in top.glob(f"tests/unit/*/{program}.c")):
             raise Failure(f"no unit test program {program} has the case {case}")
+    if kind == "pytest" and not arguments[0].startswith("released."):  # The cases of a release are in the git history.
+        path = top / "tests" / f"{arguments[0].replace('.', '/test_')}.py"
+        if not path.is_file() or f"def {arguments[1]}(" not in path.read_text("utf-8"):
+            raise Failure(f"no test {arguments[0]} has the case {arguments[1]}")
     return Test(kind, tuple(arguments))
 
 
@@ -60,7 +64,7 @@ def parse_head(top: Path, head: str) -> tuple[list[Test], str]:
     if not tests:
         raise Failure("the head has no Caught-by line")
     if tier == "full" and any(test.kind not in ("unit", "script") for test in tests):
-        raise Failure("a bug with `Tier: full` may name only unit tests and scripts, because seeds shift")
+        raise Failure("a bug with `Tier: full` may name only unit tests and scripts, which are fast and need no seed")
     return tests, tier
 
 
@@ -90,8 +94,10 @@ def load(top: Path, patch: Path) -> KnownBug:
     tests, tier = parse_head(top, head)
     sources: dict[str, str] = {}
     for path, diff in zip(files[::2], files[1::2]):
-        if not path.endswith(".c") or not (top / path).is_file():
-            raise Failure(f"{path} does not exist or is not a .c file")
+        if not (top / path).is_file():
+            raise Failure(f"{path} does not exist")
+        if path.endswith(".h") or not (path.endswith(".c") or all(test.kind == "pytest" for test in tests)):
+            raise Failure(f"the tests of this patch would not see a change to {path}; change a .c file")
         original = sources.get(path, (top / path).read_text("utf-8")).splitlines()
         lines = list(original)
         for hunk in re.split(r"^@@ .*\n", diff, flags=re.M)[1:]:

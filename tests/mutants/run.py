@@ -11,8 +11,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from known_bug import Failure, KnownBug, Test, load
-from relink import Relinker
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+
+import patched_pytest  # noqa: E402
+from known_bug import Failure, KnownBug, Test, load  # noqa: E402
+from relink import Relinker  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
@@ -81,19 +84,28 @@ class Runner:
             return self.execute([str(program), "--seed", value, "--runs", str(CRASH_RUNS)])
         return self.execute([str(program), str(TOP / "tests/script" / value) if test.kind == "script" else value])
 
-    def require_pass_without_bug(self, test: Test) -> None:
-        if test in self.passing:
-            return
+    def attempt(self, test: Test, sources: dict[str, str]) -> tuple[bool, str]:
+        """Runs the test with these files replaced."""
+        if test.kind == "pytest":
+            return patched_pytest.run(self.relinker, test, sources)
+        if sources:
+            return self.run(self.build(test, "mutant", sources), test)
         target = target_of(test)
         if target not in self.originals:
             self.originals[target] = self.build(test, target, {})
-        passed, output = self.run(self.originals[target], test)
+        return self.run(self.originals[target], test)
+
+    def require_pass_without_bug(self, test: Test) -> None:
+        if test in self.passing:
+            return
+        passed, output = self.attempt(test, {})
         if not passed:
             raise Failure(f"`{test}` fails even without the patch:\n{output[-3000:]}")
         self.passing.add(test)
 
-    def search(self, program: Path) -> Test:
+    def search(self, bug: KnownBug) -> Test:
         """Returns a seed with which the patched simulator fails and the original one passes."""
+        program = self.build(Test("sim", ()), "mutant", bug.sources)
         _, output = self.execute([str(program), "1", str(self.options.seeds), "1", str(self.options.jobs)])
         seeds = re.findall(r"^again: sim -v (\d+)", output, re.M)
         if not seeds:
@@ -104,16 +116,15 @@ class Runner:
 
     def catch(self, bug: KnownBug, test: Test) -> str:
         self.require_pass_without_bug(test)
-        program = self.build(test, "mutant", bug.sources)
-        passed, output = self.run(program, test)
+        passed, output = self.attempt(test, bug.sources)
         if not passed:
             return f"caught by {test}" + (f"\n{output}" if self.options.verbose else "")
         if test.kind != "sim":
             raise Failure(f"`{test}` passes with the bug")
-        return f"caught by {self.search(program)}, but no longer by {test}; `run.py search` records the new seed"
+        return f"caught by {self.search(bug)}, but no longer by {test}; `run.py search` records the new seed"
 
     def record_seed(self, bug: KnownBug, patch: Path) -> str:
-        test = self.search(self.build(Test("sim", ()), "mutant", bug.sources))
+        test = self.search(bug)
         text, replaced = re.subn(r"^Caught-by: +sim .*", f"Caught-by: {test}", patch.read_text("utf-8"), flags=re.M)
         if not replaced:
             return f"caught by {test}; the patch is unchanged, because it names no seed"

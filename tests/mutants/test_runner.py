@@ -45,6 +45,8 @@ def test_a_valid_patch_is_accepted(tmp_path, text):
     ("The bug.\n\nCaught-by: unit test_base no_such_case\n\n" + FAILS, "has the case no_such_case"),
     ("The bug.\n\nCaught-by: script kv/missing.script\n\n" + FAILS, "missing.script does not exist"),
     ("The bug.\n\nCaught-by: sim 1\nTier: full\n\n" + FAILS, "only unit tests and scripts"),
+    ("The bug.\n\nCaught-by: pytest api.kv test_missing\n\n" + FAILS, "has the case test_missing"),
+    (HEAD + FAILS.replace("run.c", "README.md"), "would not see a change"),
 ])
 def test_an_invalid_patch_is_rejected(tmp_path, text, complaint):
     status, output = run(tmp_path, "check", text)
@@ -59,3 +61,18 @@ def test_an_invalid_patch_is_rejected(tmp_path, text, complaint):
 def test_only_a_failing_test_catches_a_bug(tmp_path, diff, expected, message):
     status, output = run(tmp_path, "test", HEAD + diff)
     assert status == expected and message in output
+
+
+@pytest.mark.parametrize("holds, expected, message", [(False, 0, "caught by"), (True, 1, "passes with the bug")])
+def test_a_pytest_case_runs_in_the_patched_sources(tmp_path, holds, expected, message):
+    status, output = run(tmp_path, "test", f"""The bug.
+
+Caught-by: pytest api.conditions test_a_fence_and_a_key_together
+
+--- a/tests/api/test_conditions.py
++++ b/tests/api/test_conditions.py
+@@ -1,1 +1,2 @@
+ def test_a_fence_and_a_key_together(client, name, key):
++    assert {holds}
+""")
+    assert status == expected and message in output, output
