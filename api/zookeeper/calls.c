@@ -109,6 +109,13 @@ void zk_call_stall(struct zk_client *client)
         zk_client_end(client, ZK_END_LIMIT);
 }
 
+bool zk_call_exceeds_attempts(struct zk_client *client)
+{
+    if (!client_connection_count_error(&client->connection.client, true)) return false;
+    if (!client->stalled_ms) metric_add(&zk_thread.loop->metrics->refused[REFUSED_REFUSALS], 1);
+    return true;
+}
+
 void zk_call_postpone(struct zk_client *client)
 {
     client->retry_ms = zk_now_ms() + ZK_RETRY_MS;

@@ -209,7 +209,7 @@ static void authenticate_sasl(struct zk_client *client, struct slice token)
 static bool attempts_too_often(struct zk_client *client, const struct zk_request *request)
 {
     bool counts = request->opcode == ZK_SASL ? !client->identity.sasl : zk_port_is_secured();
-    return counts && client_connection_count_error(&client->connection.client, true);
+    return counts && zk_call_exceeds_attempts(client);
 }
 
 static void postpone_attempt(struct zk_client *client)

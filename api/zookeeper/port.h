@@ -132,6 +132,8 @@ void zk_call_report(const struct zk_client *client, const struct problem *proble
 void zk_call_stall(struct zk_client *client);
 /* The same, and also delays the next attempt. */
 void zk_call_postpone(struct zk_client *client);
+/* Counts an attempt as a wrong credential of the client's address. Returns true if the attempt must wait. */
+bool zk_call_exceeds_attempts(struct zk_client *client);
 
 /* --- session.c --- */
 

@@ -65,7 +65,7 @@ static void connected(struct exchange *exchange, struct call *call)
 static bool opens_too_many(struct zk_client *client)
 {
     return zk_port_is_secured() && !client->connect.session && !client->identity.verified &&
-           client_connection_count_error(&client->connection.client, true);
+           zk_call_exceeds_attempts(client);
 }
 
 static void submit_connect(struct zk_client *client)

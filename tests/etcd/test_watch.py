@@ -3,7 +3,6 @@
 import http.client
 import json
 import re
-import time
 
 import pytest
 
@@ -249,11 +248,10 @@ def test_the_limit_on_streams_refuses_only_the_new_watch(own_node):
 @pytest.mark.parametrize("transport", ["grpc", "gateway"])
 def test_a_quota_delays_the_requests_of_an_open_stream(own_node, transport):
     """If the stream ended instead, clientv3 would create all its watches again, and exceed the quota again."""
-    node = own_node("--client-requests-per-second", "50")
-    began = time.monotonic()
-    with getattr(node, transport)() as client, client.stream("Watch", *[create(key=b"a")] * 130) as stream:
-        assert [stream.receive().watch_id for _ in range(130)] == list(range(130))
-    assert time.monotonic() - began > 0.5  # A burst has 100 requests.
+    node = own_node("--client-requests-per-second", "2")
+    with getattr(node, transport)() as client, client.stream("Watch", *[create(key=b"a")] * 500) as stream:
+        assert [stream.receive().watch_id for _ in range(8)] == list(range(8))  # A burst has four requests.
+        assert 8 <= metric(node, "watches") < 130  # The quota needs a minute for that many.
 
 
 def test_a_quota_rejects_a_new_stream_with_an_error_after_which_clients_resume(own_node):

@@ -32,6 +32,10 @@ class Event(NamedTuple):
     zxid: int
 
 
+def connect_frame(timeout_ms: int, session_id: int = 0, password: bytes = bytes(16), zxid: int = 0) -> bytes:
+    return encode(encode((0, Long(zxid), timeout_ms, Long(session_id), password, False)))
+
+
 class Client:
     """`timeout_ms` is 0 if the server has reported the session as expired. A closed connection raises ConnectionError."""
 
@@ -46,7 +50,7 @@ class Client:
         self.pending: collections.deque[tuple[int, int]] = collections.deque()
         self.events: list[Event] = []
         try:
-            self.socket.sendall(encode(encode((0, Long(zxid), timeout_ms, Long(session_id), password, False))))
+            self.socket.sendall(connect_frame(timeout_ms, session_id, password, zxid))
             response = self.read_frame()
         except OSError:
             self.disconnect()

@@ -1,5 +1,7 @@
 """Digests, certificates, required authentication, and the policies on the ZooKeeper port."""
 
+import contextlib
+import socket
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -10,8 +12,9 @@ from tests.support.access import ADMIN, ask, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.node import until
+from tests.support.rate_limits import burst, times_limited
 from tests.zookeeper import wire
-from tests.zookeeper.client import Client
+from tests.zookeeper.client import PATIENCE_S, Client, connect_frame
 from tests.zookeeper.servers import ZooKeeperNode
 from tests.zookeeper.wire import ALL, PING, WHO_AM_I, Error, auth, create, get_data, set_data
 
@@ -105,9 +108,15 @@ def test_required_authentication_needs_more_than_an_invented_digest(own_node: St
 
 def test_an_address_opens_sessions_at_a_limited_rate(own_node: Start, tmp_path: Path) -> None:
     node, began = own_node(*admin_token_flags(tmp_path, ADMIN)), time.monotonic()
-    for _ in range(400):
-        node.connect().disconnect()
-    assert time.monotonic() - began > 1.9
+    with contextlib.ExitStack() as stack:
+        with burst(node):
+            address = "127.0.0.1", node.zookeeper_port
+            connections = [stack.enter_context(socket.create_connection(address, PATIENCE_S)) for _ in range(600)]
+            for connection in connections:
+                connection.sendall(connect_frame(40_000))
+        assert all(connection.recv(1) for connection in connections)
+    assert 0 < times_limited(node, "refusals_per_address") <= 400
+    assert len(connections) <= 210 + 100 * (time.monotonic() - began)
 
 
 def test_digest_passwords_are_checked_at_a_limited_rate(own_node: Start, tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from tests.support.cluster import STEADY
 from tests.support.full_disk import figure
 from tests.support.mounts import fill, founding, mounted
 from tests.support.node import until
+from tests.support.rate_limits import times_limited
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
 from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
@@ -139,8 +140,10 @@ def test_watches_that_cannot_be_restored_end_the_connection(own_node: Callable[.
 def test_a_client_quota_counts_each_request_and_fails_none(own_node: Callable[..., ZooKeeperNode]) -> None:
     node, began = own_node("--client-requests-per-second", "500"), time.monotonic()
     with node.session() as client:
-        assert not any(reply.error for reply in client.pipeline([exists("/")] * 1800))
-    assert time.monotonic() - began > 1
+        client.send(*[exists("/")] * 2500)
+        assert not any(client.next_reply().error for _ in range(2500))
+    assert times_limited(node, "client_requests_per_second") > 0
+    assert 2500 <= 1300 + 500 * (time.monotonic() - began)
 
 
 def test_the_connection_limit_applies(own_node: Callable[..., ZooKeeperNode]) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from tests.support import java
 from tests.support.clocks import SHIM, needs_clock_shim
+from tests.support.rate_limits import burst, times_limited
 from tests.zookeeper import jars
 from tests.zookeeper.kdc import AWAY, HOME, SERVICE, USER, Kdc
 from tests.zookeeper.servers import ZooKeeperNode
@@ -73,10 +74,12 @@ def test_open_sessions_share_the_limit_on_attempts(own_node: Start, users: Path)
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(node.session()) for _ in range(500)]
         began = time.monotonic()
-        for client in clients:
-            client.send(sasl(b"junk"))
+        with burst(node):
+            for client in clients:
+                client.send(sasl(b"junk"))
         assert all(client.next_reply().error == Error.AUTH_FAILED for client in clients)
-        assert time.monotonic() - began > 2.9
+        assert 0 < times_limited(node, "refusals_per_address") <= 300
+        assert len(clients) <= 210 + 100 * (time.monotonic() - began)
     assert identity(node, username="bob", password="a: secret") == "bob"
 
 

@@ -58,6 +58,20 @@ static void the_limit_follows_the_speed_of_the_disk(void **state)
     assert_int_equal(limit_of(node), 1024);
 }
 
+static void a_save_is_held_for_a_heartbeat_interval_while_the_commit_is_behind(void **state)
+{
+    struct node *node = *state;
+    node->settings.heartbeat_ms = 100;
+    node->disk.saving = (struct saving){.flushing = true, .bytes = 1, .since_ms = fake.clock.now_ms};
+    begin(node, 1);
+    assert_false(saving_is_pending(node));
+    fake.state.active = 512;
+    fake.clock.now_ms += 99;
+    assert_true(saving_is_pending(node));
+    fake.clock.now_ms++;
+    assert_false(saving_is_pending(node));
+}
+
 static void the_latency_of_a_small_commit_does_not_lower_the_limit(void **state)
 {
     struct node *node = *state;
@@ -176,6 +190,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_limit_follows_the_speed_of_the_disk, open_node,
                                         fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(a_save_is_held_for_a_heartbeat_interval_while_the_commit_is_behind,
+                                        open_node, fake_node_tear_down),
         cmocka_unit_test_setup_teardown(the_latency_of_a_small_commit_does_not_lower_the_limit, open_node,
                                         fake_node_tear_down),
         cmocka_unit_test_setup_teardown(a_state_that_replaces_one_whose_commit_failed_is_not_blocked,
