@@ -166,9 +166,9 @@ void disk_written(struct sim_node *sim, const struct raft *raft)
     const struct raft_output *output = &sim->node->disk.saving.output;
     uint64_t first = raft->written - output->entry_count + 1;
     if (raft->log.base_index > watch->last) watch->installed = raft->log.base_index;
-    /* Entries that a newer leader replaces during a flush stay on the disk until the next write. */
-    bool replacing = watch->written.flushing && raft->durable < watch->last;
-    if (raft->log.base_index > watch->last || (first > watch->last + 1 && !replacing))
+    /* During a flush, the disk has no new entries yet, and still has those that a newer leader replaces. */
+    bool unchanged = watch->written.flushing && raft->durable <= watch->last;
+    if (raft->log.base_index > watch->last || (first > watch->last + 1 && !unchanged))
         take_over_log(sim, raft);
     watch->base = raft->log.base_index > watch->base ? raft->log.base_index : watch->base;
     if (watch->written.flushing) return;
