@@ -17,7 +17,7 @@ fi
 
 echo "quickstart: building (into build/)"
 mkdir -p build
-if ! { cmake -G Ninja -B build -DCOORDD_TESTS=OFF . && ninja -C build coordd; } >build/quickstart-build.log 2>&1; then
+if ! { QUICK_BUILD=1 cmake -G Ninja -B build -DCOORDD_TESTS=OFF . && ninja -C build coordd; } >build/quickstart-build.log 2>&1; then
     tail -n 40 build/quickstart-build.log >&2
     echo "quickstart: the build failed; all of it is in build/quickstart-build.log" >&2
     exit 1

@@ -37,7 +37,7 @@ foreach(source ${unit_tests})
   target_compile_options(${name} PRIVATE -O0) # what they test is optimized as it ships; they are compiled in a quarter of the time
   target_link_options(${name} PRIVATE $<$<BOOL:${gold}>:-fuse-ld=gold>)
   if(NOT COORDD_SANITIZE) # Copying the debug information takes most of the linker's time. A Debug build keeps it.
-    target_link_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo>:LINKER:--strip-debug>)
+    target_link_options(${name} PRIVATE $<$<CONFIG:RelWithDebInfo,Quick>:LINKER:--strip-debug>)
   endif()
   if(name MATCHES "^test_peers") # These use real sockets and the real clock.
     add_tier_test(unit.${name} full timing $<TARGET_FILE:${name}>)

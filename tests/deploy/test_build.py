@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 
 import pytest
@@ -57,6 +58,14 @@ def test_a_release_build_keeps_assertions_and_tolerates_warnings_and_missing_ben
     assert status == 0 and "bench_load is not built" in output, output
     commands = [entry["command"].split() for entry in json.loads((tmp_path / "compile_commands.json").read_text())]
     assert commands and all("-O3" in words and "-Werror" not in words and "-DNDEBUG" not in words for words in commands)
+
+
+def test_an_installation_after_the_quickstart_is_fully_optimized(tmp_path, monkeypatch):
+    for quick, expected in ("1", "-O1"), ("", "-O2"), ("1", "-O2"):
+        monkeypatch.setenv("QUICK_BUILD", quick)
+        status, output = configure(tmp_path, "-DCOORDD_TESTS=OFF", *same_h2o())
+        assert status == 0, output
+        assert set(re.findall(r" (-O\w) ", (tmp_path / "compile_commands.json").read_text())) == {expected}
 
 
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])
