@@ -10,7 +10,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin # Debian's docker, whichever others there are
 export DEBIAN_FRONTEND=noninteractive
 unset TMPDIR # The bare systems inherit the environment, and that directory does not exist in them.
-unset CMAKE_C_COMPILER_LAUNCHER # The release is built exactly as it ships, without a compiler cache.
 
 mode=${1:-}
 if [ "$mode" != full ] && [ "$mode" != campaign ]; then
@@ -44,7 +43,7 @@ END
 trap finish EXIT
 
 skip() { # Ends the run. Tests that have already run still count.
-    echo "deploy: SKIPPED: $1"
+    echo "SKIPPED: $1"
     if [ -s "$summaries" ]; then echo "1 skipped in 0s" >>"$summaries"; else skipped='<skipped message="SKIP"/>'; fi
     echo "SKIPPED: $1" >>"$summaries"
     exit $failed
@@ -72,6 +71,29 @@ run_tests() { # Takes a pytest command. A failure does not stop the later tests.
 
 bare() {
     [ -d "$ENGINE_DIR/$1" ] || step "creating a bare Debian $1" bash tests/deploy/bare.sh "$1" "$ENGINE_DIR/$1"
+}
+
+# Copies the bare system and the downloads from the cache, where they last until their recipes or the machine's libraries change.
+# The build gets a fixed place in the clone, because a compiler cache recognizes files by their relative paths.
+use_cache() {
+    local cache builds=$PWD/build-release
+    cache=~/.cache/coordd-tests/deploy/$({
+        cat tests/deploy/bare.sh deploy/{h2o,static}/{download.sh,SHA256SUMS} deploy/static/libraries.txt
+        dpkg-query --show '*-dev' tzdata
+        apt-config dump Acquire # The bare system has copies of these settings.
+        apt-get indextargets --no-release-info | grep '^Repo-URI' | sort -u
+    } | sha256sum | cut -c 1-16)
+    rm -rf "$builds"
+    mkdir -p "$cache" "$builds"
+    {
+        flock 9
+        ENGINE_DIR=$cache bare trixie
+        step "downloading h2o" bash deploy/h2o/download.sh "$cache/h2o"
+        step "downloading the static libraries" bash deploy/static/download.sh amd64 "$cache/static-files"
+    } 9>"$cache.lock"
+    cp -a "$cache/trixie" "$ENGINE_DIR"
+    cp -a "$cache"/{h2o,static-files} "$builds"
+    ln -s "$builds" "$ENGINE_DIR/builds"
 }
 
 # Builds the release with the given options, and checks the HTTP framing of its binaries, which have their own build of h2o.
@@ -132,12 +154,14 @@ unshare --mount --net --propagation private mount -t tmpfs tmpfs "$ENGINE_DIR" |
 
 if [ "$mode" = full ]; then
     bash deploy/setup.sh build test full deploy
+    [ "$kept" ] || use_cache
     bare trixie
     release --amd64-only
     run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,static,static_files,monitoring}.py
     exit $failed
 fi
 
+unset CMAKE_C_COMPILER_LAUNCHER # The campaign builds the release exactly as it ships, without a compiler cache.
 bash deploy/setup.sh build test full campaign deploy release
 bare trixie
 bare bookworm
