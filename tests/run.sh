@@ -6,17 +6,22 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 
 tier=${1:-quick}
 case "$# $tier" in
-[01]" quick" | "1 full" | *" campaign") ;;
-*) echo "usage: bash tests/run.sh [full | campaign [--help]]" >&2; exit 2 ;;
+[01]" quick" | "1 lint" | "1 full" | [12]" changed" | *" campaign") ;;
+*) echo "usage: bash tests/run.sh [changed [COMMIT] | lint | full | campaign [--help]]" >&2; exit 2 ;;
 esac
 
 cores=$(nproc)
+slots_per_core=20
 time_limit=900 # seconds for each test
 reports=$PWD/build/reports/$tier
 
 # Shorter allocation histories, and no one-second sleep when a process exits, save a third of the sanitizers' time.
 # Some tests preload a library before ASan's own.
 export ASAN_OPTIONS=malloc_context_size=4:quarantine_size_mb=16:verify_asan_link_order=0 TSAN_OPTIONS=atexit_sleep_ms=50
+
+helper() {
+    /usr/bin/python3 -B -m "tests.runner.$1" "${@:2}"
+}
 
 # If the machine has memory to spare, test data are kept in it, so that a stalling disk cannot fail a test.
 use_memory_for_test_data() {
@@ -40,19 +45,14 @@ step() {
     [ $result = ok ]
 }
 
-# build DIRECTORY configures and builds one of the four variants. The plain one reuses the objects of deploy/quickstart.sh.
-build() {
-    local targets=(all) options=(-DCOORDD_TESTS=ON ${TEST_WERROR:+-DCOORDD_WERROR=ON}) optimization=-O1
+# configure DIRECTORY sets up one of the four variants. The plain one reuses the objects of deploy/quickstart.sh.
+configure() {
+    local options=(-DCOORDD_TESTS=ON ${TEST_WERROR:+-DCOORDD_WERROR=ON}) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
-    build-tsan)
-        options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim)
-        # The full tier's tests mostly wait. Those of the campaign also fill disks and open thousands of connections.
-        [ "$tier" = campaign ] || targets+=(threaded_units) optimization=-O0
-        ;;
+    build-tsan) options+=(-DCOORDD_SANITIZE=thread) ;;
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
-        targets=(fuzz)
         [ "$tier" = campaign ] || optimization=-O0 # Optimizing would take longer than the short fuzzing itself.
         ;;
     esac
@@ -60,7 +60,18 @@ build() {
         options+=("-DCMAKE_C_FLAGS_RELWITHDEBINFO=$optimization")
         if [ -d build/h2o/files ]; then options+=("-DCOORDD_H2O_FILES=$PWD/build/h2o/files"); fi # All builds share one download.
     fi
-    cmake -G Ninja -B "$1" "${options[@]}" . && ninja -C "$1" -j "$cores" "${targets[@]}"
+    local quick=0
+    [[ ! $tier =~ ^(quick|changed)$ ]] || quick=1
+    QUICK_BUILD=$quick cmake -G Ninja -B "$1" "${options[@]}" .
+}
+
+build() {
+    local targets=(all)
+    case $1 in
+    build-tsan) targets=(coordd fake_node disk_shim threaded_units) ;;
+    build-fuzz) targets=(fuzz) ;;
+    esac
+    configure "$1" && ninja -C "$1" -j "$cores" "${targets[@]}"
 }
 
 # run NAME DIRECTORY CTEST_OPTION... runs the selected tests of a build.
@@ -72,11 +83,19 @@ run() {
         --output-junit "$reports/$name.xml" "$@"
 }
 
-deploy() {
-    step deploy env TEST_REPORT="$reports/deploy.xml" timeout --foreground $((2 * time_limit)) bash tests/deploy/run.sh "$tier"
+# enqueue QUEUE DIRECTORY CTEST_OPTION... adds the selected tests of a build to a queue.
+enqueue() {
+    mkdir -p "$reports/$1"
+    helper schedule $slots_per_core "${@:2}" >>"$reports/$1/CTestTestfile.cmake" 2>>"$reports/enqueue.log" ||
+        touch "$reports/enqueue.failed"
 }
 
-# use_oldest_toolchains puts them at the front of PATH. Only the test clients.newest uses the newest ones.
+# drain QUEUE [CTEST_OPTION]... runs its tests, as many at a time as the cores can serve.
+drain() {
+    run "$1" "$reports/$1" -j $((slots_per_core * cores)) "${@:2}"
+}
+
+# use_oldest_toolchains puts them at the front of PATH. Only the tests clients.newest* use the newest ones.
 use_oldest_toolchains() {
     local path
     path=$(/usr/bin/python3 -B -m tests.support.toolchains oldest printenv PATH) || return
@@ -84,10 +103,10 @@ use_oldest_toolchains() {
     unset GOROOT JAVA_HOME
 }
 
-# idle FUNCTION only gets processor time that other work leaves unused, so a compiler never delays a node.
+# idle FUNCTION only gets processor time that other work leaves unused, so it never delays a node.
 idle() (
     chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
-    time_limit=$((3 * time_limit)) "$1"
+    time_limit=$((4 * time_limit)) "$1"
 )
 
 # together FOREGROUND BACKGROUND runs two functions, the second at idle priority.
@@ -96,59 +115,67 @@ together() {
     { idle "$2" >&3 | "$1"; } 3>&1
 }
 
-quick_nodes() {
-    run nodes build -L quick -L nodes -j $((3 * cores))
+nodes() {
+    drain nodes
 }
 
-quick_compute() {
-    run compute build -L quick -L compute
+compute() {
+    drain compute
+}
+
+# clang-tidy comes last, because it takes minutes for files that it has not seen.
+lint() {
+    step toolchains use_oldest_toolchains && step configure configure build || return
+    enqueue linters build -L lint -E clang_tidy
+    enqueue clang-tidy build -L lint -R clang_tidy
+    drain linters && drain clang-tidy
 }
 
 quick() {
-    together quick_nodes quick_compute
+    step build build build || return
+    enqueue nodes build -L quick -L nodes
+    enqueue compute build -L quick -L compute
+    together nodes compute
 }
 
-nodes() {
-    run nodes build -L full -L nodes -FA released
-}
-
-build_and_check() {
-    step build-tsan build build-tsan
-    step build-asan build build-asan
-    step build-fuzz build build-fuzz
-    run lint build -L full -R '^tidy\.'
-    run compute build -L full -L compute -LE long -E '^(cluster\.released\.|tidy\.|sim\.seeds$)' -FA released
-}
-
-# TSan runs the files that exercise the threads most. The campaign runs the others.
-nodes_with_sanitizers() {
-    run tsan-nodes build-tsan -L nodes -LE campaign \
-        -R '^(api\.(client_limits|connections|fake_node|limits|lock_hold|waiting|watch)|process\.(life|offline|reload|tls))$'
-    run asan-nodes build-asan -L nodes -L 'quick|long'
+changed() {
+    local files=$reports/files.log
+    step files helper changed files "$@" && TEST_CHANGED=$files lint && step build build build || return
+    # In one queue with computations, a timing test must run alone, as ctest arranges by itself.
+    run tests build -I "$(helper changed tests "$files")"
 }
 
 # The campaign runs these slow tests under ASan.
 slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
-timing() {
-    run timing build -L full -L timing -FA released
-}
+# TSan runs the files that exercise the threads most. The campaign runs the others.
+threaded='^(api\.(client_limits|connections|fake_node|limits|lock_hold|waiting|watch)|process\.(life|offline|reload|tls))$'
 
 # These tests start no node and no compiler. At idle priority, they give way to a timing test immediately.
-pure_computation() {
-    run asan-compute build-asan -L 'quick|long' -L compute -E "$slow_with_asan"
-    run tsan-compute build-tsan -L threads
-    run long build -L long -L compute
-    run seeds build/tests/sim -R '^sim\.seeds$'
+pure='^(crash$|sim\.|unit\.)'
+
+# Fuzzing ends after a fixed time, so like a timing test it must not wait for the processor.
+nodes_fuzz_and_timing() {
+    nodes
+    drain fuzz
+    drain timing
 }
 
 full() {
-    step toolchains use_oldest_toolchains || return
+    local variant
+    step build build build && step toolchains use_oldest_toolchains || return
     run released build -R '^cluster\.released\.'
-    together nodes build_and_check
-    together nodes_with_sanitizers deploy
-    run fuzz build-fuzz -L full -R '^fuzz\.' # Fuzzing ends after a fixed time, so it must not wait for the processor.
-    together timing pure_computation
+    for variant in build-{tsan,asan,fuzz}; do step "$variant" build "$variant"; done
+
+    enqueue nodes build -L full -LE timing -E "$pure|^cluster\.released\." -FA released
+    enqueue nodes build-asan -L 'quick|long' -L nodes
+    enqueue nodes build-tsan -L nodes -R "$threaded"
+    enqueue fuzz build-fuzz -L full -R '^fuzz\.'
+    enqueue timing build -L full -L timing -FA released
+    enqueue compute build -L full -L compute -R "$pure"
+    enqueue compute build-asan -L 'quick|long' -L compute -E "$slow_with_asan"
+    enqueue compute build-tsan -L threads
+    together nodes_fuzz_and_timing compute
 }
 
 if [ "$tier" = campaign ]; then
@@ -161,9 +188,10 @@ fi
 rm -rf "$reports"
 mkdir -p "$reports" || exit 1
 packages=(build test)
-[ "$tier" = quick ] || packages+=(full proxy deploy)
+[ "$tier" = quick ] || packages+=(full)
+[ "$tier" != full ] || packages+=(proxy deploy)
 bash deploy/setup.sh "${packages[@]}" || { echo "0 passed, 1 failed"; exit 1; }
 use_memory_for_test_data
 echo "Running the $tier tier. Each step writes its log to build/reports/$tier."
-step build build build && "$tier"
+"$tier" "${@:2}"
 /usr/bin/python3 -B tests/count.py "$reports"

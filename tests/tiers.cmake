@@ -1,25 +1,20 @@
 # Functions that add tests to the tiers of run.sh. README.md describes the tiers and the labels.
 
-# costs.txt has the approximate seconds of the long tests, so that ctest starts them first.
-file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/costs.txt costs)
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/long.txt long_tests REGEX "^[a-z]")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/costs.txt ${CMAKE_CURRENT_LIST_DIR}/long.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/long.txt)
 # The first line of the output makes count.py require a summary.
 set(expect_summary sh -c [[echo Running pytest && exec "$@"]] sh)
 set(pytest ${expect_summary} /usr/bin/python3 -B -m pytest -q)
 
-# add_tier_test(NAME TIER KIND [CORES count] COMMAND...) adds a test with two labels: its tier (quick, full or campaign)
-# and its kind (compute, nodes or timing). run.sh gives ctest two slots for each core. A compute test takes both, a
-# test that mostly waits for its nodes takes one, and timing tests run one at a time.
+# add_tier_test(NAME TIER KIND [CORES count] COMMAND...) adds a test with two labels: its tier (lint, quick, full or campaign)
+# and its kind (compute, nodes or timing). The campaign gives ctest two slots for each core. A compute test takes both, a
+# test that mostly waits for its nodes takes one, and timing tests run one at a time. In the other tiers,
+# runner/schedule.py decides this from measurements.
 function(add_tier_test name tier kind)
   cmake_parse_arguments(PARSE_ARGV 3 TEST "" CORES "")
   add_test(NAME ${name} COMMAND ${TEST_UNPARSED_ARGUMENTS})
   if(name IN_LIST long_tests)
     set(tier full long)
-  endif()
-  set(cost 1)
-  if("${costs}" MATCHES "(^|;)${name} ([0-9]+)")
-    set(cost ${CMAKE_MATCH_2})
   endif()
   set(slots 1)
   if(TEST_CORES)
@@ -27,7 +22,7 @@ function(add_tier_test name tier kind)
   elseif(kind STREQUAL compute)
     set(slots 2)
   endif()
-  set_tests_properties(${name} PROPERTIES LABELS "${tier};${kind}" COST ${cost} PROCESSORS ${slots})
+  set_tests_properties(${name} PROPERTIES LABELS "${tier};${kind}" PROCESSORS ${slots})
   if(kind STREQUAL timing)
     set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
   endif()

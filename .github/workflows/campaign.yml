@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [seeds, bugs, compute, nodes, tsan, asan, fuzz, deploy]
+        group: [seeds, bugs, compute, nodes, released, soak, tsan, asan, fuzz, deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container:

@@ -33,7 +33,7 @@ jobs:
           path: ~/.cache/coordd-tests
           key: tests-${{ github.sha }}
           restore-keys: tests-
-      - name: Run the quick and the full tier
+      - name: Run the linters, the quick and the full tier
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && bash .ci/run
       - name: Keep the logs of a failed run
         if: failure()

@@ -1,4 +1,7 @@
-# These tests need neither Docker nor root; run.sh runs the others. See README.md.
+add_tier_test(deploy.release full nodes bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh full)
+set_tests_properties(deploy.release PROPERTIES TIMEOUT 2400)
+
+# These tests need neither Docker nor root. See README.md.
 foreach(name build install)
   add_pytest(deploy.${name} full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py ENVIRONMENT "TEST_BUILD=${CMAKE_BINARY_DIR}")
 endforeach()

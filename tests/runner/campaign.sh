@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154
 
 # Each group's tests are dealt out to this many parts. A group needs at least one test for each part.
-declare -A part_counts=([seeds]=10 [bugs]=6 [compute]=1 [nodes]=16 [tsan]=8 [asan]=8 [fuzz]=6 [deploy]=1)
+declare -A part_counts=([seeds]=10 [bugs]=6 [compute]=1 [nodes]=16 [released]=6 [soak]=1 [tsan]=8 [asan]=8 [fuzz]=6 [deploy]=1)
 mapfile -t groups < <(printf '%s\n' "${!part_counts[@]}" | sort)
 
 # prepare GROUP installs and builds what the group needs, before the first of its parts.
@@ -11,11 +11,11 @@ prepare() {
     [ "$1" != "${prepared:-}" ] || return 0
     prepared=$1
     case $1 in
-    tsan | asan | nodes | compute) packages+=(full campaign proxy browser) ;;
-    fuzz) packages+=(full) ;;
+    tsan | asan | nodes | released | soak | compute) packages+=(full campaign proxy browser) ;;
+    bugs | fuzz) packages+=(full) ;;
     esac
     step packages bash deploy/setup.sh "${packages[@]}" || return
-    [ "$1" != nodes ] || step toolchains use_oldest_toolchains || return
+    [[ ! $1 =~ ^(nodes|released|soak|bugs)$ ]] || step toolchains use_oldest_toolchains || return
     case $1 in
     deploy) ;;
     tsan | asan | fuzz) step build build "build-$1" ;;
@@ -29,12 +29,13 @@ run_part() {
     case $group in
     seeds) run "$1" build "${share[@]}" -L campaign -L compute -R '^sim\.' ;;
     bugs) run "$1" build "${share[@]}" -L campaign -L compute -R '^mutants\.' ;;
-    compute) run "$1" build "${share[@]}" -L campaign -L compute -E '^(sim|mutants)\.' ;;
-    nodes) run "$1" build "${share[@]}" -L campaign -LE compute ;;
+    compute) run "$1" build "${share[@]}" -L campaign -L compute -E '^(sim|mutants|released)\.' ;;
+    nodes) run "$1" build "${share[@]}" -L campaign -LE compute -E '^(released\.|soak)' ;;
+    released | soak) run "$1" build "${share[@]}" -L campaign -R "^$group" ;;
     tsan) run "$1" build-tsan "${share[@]}" -R '^(api|process)\.' ;;
     asan) run "$1" build-asan "${share[@]}" -R "^(api\\.|unit\\.test_peers)|$slow_with_asan" ;;
     fuzz) run "$1" build-fuzz "${share[@]}" -L campaign -R '^fuzz\.' ;;
-    deploy) deploy ;;
+    deploy) step deploy env TEST_REPORT="$reports/deploy.xml" timeout --foreground $((2 * time_limit)) bash tests/deploy/run.sh campaign ;;
     esac
 }
 
@@ -48,21 +49,15 @@ parts() {
     done
 }
 
-# Prints the commit, and a digest of the changed and the untracked files.
-tree_id() {
-    local git=(git -c safe.directory="$PWD") commit changes
-    commit=$("${git[@]}" rev-parse --verify HEAD) || return
-    changes=$({
-        "${git[@]}" diff --no-ext-diff --binary HEAD
-        "${git[@]}" ls-files -z --others --exclude-standard | xargs -0 -r sha256sum --
-    } | sha256sum)
-    echo "${commit:0:12}-${changes:0:12}"
+# A result is stored under a digest of the files that can affect its group.
+directory_of() {
+    echo "$results/$1.${digests[${1%-*}]}"
 }
 
 result_of() {
-    if [ ! -d "$results/$1" ]; then
+    if [ ! -d "$(directory_of "$1")" ]; then
         echo "not run"
-    elif /usr/bin/python3 -B tests/count.py "$results/$1" >/dev/null; then
+    elif /usr/bin/python3 -B tests/count.py "$(directory_of "$1")" >/dev/null; then
         echo ok
     else
         echo FAILED
@@ -71,19 +66,21 @@ result_of() {
 
 # complete_part PART gives the part's directory its final name only when the part has ended.
 complete_part() {
+    local group=${1%-*}
     reports=$results/$1.unfinished
     rm -rf "$reports" && mkdir -p "$reports" || return
-    prepare "${1%-*}" || { /usr/bin/python3 -B tests/count.py "$reports"; return 1; }
+    prepare "$group" || { /usr/bin/python3 -B tests/count.py "$reports"; return 1; }
     run_part "$1"
-    [ "$(tree_id)" = "${results##*/}" ] || { echo "The sources have changed, so the result of $1 does not count."; return 1; }
-    mv "$reports" "$results/$1"
+    [ "$(helper inputs "$group")" = "$group ${digests[$group]}" ] ||
+        { echo "The sources have changed, so the result of $1 does not count."; return 1; }
+    mv "$reports" "$(directory_of "$1")"
 }
 
 # Some of the simulator's marks are too rare for one part. Once all seeds have run, this prints those that none has reached.
 unseen_marks() {
     local part files=()
     for part in $(parts seeds); do
-        files+=("$results/$part/$part.xml")
+        files+=("$(directory_of "$part")/$part.xml")
         [ -f "${files[-1]}" ] || return 0
     done
     sed -n 's/^marks://p' "${files[@]}" |
@@ -97,7 +94,7 @@ report() {
     for part in $(parts "${groups[@]}"); do
         result=$(result_of "$part")
         printf '  %-12s %s\n' "$part" "$result"
-        if [ "$result" = "not run" ]; then missing=$((missing + 1)); else finished+=("$results/$part"); fi
+        if [ "$result" = "not run" ]; then missing=$((missing + 1)); else finished+=("$(directory_of "$part")"); fi
         case " $* $result" in
         *" $part "*FAILED) status=1 ;;
         *" $part "*"not run") [ $status = 1 ] || status=3 ;;
@@ -116,7 +113,8 @@ usage() {
 }
 
 campaign() {
-    local names=() selected budget='' again='' only_report='' part results
+    local names=() selected budget='' again='' only_report='' part group digest results=$reports
+    local -A digests=()
     # shellcheck disable=SC2034 # The steps read it.
     local time_limit=14400
     while [ $# -gt 0 ]; do
@@ -129,16 +127,17 @@ campaign() {
         shift
     done
     mapfile -t selected < <(parts "${names[@]:-${groups[@]}}")
-    results=$reports/$(tree_id) || { echo "The campaign needs git and a clone with its history." >&2; return 1; }
+    while read -r group digest; do digests[$group]=$digest; done < <(helper inputs "${groups[@]}")
+    [ ${#digests[@]} -eq ${#groups[@]} ] || { echo "The campaign needs git and a clone with its history." >&2; return 1; }
     if [ ! "$only_report" ]; then
         mkdir -p "$results" && exec 9>"$reports.lock" || return
         flock -n 9 || { echo "Another campaign is running in this directory." >&2; return 1; }
         use_memory_for_test_data
-        [ ! "$again" ] || (cd "$results" && rm -rf "${selected[@]}")
+        [ ! "$again" ] || for part in "${selected[@]}"; do rm -rf "$(directory_of "$part")"; done
         for part in "${selected[@]}"; do
             [ ! "$budget" ] || [ $SECONDS -lt "$budget" ] || break
             # A process that a test leaves behind must not inherit the lock.
-            [ -d "$results/$part" ] || complete_part "$part" 9>&- || return
+            [ -d "$(directory_of "$part")" ] || complete_part "$part" 9>&- || return
         done
     fi
     report "${selected[@]}"

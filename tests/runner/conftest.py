@@ -6,8 +6,10 @@ import pytest
 
 from tests.support.node import TOP
 
-COPIED = (".ci/run .gitignore tests/run.sh tests/count.py tests/tiers.cmake tests/costs.txt tests/long.txt tests/pytest.ini "
-          "tests/runner/campaign.sh tests/runner/complete.py").split()
+COPIED = (".ci/run .gitignore tests/run.sh tests/count.py tests/tiers.cmake tests/long.txt tests/pytest.ini "
+          "tests/runner/campaign.sh").split()
+COPIED += [f"tests/runner/{name}.py" for name in ("catalog", "changed", "complete", "costs", "inputs", "schedule")]
+COMMIT = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -q --allow-empty -m test"
 CMAKE = """cmake_minimum_required(VERSION 3.25)
 project(miniature NONE)
 enable_testing()
@@ -20,7 +22,8 @@ function(recorded name tier kind)
     add_tier_test(${name} ${tier} ${kind} sh ${CMAKE_SOURCE_DIR}/record.sh ${name} ${CMAKE_BINARY_DIR})
   endif()
 endfunction()
-add_subdirectory(tests/sim)
+recorded(tidy.linters lint compute)
+recorded(tidy.clang_tidy lint compute)
 """
 # The file build/NAME.sh, if there is one, determines what else the test NAME does.
 RECORD = 'cd "$(dirname "$0")"\necho "${2##*/} $1" >>build/ran\n[ ! -f "build/$1.sh" ] || . "build/$1.sh"\n'
@@ -39,6 +42,10 @@ class Project:
     def add_tests(self, *tests):
         self.append("CMakeLists.txt", "".join(f"recorded({test})\n" for test in tests))
 
+    def add_pytest(self, name, text):
+        self.append(f"tests/test_{name}.py", f"import pytest\n{text}\n")
+        self.append("CMakeLists.txt", f"add_pytest({name} full nodes {self.top}/tests/test_{name}.py)\n")
+
     def add_conftest(self):
         for name in "tests/conftest.py", "tests/support/node.py", "tests/support/rejections.py":
             self.append(name, (TOP / name).read_text())
@@ -56,7 +63,7 @@ class Project:
 def project(tmp_path):
     project = Project(tmp_path)
     files = {"CMakeLists.txt": CMAKE, "record.sh": RECORD, "tests/deploy/run.sh": DEPLOY, "deploy/setup.sh": "",
-             "tests/sim/CMakeLists.txt": "recorded(sim.seeds full compute)\n", "tests/skips.txt": "", "build/ran": "",
+             "tests/costs.txt": "", "tests/skips.txt": "", "build/ran": "",
              "tests/runner/prerequisites.sh": "", "tests/support/toolchains.py": "import os\nprint(os.environ['PATH'])\n"}
     for name, text in (files | {name: (TOP / name).read_text() for name in COPIED}).items():
         project.append(name, text)

@@ -1,19 +1,20 @@
-"""The campaign runs in parts, resumes, and counts only the results of the current sources."""
+"""The campaign runs in parts, resumes, and counts only the results that no later edit can have affected."""
 
 import re
 
 import pytest
 
+from tests.runner.conftest import COMMIT
+from tests.runner.inputs import IGNORED
 from tests.support.node import TOP
 
 CAMPAIGN = "bash tests/run.sh campaign"
-COMMIT = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit -q --allow-empty -m test"
-COUNTS = {"sim": 10, "mutants": 7, "other": 2, "fuzz": 7, "api": 17}
+COUNTS = {"sim": 10, "mutants": 7, "other": 2, "fuzz": 7, "api": 17, "released": 7, "soak": 1}
 
 
 @pytest.fixture(autouse=True)
 def tests(project):
-    project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area == 'api' else 'compute'}" for area, count in COUNTS.items()
+    project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area in ('api', 'soak') else 'compute'}" for area, count in COUNTS.items()
                         for n in range(1, count + 1) for number, tier in ((n, "campaign"), (f"short{n}", "full"))))
     project.append("build/sim.10.sh", "echo faults:; echo 'marks: COMMON 1;'")
     assert project.run(f"git init -q && git add . && {COMMIT}")[0] == 0
@@ -58,11 +59,37 @@ def test_a_failure_stays_until_its_part_is_repeated(project):
     assert project.run(f"{CAMPAIGN} --again seeds-1")[0] == 0 and project.ran == ["build sim.1"]
 
 
-@pytest.mark.parametrize("change", [COMMIT, "echo >>record.sh", "echo >>untracked"], ids=["commit", "edit", "untracked"])
+@pytest.mark.parametrize("change", ["echo >>record.sh", "echo >>untracked"], ids=["edit", "untracked"])
 def test_results_of_other_sources_do_not_count(project, change):
     assert project.run(f"{change}; {CAMPAIGN} seeds-1")[0] == 0
     status, output = project.run(f"{change}; {CAMPAIGN} --report seeds-1")
     assert (status, finished(output)) == (3, {})
+
+
+def test_a_result_outlasts_a_commit_and_an_edit_of_a_page(project):
+    project.append("build/sim.1.sh", "echo during >>README.md")
+    assert project.run(f"{CAMPAIGN} seeds-1")[0] == 0
+    status, output = project.run(f"echo after >>README.md; git add .; {COMMIT}; {CAMPAIGN} seeds-1")
+    assert (status, finished(output), project.ran) == (0, {"seeds-1": "ok"}, []), output
+
+
+@pytest.mark.parametrize("name, change, affected", [
+    ("lib/README.md", "echo '`code`' >>", ""),
+    ("README.md", "echo prose >>", "deploy"),
+    ("README.md", "echo '`code`' >>", "asan compute deploy nodes tsan"),
+    ("tests/sim/judge.c", "echo >>", "asan bugs deploy seeds"),
+    ("tests/soak/faults.py", "echo >>", "deploy soak"),
+    ("api/clients/go/lock.go", "echo >>", "asan bugs compute deploy nodes released soak tsan"),
+    ("lib/a.c", f"git add .; {COMMIT}", "deploy"),
+    *(("lib/a.c", change, " ".join(IGNORED)) for change in ("echo >>", "rm", "chmod +x"))])
+def test_which_groups_a_change_affects(project, name, change, affected):
+    def digests():
+        return set(project.run(f"/usr/bin/python3 -B tests/runner/inputs.py {' '.join(IGNORED)}")[1].splitlines())
+
+    project.append(name, "text\n")
+    before = digests()
+    assert len(before) == len(IGNORED) and project.run(f"{change} {name}")[0] == 0
+    assert {line.split()[0] for line in digests() - before} == set(affected.split())
 
 
 @pytest.mark.parametrize("name, text", [("build/sim.1.sh", "touch new"), ("deploy/setup.sh", "false")])

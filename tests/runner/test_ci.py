@@ -6,11 +6,12 @@ import subprocess
 
 import pytest
 
+from tests.runner.catalog import configured
 from tests.support.node import TOP
 
 TESTS = ("unit.a quick compute", "api.limits quick nodes", "cluster.released.a full compute", "cluster.a full nodes",
          "tidy.a full compute", "fuzz.a full compute", "cluster.a.timing full timing", "long campaign nodes",
-         "tool.a full compute", "unit.slow quick compute")
+         "tool.a full compute", "unit.slow quick compute", "sim.seeds full compute")
 CMOCKA = """#include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,18 +28,40 @@ def tests(project):
     project.append("CMakeLists.txt", "set_property(TEST unit.a APPEND PROPERTY LABELS threads)\n")
 
 
-def add_pytest(project, name, text):
-    project.append(f"tests/test_{name}.py", f"import pytest\n{text}\n")
-    project.append("CMakeLists.txt", f"add_pytest({name} full nodes {project.top}/tests/test_{name}.py)\n")
-
-
 def test_each_test_runs_once_and_only_computation_accompanies_the_timing_tests_even_after_a_failure(project):
-    project.append("build/deploy.sh", "false")
+    project.append("build/cluster.a.sh", "false")
     status, output = project.run("bash .ci/run")
     assert (status, output.splitlines()[-1]) == (1, "16 passed, 1 failed"), output
-    assert len(set(project.ran)) == len(project.ran) == 16
-    assert set(project.ran[-6:]) == {"build cluster.a.timing", "build sim.seeds", "build unit.slow", "build-asan unit.slow",
-                                     "build-asan unit.a", "build-tsan unit.a"}
+    assert len(set(project.ran)) == len(project.ran) == 17
+    assert project.ran[:2] == ["build tidy.linters", "build tidy.clang_tidy"]
+    assert [each for each in project.ran if not re.search(" (sim|unit)", each)][-1] == "build cluster.a.timing"
+
+
+def test_a_complaint_of_a_linter_ends_the_run_before_the_build(project):
+    project.append("build/tidy.linters.sh", "echo a complaint; false")
+    status, output = project.run("bash .ci/run")
+    assert (status, project.ran) == (1, ["build tidy.linters"]) and "a complaint" in output, output
+    assert output.endswith("0 passed, 1 failed\n") and not list(project.top.glob("build/reports/*/build.log"))
+
+
+def test_a_selection_without_tests_and_a_missing_program_fail(project):
+    project.append("CMakeLists.txt", 'set_property(TEST unit.a PROPERTY LABELS quick compute)\n')
+    project.append("CMakeLists.txt", "add_tier_test(b full nodes absent)\n")
+    status, output = project.run("bash tests/run.sh full")
+    assert status == 1 and "no test of build-tsan" in output and "has not been built" in output, output
+
+
+def test_measured_costs_decide_what_runs_together(project):
+    project.add_tests("cluster.fleet.timing full timing", "new.timing full timing")
+    project.append("tests/costs.txt", "cluster.a 40 30\napi.limits 9 0\ncluster.a.timing 10 4\ncluster.fleet.timing 10 1\n")
+    assert project.run("bash tests/run.sh full")[0] == 0
+    queued = {test.name: test.properties for queue in ("nodes", "timing")
+              for test in configured(project.top / "build/reports/full" / queue)}
+    assert [queued[name]["PROCESSORS"] for name in ("cluster.a", "asan/api.limits", "cluster.a.timing")] == [15, 10, 16]
+    assert {name for name in queued if queued[name].get("RUN_SERIAL")} == {"cluster.fleet.timing", "new.timing"}
+
+    assert project.run("/usr/bin/python3 -B -m tests.runner.costs build/reports/full")[0] == 0
+    assert set(re.findall(r"(?m)^(\S+) \d+ [\d.]+$", (project.top / "tests/costs.txt").read_text())) == {*queued, "fuzz.a"}
 
 
 def test_all_missing_prerequisites_are_named_before_anything_is_installed(project):
@@ -62,17 +85,17 @@ def test_the_quick_tier_leaves_out_long_tests_and_keeps_the_flags_of_the_quickst
 
 
 def test_every_kind_of_skip_fails_until_it_is_listed(project):
-    add_pytest(project, "case", "def test_a(): pytest.skip('no tool')\ndef test_b(): pytest.skip('no right')")
-    add_pytest(project, "module", "pytest.importorskip('absent', reason='no module')")
-    add_pytest(project, "empty", "")
-    add_pytest(project, "expected", "def test_a(): pytest.xfail('a known fault')")
-    add_pytest(project, "elsewhere", "@pytest.mark." + "campaign\ndef test_a(): pass")
+    project.add_pytest("case", "def test_a(): pytest.skip('no tool')\ndef test_b(): pytest.skip('no right')")
+    project.add_pytest("module", "pytest.importorskip('absent', reason='no module')")
+    project.add_pytest("empty", "")
+    project.add_pytest("expected", "def test_a(): pytest.xfail('a known fault')")
+    project.add_pytest("elsewhere", "@pytest.mark." + "campaign\ndef test_a(): pass")
     subprocess.run(["cc", "-xc", "-", "-lcmocka", "-o", project.top / "build/cmocka"], input=CMOCKA, text=True, check=True)
     project.append("build/tool.a.sh", "build/cmocka")
     project.append("build/cluster.a.sh", "echo SKIPPED: no history")
     project.append("CMakeLists.txt", "set_tests_properties(cluster.a PROPERTIES SKIP_REGULAR_EXPRESSION ^SKIPPED)\n")
-    project.append("tests/skips.txt", "# A comment\n*des  case  no right\ntsan-nodes case no tool\nnodes other no tool\n")
-    unlisted = {"nodes case no tool", "nodes module no module", "nodes empty no reason was given", "compute tool.a needs_root",
+    project.append("tests/skips.txt", "# A comment\n*des  case  no right\ntiming case no tool\nnodes other no tool\n")
+    unlisted = {"nodes case no tool", "nodes module no module", "nodes empty no reason was given", "nodes tool.a needs_root",
                 "nodes expected a known fault", "nodes cluster.a no history"}
 
     status, output = project.run("bash .ci/run")
@@ -97,7 +120,7 @@ def test_a_file_without_a_test_and_a_test_without_a_step_fail(project):
 
 def test_a_marker_that_cmake_cannot_see_is_rejected(project):
     project.add_conftest()
-    add_pytest(project, "hidden", "@getattr(pytest.mark, 'timing')\ndef test_a(): pass")
+    project.add_pytest("hidden", "@getattr(pytest.mark, 'timing')\ndef test_a(): pass")
     status, output = project.run("/usr/bin/python3 -B -m pytest tests/test_hidden.py")
     assert status != 0 and "in the file of the test" in output, output
 
@@ -109,7 +132,7 @@ def test_the_files_that_run_sh_selects_for_tsan_exist():
 
 
 def test_neither_the_environment_nor_a_successful_exit_hides_a_skip(project):
-    add_pytest(project, "case", "def test_a(): pass\ndef test_b(): pytest.skip('no tool')")
+    project.add_pytest("case", "def test_a(): pass\ndef test_b(): pytest.skip('no tool')")
     project.append("build/cluster.a.sh", "echo SKIPPED: no history")
     status, output = project.run("FORCE_COLOR=1 PYTEST_ADDOPTS='-k test_a' bash .ci/run")
     assert status == 1 and output.endswith(" 2 failed\n"), output
@@ -124,10 +147,10 @@ def test_a_unit_test_that_exits_before_its_summary_fails(project):
 
 
 def test_a_pytest_process_that_exits_before_its_summary_fails(project):
-    add_pytest(project, "case", "import os\ndef test_a(): pass\ndef test_b(): os._exit(0)")
-    add_pytest(project, "import", "import os\nos._exit(0)")
-    add_pytest(project, "like_a_skip", "import os\nos._exit(5)")
-    add_pytest(project, "stopped", "def test_a(): pass\ndef test_b(): pytest.exit('enough', 0)")
+    project.add_pytest("case", "import os\ndef test_a(): pass\ndef test_b(): os._exit(0)")
+    project.add_pytest("import", "import os\nos._exit(0)")
+    project.add_pytest("like_a_skip", "import os\nos._exit(5)")
+    project.add_pytest("stopped", "def test_a(): pass\ndef test_b(): pytest.exit('enough', 0)")
     status, output = project.run("bash tests/run.sh full")
     assert status == 1 and output.endswith(" 4 failed\n"), output
 

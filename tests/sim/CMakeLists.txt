@@ -36,7 +36,6 @@ target_link_options(sim PRIVATE -Wl,--wrap=rows_derive) # judges/judge_derived.c
 add_tier_test(sim.first_seeds quick compute CORES 2 $<TARGET_FILE:sim> 1 8 1 2)
 add_tier_test(sim.next_seeds quick compute CORES 2 $<TARGET_FILE:sim> 9 22 1 2)
 add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> -c 31 500 1 2)
-set_tests_properties(sim.seeds PROPERTIES TIMEOUT 3600) # It gets only the processor time that the other tests leave.
 foreach(first RANGE 531 5031 500)
   add_tier_test(sim.more_seeds.${first} campaign compute CORES 2 $<TARGET_FILE:sim> -c ${first} 500 10 2)
 endforeach()

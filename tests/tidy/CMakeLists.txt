@@ -2,7 +2,19 @@
 if(TARGET daemon AND NOT COORDD_SANITIZE)
   string(CONCAT archives "lib=$<TARGET_FILE:lib>,storage=$<TARGET_FILE:storage>,"
     "api=$<TARGET_FILE:api>,daemon=$<TARGET_FILE:daemon>")
-  add_pytests(tidy full compute ENVIRONMENT "TEST_ARCHIVES=${archives}" "TEST_BUILD=${CMAKE_BINARY_DIR}")
+  function(add_check name tier file cases)
+    add_tier_test(tidy.${name} ${tier} compute ${pytest} ${CMAKE_CURRENT_SOURCE_DIR}/test_${file}.py -k ${cases})
+    set_tests_properties(tidy.${name} PROPERTIES ENVIRONMENT "TEST_ARCHIVES=${archives};TEST_BUILD=${CMAKE_BINARY_DIR}")
+  endfunction()
+
+  # The lint tier checks the sources before anything is compiled. The checks of objects and of samples come later.
+  add_check(rules lint rules test_the_tree_keeps)
+  add_check(linters lint lint "test_new_files_pass and not clang_tidy")
+  add_check(clang_tidy lint lint "test_new_files_pass and clang_tidy")
+  add_check(symbols_and_samples full rules "not test_the_tree_keeps")
+  add_check(linter_samples full lint "not test_new_files_pass and not campaign")
+  add_check(linters.campaign campaign lint campaign)
+  add_check(cycles full cycles test_)
 endif()
 
 # A primitive is one file and its line in the list: quorum.c, the list with its line, and the archives as they are.

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import rules
+import scope
 from tests.support import pip
 from tests.support.cache import CACHE, digest
 
@@ -50,8 +51,17 @@ def language_of(top, name):
     return "data" if NOT_SOURCE.search(name) else None
 
 
-def sources(top, language):
+def all_sources(top, language):
     return [name for name in sorted(set(rules.files(top)) - exempt()) if language_of(top, name) == language]
+
+
+def sources(top, language):
+    return scope.limited(all_sources(top, language))
+
+
+def whole(names):
+    """A type checker needs all files of a program, even if only one has changed."""
+    return names if scope.limited(names) else []
 
 
 def unknown_files(top, _):
@@ -87,7 +97,7 @@ def translation_units(top):
     units = [name for name in names if name.endswith(".c")]
     unseen = set(names) - set(units) - headers_of(top, units)
     for name in sorted(exempt() & set(rules.sources(top))):
-        if seen := unseen & headers_of(top, [name]):
+        if unseen and (seen := unseen & headers_of(top, [name])):
             units.append(name)
             unseen -= seen
     return units + sorted(unseen)
@@ -143,17 +153,17 @@ def flake8(top, _):
 def mypy(top, _):
     """Checks the types of Python source. Tests need none, and the client libraries and their examples are checked strictly."""
     with_library = (rules.CLIENTS, "deploy/examples/")
-    names = [name for name in sources(top, "python") if not name.startswith("tests/") or name.endswith(".pyi")]
+    names = [name for name in all_sources(top, "python") if not name.startswith("tests/") or name.endswith(".pyi")]
     names = [name for name in names if f"{name}i" not in names]  # mypy reads a stub in place of the module that it describes.
-    strict = [name for name in names if name.startswith(with_library) and not name.startswith(ADAPTERS)]
-    others = [name for name in names if not name.startswith(with_library)]
+    strict = whole([name for name in names if name.startswith(with_library) and not name.startswith(ADAPTERS)])
+    others = whole([name for name in names if not name.startswith(with_library)])
     command = ["mypy", f"--cache-dir={os.devnull}", "--no-error-summary"]
     return (run(top, [*command, *others]) if others else []) + (run(top, [*command, "--strict", *strict]) if strict else [])
 
 
 def mypy_adapters(top, _):
     """Checks the adapters strictly against the stubs of their frameworks, which are too new for Debian's mypy."""
-    names = [name for name in sources(top, "python") if name.startswith(ADAPTERS)]
+    names = whole([name for name in all_sources(top, "python") if name.startswith(ADAPTERS)])
     if not names:
         return []
     return run(top, ["env", f"PYTHONPATH={pip.folder_with(*FRAMEWORK_STUBS)}", pip.environment_with("mypy") / "bin/mypy",

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import rules
-from lint import EXEMPT, run, sources
+from lint import EXEMPT, all_sources, run, sources, whole
 from tests.clients.drivers.register_go import DRIVER
 from tests.support import conda, java, maven
 from tests.support.go import go
@@ -48,8 +48,9 @@ def go_vet(top, _):
 
 
 def eslint(top, _):
+    if not (names := sources(top, "javascript")):
+        return []
     modules = npm_install(*ESLINT) / "node_modules"
-    names = sources(top, "javascript")
     with tempfile.TemporaryDirectory() as copy:
         for name in names:  # ESLint looks for its plugins next to its configuration, and for files only below it.
             Path(copy, name).parent.mkdir(parents=True, exist_ok=True)
@@ -64,18 +65,21 @@ def eslint(top, _):
 
 
 def actionlint(top, _):
+    if not (names := sources(top, "workflow")):
+        return []
     programs = conda.install("actionlint=1.7.12")
     if not programs:
         pytest.skip("this test needs micromamba to install actionlint")
-    return run(top, [str(programs / "actionlint"), "-oneline", *sources(top, "workflow")])
+    return run(top, [str(programs / "actionlint"), "-oneline", *names])
 
 
 def javac(top, _):
-    names = [name for name in sources(top, "java") if not name.startswith(ZOOKEEPER_PROGRAMS)]
+    if not (names := whole([name for name in all_sources(top, "java") if not name.startswith(ZOOKEEPER_PROGRAMS)])):
+        return []
     with tempfile.TemporaryDirectory() as classes:
         libraries = java.class_path(*java.JUNIT, *java.CURATOR, maven.spring_class_path())
         command = [*java.JAVAC, *libraries, "-Xstdout", "/dev/stdout", "-d", classes]
-        return run(top, [*command, *names]) if names else []
+        return run(top, [*command, *names])
 
 
 def checkstyle(top, _):

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import links
+import scope
 
 FILE_LINES_MAX, FUNCTION_LINES_MAX = 600, 70
 
@@ -61,7 +62,7 @@ def files(top):
     """Paths below top, as text: what git tracks, or all there is where there is no git."""
     listing = subprocess.run(["git", "-C", str(top), "ls-files", "-z"], capture_output=True, text=True, check=False)
     if (Path(top) / ".git").exists() and listing.returncode == 0:
-        names = [name for name in listing.stdout.split("\0") if name]
+        names = {name for name in listing.stdout.split("\0") if name} | scope.changed()
     else:
         names = [str(path.relative_to(top)) for path in Path(top).rglob("*")
                  if path.is_file() and not re.match(r"(\.git/|build|coordd-data)", str(path.relative_to(top)))]
@@ -249,7 +250,7 @@ def node_state_has_one_writer(top):
 
 
 def formatted(top):
-    names = sources(top)
+    names = scope.limited(sources(top))
     if not names:
         return []
     done = subprocess.run(["clang-format", "--dry-run", "-Werror", *names], cwd=top, capture_output=True, text=True, check=False)

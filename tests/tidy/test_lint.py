@@ -75,6 +75,13 @@ def test_a_file_that_has_passed_is_analyzed_again_after_an_indirect_header_chang
         assert complaints_about({"lib/y.h": HEADER}, lint.clang_tidy, tmp_path)
 
 
+@pytest.mark.parametrize("changed, reported", [("deploy/y.sh\ndeleted.sh\n", ["deploy/y.sh"]), ("\n", [])])
+def test_the_check_of_a_change_reads_only_its_files(tmp_path, monkeypatch, changed, reported):
+    monkeypatch.setenv("TEST_CHANGED", str(tmp_path / "changed.txt"))
+    files = dict.fromkeys(("deploy/x.sh", "deploy/y.sh"), "#!/bin/sh\ncd /\n") | {"changed.txt": changed}
+    assert [line.partition(":")[0] for line in complaints_about(files, lint.shellcheck, tmp_path)] == reported
+
+
 def test_every_linter_and_every_suffix_has_a_broken_sample():
     assert {linter for linter, _, _ in BROKEN} == set(LINTERS)
     assert {Path(name).suffix for _, name, _ in BROKEN} >= set(lint.LANGUAGES)
