@@ -14,8 +14,9 @@ COUNTS = {"sim": 10, "mutants": 7, "other": 2, "fuzz": 7, "api": 17, "released":
 
 @pytest.fixture(autouse=True)
 def tests(project):
-    project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area in ('api', 'soak') else 'compute'}" for area, count in COUNTS.items()
-                        for n in range(1, count + 1) for number, tier in ((n, "campaign"), (f"short{n}", "full"))))
+    project.add_tests(*(f"{area}.{number} {tier} {'nodes' if area in ('api', 'soak') else 'compute'}"
+                        for area, count in COUNTS.items() for n in range(1, count + 1)
+                        for number, tier in ((n, "campaign"), (f"short{n}", "full"))))
     project.append("build/sim.10.sh", "echo faults:; echo 'marks: COMMON 1;'")
     assert project.run(f"git init -q && git add . && {COMMIT}")[0] == 0
 

@@ -9,7 +9,8 @@ if(TARGET daemon AND NOT COORDD_SANITIZE)
 
   # The lint tier checks the sources before anything is compiled. The checks of objects and of samples come later.
   add_check(rules lint rules test_the_tree_keeps)
-  add_check(linters lint lint "test_new_files_pass and not clang_tidy")
+  add_check(linters lint lint "test_new_files_pass and not clang_tidy and not mypy")
+  add_check(types lint lint "test_new_files_pass and mypy")
   add_check(clang_tidy lint lint "test_new_files_pass and clang_tidy")
   add_check(symbols_and_samples full rules "not test_the_tree_keeps")
   add_check(linter_samples full lint "not test_new_files_pass and not campaign")
