@@ -37,6 +37,7 @@ options=(--mode=root --variant=minbase --aptopt="$work/apt.conf" --dpkgopt="$wor
 if [ "$suite" = bookworm ]; then # Without this, Debian 12 installs Perl only to merge /usr.
     options+=(--include=usr-is-merged --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr)
 fi
+exec 3>&- 4>&- 5>&- 6>&- 7>&- 8>&- 9>&- # mmdebstrap passes a new descriptor to dash, which accepts only one digit.
 if ! unshare --mount mmdebstrap "${options[@]}" "$suite" "$work/root" "deb $archive $suite main" >"$work/log" 2>&1; then
     tail -n 30 "$work/log" >&2
     fail "mmdebstrap could not create Debian $suite"
