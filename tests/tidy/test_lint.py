@@ -78,7 +78,7 @@ def test_a_file_that_has_passed_is_analyzed_again_after_an_indirect_header_chang
 @pytest.mark.parametrize("changed, reported", [("deploy/y.sh\ndeleted.sh\n", ["deploy/y.sh"]), ("\n", [])])
 def test_the_check_of_a_change_reads_only_its_files(tmp_path, monkeypatch, changed, reported):
     monkeypatch.setenv("TEST_CHANGED", str(tmp_path / "changed.txt"))
-    files = dict.fromkeys(("deploy/x.sh", "deploy/y.sh"), "#!/bin/sh\ncd /\n") | {"changed.txt": changed}
+    files = dict.fromkeys(("deploy/x.sh", "deploy/y.sh"), "#!/bin/sh\nrm $1\n") | {"changed.txt": changed}
     assert [line.partition(":")[0] for line in complaints_about(files, lint.shellcheck, tmp_path)] == reported
 
 
