@@ -514,6 +514,7 @@ struct call *make_call(const char *operation, const char *line);
 void witness_turn(struct sim_node *sim); /* after each of its turns, once it belongs to a cluster */
 void witness_gone(const struct sim_node *sim, uint64_t id); /* it will be told that this one is gone */
 void witness_died(struct sim_node *sim);                    /* before its process is forgotten */
+void witness_arriving(const struct sim_node *sim, unsigned from);
 void witness_wiped(struct sim_node *sim);
 void witness_said(const struct sim_node *from, struct slice body);                /* a frame that leaves */
 void witness_applied(const struct sim_node *sim, const struct raft_entry *entry); /* the first of its index */

@@ -302,6 +302,22 @@ static void check_changes(const struct sim_node *sim, const struct raft *raft)
         sim_fail("%s was removed and leads", sim->name);
 }
 
+/* On a narrow link, a peer's replies can wait for seconds behind a long frame, whose bytes then count as
+ * replies. */
+static bool long_frames_complete_quorum(const struct sim_node *sim, const struct raft *raft)
+{
+    uint64_t recent_ms = 2 * (uint64_t)raft->settings.heartbeat_ms;
+    size_t replying = raft_is_voter(raft, sim->id), sending = 0;
+    for (size_t i = 0; i < raft->peer_count; i++) {
+        const struct peer *peer = &raft->peers[i];
+        if (world.now_ms - watched_by(sim)->arriving_ms[number_of(peer->id)] < recent_ms)
+            sending += peer->votes;
+        else if (raft->now_ms - peer->heard_ms < raft->settings.election_ms)
+            replying += peer->votes;
+    }
+    return sending && replying + sending >= raft_quorum(raft);
+}
+
 /* A quorum that does not answer deposes a leader after one timeout, at the latest after two. Turns that come
  * late are not held against it. */
 static void check_quorum_answers(const struct sim_node *sim, const struct raft *raft)
@@ -309,7 +325,8 @@ static void check_quorum_answers(const struct sim_node *sim, const struct raft *
     enum { LATE_MS = 100 };
     struct watched *watch = watched_by(sim);
     uint64_t heard_ms = raft_quorum_heard_ms(raft), passed_ms = raft->now_ms - watch->now_ms;
-    bool answered = heard_ms != watch->heard_ms || !raft->peer_count;
+    bool answered =
+        heard_ms != watch->heard_ms || !raft->peer_count || long_frames_complete_quorum(sim, raft);
     watch->alone_ms = answered ? 0 : watch->alone_ms + (passed_ms < LATE_MS ? passed_ms : LATE_MS);
     if (watch->alone_ms > 3 * raft->settings.election_ms)
         sim_fail("%s leads although no quorum has answered for %llu ms", sim->name,
@@ -361,6 +378,11 @@ void witness_gone(const struct sim_node *sim, uint64_t id)
 {
     struct watched *watch = watched_by(sim);
     if (watch->leader == id) watch->gone = id;
+}
+
+void witness_arriving(const struct sim_node *sim, unsigned from)
+{
+    watched_by(sim)->arriving_ms[from] = world.now_ms;
 }
 
 void witness_turn(struct sim_node *sim)

@@ -42,6 +42,7 @@ struct watched {
     uint64_t leader, heard_ms, commit, last_index, now_ms, lead_term, alone_ms;
     uint64_t gone;                         /* it was told since then that this one is; 0: of none */
     struct peer_view peers[NODES_MAX + 1]; /* of a leader: what it believes, by the peers' numbers */
+    uint64_t arriving_ms[NODES_MAX + 1];   /* when it last received a part of a long frame from each */
 };
 
 struct place { /* by index - 1 */

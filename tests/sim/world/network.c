@@ -342,6 +342,7 @@ static void deliver(const struct packet *packet)
         witness_gone(to, packet->id);
         judge_elections_gone(to, packet->id);
     }
+    if (packet->greeting == ARRIVING) witness_arriving(to, packet->from);
     struct peer_frame *frame = arena_alloc(&to->inbox, sizeof *frame);
     *frame =
         (struct peer_frame){.from = packet->id,
