@@ -201,7 +201,7 @@ class Cluster:
                 return self.ask(name, "GET", "/readyz", timeout_s=2.0)[0] == 200
 
             try:
-                until(ready, f"{name} is ready", limit_s, 0.01)
+                until(ready, f"{name} is ready", limit_s, 0.04)
             except AssertionError as error:
                 raise AssertionError(f"{error}\n{self.logs()}") from None
 
