@@ -75,7 +75,7 @@ def test_a_file_that_has_passed_is_analyzed_again_after_an_indirect_header_chang
         assert complaints_about({"lib/y.h": HEADER}, lint.clang_tidy, tmp_path)
 
 
-@pytest.mark.parametrize("changed, reported", [("deploy/y.sh\ndeleted.sh\n", ["deploy/y.sh"]), ("\n", [])])
+@pytest.mark.parametrize("changed, reported", [("deploy/y.sh\ndeleted.sh\n", ["shellcheck deploy/y.sh"]), ("\n", [])])
 def test_the_check_of_a_change_reads_only_its_files(tmp_path, monkeypatch, changed, reported):
     monkeypatch.setenv("TEST_CHANGED", str(tmp_path / "changed.txt"))
     files = dict.fromkeys(("deploy/x.sh", "deploy/y.sh"), "#!/bin/sh\nrm $1\n") | {"changed.txt": changed}
