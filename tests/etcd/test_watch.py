@@ -251,8 +251,9 @@ def test_a_quota_delays_the_requests_of_an_open_stream(own_node, transport):
     node = own_node("--client-requests-per-second", "2")
     with getattr(node, transport)() as client, client.stream("Watch", *[create(key=b"a")] * 500) as stream:
         assert [stream.receive().watch_id for _ in range(8)] == list(range(8))  # A burst has four requests.
+        until(lambda: metric(node, "watches") >= 8, "the metric counts the created watches")
         for _ in range(300):  # Without a quota, the stream would advance at least as fast as this loop.
-            assert 8 <= metric(node, "watches") < 130  # The quota needs a minute for that many.
+            assert metric(node, "watches") < 130  # The quota needs a minute for that many.
 
 
 def test_a_quota_rejects_a_new_stream_with_an_error_after_which_clients_resume(own_node):
