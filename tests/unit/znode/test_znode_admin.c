@@ -69,6 +69,52 @@ static void an_interrupted_import_leaves_nothing(void **state)
     SAYS("'znodes':4,'ephemerals':0,'sessions':0,'data_bytes':0,'import_id':null");
 }
 
+static void begin_at(const char *path)
+{
+    do RUN(OK, "znode.import_begin", "{'path':'%s'}", path);
+    while (coord_world_says(world, "\"more\":true"));
+    import = strtoull(values("id"), NULL, 10);
+}
+
+static void the_import_of_a_subtree_touches_no_other_znode(void **state)
+{
+    (void)state;
+    thresholds.deleted_znodes = 1;
+    open_session();
+    EXPECT("0 0", CREATE("/p", ",'data':'mine'") "," CREATE("/p/ab", ",'mode':1"));
+    RUN(ZNODE_CONFLICT, "znode.import_begin", "{'path':'/p'}");
+    RUN(SENSELESS, "znode.import_begin", "{'path':'/zookeeper/a'}");
+    RUN(SENSELESS, "znode.import_begin", "{'path':'a'}");
+    begin_at("/p/a");
+    EXPECT("102 102", CREATE("/p/a", "") "," REQUEST("exists", "/p/a/b"));
+    ADD(SENSELESS, COPY("/p/ab", ""));
+    ADD(OK, COPY("/p", "") "," COPY("/p/a", "") "," COPY("/p/a/b", "") "," COPY("/p/a/c", ""));
+    EXPECT("102 102 0", SET("/p/a", "") "," REQUEST("delete", "/p/a/b") "," SET("/p/ab", ""));
+    RUN(ZNODE_CONFLICT, "znode.get", "{'name':'p/a'}");
+    RUN(ZNODE_CONFLICT, "znode.delete", "{'name':'p','recursive':true}");
+    RUN(ZNODE_CONFLICT, "znode.import_begin", "{}");
+    RUN(ZNODE_CONFLICT, "znode.import_begin", "{'path':'/q'}");
+    RUN(OK, "znode.import_begin", "{'path':'/p/a','dry_run':true}");
+    assert_int_equal(totals().znodes, 9);
+    RUN(OK, "znode.import_abort", "{}");
+    SAYS("'more':true");
+    RUN(OK, "znode.import_abort", "{}");
+    EXPECT("101 0 0", REQUEST("exists", "/p/a") "," REQUEST("exists", "/p/ab") "," REQUEST("get_data", "/p"));
+    SAYS("'data':'mine'");
+    SAYS("'cversion':3");
+}
+
+static void a_client_cannot_get_in_the_way_of_an_import(void **state)
+{
+    (void)state;
+    begin_at("/a0000000000");
+    open_session();
+    EXPECT("102 0", CREATE("/a", ",'mode':3") "," CREATE("/e", ",'mode':1"));
+    finish();
+    begin_at("/e/a");
+    ADD(SENSELESS, COPY("/e", "") "," COPY("/e/a", ""));
+}
+
 static void operators_list_and_delete_subtrees_and_sessions(void **state)
 {
     (void)state;
@@ -140,6 +186,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_import_keeps_stats_and_is_invisible_until_it_ends),
         TEST(an_interrupted_import_leaves_nothing),
+        TEST(the_import_of_a_subtree_touches_no_other_znode),
+        TEST(a_client_cannot_get_in_the_way_of_an_import),
         TEST(operators_list_and_delete_subtrees_and_sessions),
         TEST(the_diagnosis_warns_before_clients_break),
     };

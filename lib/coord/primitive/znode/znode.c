@@ -165,14 +165,15 @@ static const struct operation operations[] = {
      MANAGES("/znodes/*"),
      .method = "POST",
      .path = "/v1/zookeeper/import",
-     .args = &znode_no_args_record,
+     .args = &znode_import_begin_record,
      .result = &znode_import_record,
      .apply = znode_import_begin,
      .touches = znode_deletion_touches,
      .about = "Begins an import of znodes, as `coordd import-zookeeper` does.",
-     .description = "The cluster must have no znodes and no sessions. An unfinished import is discarded. "
-                    "Until the new import finishes, no client can open a session or read znodes.",
-     .outcomes = "ok znode_conflict"},
+     .description = "One import runs at a time, and an unfinished import of the same path is discarded. "
+                    "Without `path`, the cluster must have no znodes and no sessions, and no client can open "
+                    "a session or read znodes until the import finishes.",
+     .outcomes = "ok znode_conflict senseless storage_quota"},
     /* With MAY_MANAGE, the audit trail would record all imported data. */
     {.code = 474,
      .name = "znode.import_add",
@@ -189,7 +190,8 @@ static const struct operation operations[] = {
      .apply = znode_import_add,
      .about = "Adds persistent znodes with their stats to an import.",
      .description = "The caller also needs `manage`. The request adds all of its znodes or none. It replaces "
-                    "a znode that exists, so it can be retried.",
+                    "a znode that exists, so it can be retried. An ancestor of the import's `path` is added "
+                    "only if it is missing.",
      .outcomes = "ok znode_conflict senseless storage_quota budget_exceeded"},
     {.code = 475,
      .name = "znode.import_finish",
@@ -200,7 +202,7 @@ static const struct operation operations[] = {
      .result = &znode_totals_record,
      .apply = znode_import_finish,
      .about = "Finishes an import, so that clients can use its znodes.",
-     .description = "Imported znodes cause no watch events.",
+     .description = "An import of the whole tree causes no watch events.",
      .outcomes = "ok znode_conflict"},
     {.code = 476,
      .name = "znode.import_abort",

@@ -84,9 +84,9 @@ static struct view view_of(struct arena *arena, const struct znode *znode)
 
 static bool load_named(struct apply *apply, const struct name_args *args, struct znode *znode)
 {
-    return znode_tree_is_served(apply) &&
-           (znode_load(apply, znode_path_of_name(apply->arena, args->name), znode) ||
-            apply_reject(apply, OUTCOME_ZNODE_NOT_FOUND, SLICE("")));
+    struct slice path = znode_path_of_name(apply->arena, args->name);
+    return znode_tree_is_served(apply, path) &&
+           (znode_load(apply, path, znode) || apply_reject(apply, OUTCOME_ZNODE_NOT_FOUND, SLICE("")));
 }
 
 void znode_get(struct apply *apply, const void *arguments)
@@ -140,6 +140,8 @@ void znode_delete(struct apply *apply, const void *arguments)
     struct znode znode;
     if (!load_named(apply, args, &znode) || !is_deletable(apply, &znode, args->recursive)) return;
     struct znode_tree tree = znode_tree_load(apply);
+    if (znode_is_within(tree.import_path, znode.path) && !znode_tree_is_served(apply, tree.import_path))
+        return;
     struct deleted *result = arena_alloc(apply->arena, sizeof *result);
     uint64_t before = tree.totals.znodes;
     result->more = !znode_remove_below(&tree, znode.path);
@@ -189,7 +191,7 @@ static void continue_at(struct page *page, struct slice name, uint8_t next_byte)
 void znode_list(struct apply *apply, const void *arguments)
 {
     const struct list_args *args = arguments;
-    if (!znode_tree_is_served(apply)) return;
+    if (!znode_tree_is_served(apply, SLICE("/"))) return;
     if (slice_starts_with(args->page.prefix, SLICE("/"))) {
         apply_invalid(apply, SLICE("prefix must omit the first slash of the path, as in prefix=app/"));
         return;

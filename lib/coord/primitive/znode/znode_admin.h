@@ -18,7 +18,8 @@ void znode_sessions(struct apply *apply, const void *arguments);
 void znode_end_session(struct apply *apply, const void *arguments);
 
 /* --- znode_transfer.c --- */
-extern const struct record znode_import_record, znode_import_add_record, znode_import_finish_record;
+extern const struct record znode_import_record, znode_import_begin_record, znode_import_add_record,
+    znode_import_finish_record;
 void znode_import_begin(struct apply *apply, const void *arguments);
 void znode_import_add(struct apply *apply, const void *arguments);
 void znode_import_finish(struct apply *apply, const void *arguments);

@@ -88,14 +88,16 @@ static void check_sessions(struct rows *rows, const struct znode_totals *totals)
         CHECK(take_u64be(&key, &id) &&
               rows_has(rows, long_key_tagged(&attachment, KEY_ATTACHMENT, id, ZNODE_CODE, SLICE(""))));
     }
-    CHECK(count == totals->sessions && !(count && totals->import));
+    CHECK(count == totals->sessions);
 }
 
 void znode_check(struct rows *rows, struct arena *arena)
 {
     (void)arena; /* A private arena can be emptied after each znode. */
     struct apply apply = {.rows = rows, .arena = &(struct arena){0}};
-    struct znode_totals totals = znode_totals_of(rows);
+    struct znode_tree tree = znode_tree_load(&apply);
+    struct znode_totals totals = tree.totals;
+    CHECK(!(totals.sessions && znode_tree_imports_all(&tree)) && (totals.import || !tree.import_path.size));
     struct counts counts = {0};
     struct long_key from;
     struct slice key, value;

@@ -29,6 +29,12 @@ bool znode_path_is_valid(struct slice path)
     return path.size == 1 || path.data[path.size - 1] != '/';
 }
 
+bool znode_is_within(struct slice path, struct slice root)
+{
+    return slice_starts_with(path, root) &&
+           (root.size == 1 || path.size == root.size || path.data[root.size] == '/');
+}
+
 static size_t last_slash(struct slice path)
 {
     size_t at = path.size - 1;

@@ -14,6 +14,8 @@ static inline bool znode_path_fits(struct slice path)
 {
     return path.size && path.size <= ZNODE_PATH_MAX && path.data[0] == '/';
 }
+/* Whether `path` is `root` or one of its descendants. */
+bool znode_is_within(struct slice path, struct slice root);
 /* The root is its own parent. */
 struct slice znode_parent(struct slice path);
 /* Returns the bytes that the znode takes in its parent's list of children on the wire. */

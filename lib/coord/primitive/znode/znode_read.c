@@ -88,6 +88,7 @@ enum znode_error znode_read_one(struct znode_run *run, const struct znode_reques
                          : znode_policy_permits(run->apply, MAY_READ, request->path);
     if (!permitted) return ZNODE_NO_AUTH;
     if (verb == ZNODE_MAY_WATCH) return ZNODE_OK;
+    if (verb != ZNODE_PROBE && znode_tree_imports(&run->tree, request->path)) return ZNODE_NO_AUTH;
     return znode_load(run->apply, request->path, &znode) ? read_znode(run, verb, &znode, reply)
                                                          : ZNODE_NO_NODE;
 }

@@ -48,9 +48,10 @@ bool znode_session_admits(struct apply *apply, const struct znode_call *call)
     return true;
 }
 
-bool znode_tree_is_served(struct apply *apply)
+bool znode_tree_is_served(struct apply *apply, struct slice path)
 {
-    return !znode_totals_of(apply->rows).import ||
+    struct znode_tree tree = znode_tree_load(apply);
+    return !znode_tree_imports(&tree, path) ||
            apply_reject(
                apply, OUTCOME_ZNODE_CONFLICT,
                SLICE("an import of znodes is unfinished; wait for it, run coordd import-zookeeper again, or "
@@ -83,7 +84,7 @@ static bool open_session(struct znode_tree *tree, const struct znode_connect_arg
 {
     struct apply *apply = tree->apply;
     if (!args->timeout_ms) return apply_invalid(apply, SLICE("a new session needs a timeout"));
-    if (!znode_tree_is_served(apply)) return false;
+    if (!znode_tree_is_served(apply, SLICE("/"))) return false;
     if (tree->totals.sessions >= ZNODE_SESSIONS_MAX)
         return apply_reject(apply, OUTCOME_ZNODE_CONFLICT,
                             SLICE("the cluster has too many ZooKeeper sessions"));

@@ -15,8 +15,8 @@ struct znode_session {
 bool znode_session_load(struct apply *apply, uint64_t id, struct znode_session *session);
 /* Whether the call comes from the current connection of an open session. Otherwise it responds with an error. */
 bool znode_session_admits(struct apply *apply, const struct znode_call *call);
-/* Whether clients may see the tree. Otherwise it responds with an error. */
-bool znode_tree_is_served(struct apply *apply);
+/* Whether clients may see that part of the tree. Otherwise it responds with an error. */
+bool znode_tree_is_served(struct apply *apply, struct slice path);
 /* Lists the paths of the session's ephemeral znodes that begin with `prefix`. It stops at `max` or at MOVED_STOP. */
 struct list znode_session_paths(struct apply *apply, uint64_t id, struct slice prefix, size_t max);
 

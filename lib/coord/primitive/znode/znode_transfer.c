@@ -1,4 +1,4 @@
-/* See znode_transfer.h. An import writes into the real tree, which is not served until the import has finished. */
+/* See znode_transfer.h. An import writes into the real tree. Its znodes are not served until it has finished. */
 #include "coord/primitive/znode/znode_transfer.h"
 
 #include "base/min_max.h"
@@ -9,6 +9,7 @@
 #include "coord/primitive/znode/znode_tree.h"
 
 #define IMPORTED_ZXID_MAX (UINT64_C(1) << 52) /* The zxids that follow still fit into a JSON number. */
+#define IMPORTED_BYTES_MAX (UINT64_C(1) << 50)
 
 static const struct field copy_fields[] = {
     FIELD(1, BYTES, znode_copy, path, "path", .flags = FIELD_REQUIRED, .max = ZNODE_PATH_MAX,
@@ -37,10 +38,21 @@ static const struct field copy_fields[] = {
 const struct record znode_copy_record = RECORD("znode_copy", znode_copy, copy_fields);
 
 struct import {
-    uint64_t id, zxid;
+    uint64_t id, zxid, bytes;
+    struct slice path;
     struct list znodes;
-    bool more;
+    bool more, dry_run;
 };
+static const struct field begin_fields[] = {
+    FIELD(1, BYTES, import, path, "path", .max = ZNODE_PATH_MAX, .level = 9,
+          .about = "Imports only the subtree at this path, such as `/solr`, which must not exist. ZooKeeper "
+                   "clients get `NoAuth` there until the import finishes, and can use all other znodes."),
+    FIELD(2, BOOL, import, dry_run, "dry_run", .level = 9,
+          .about = "Only checks that the import could begin."),
+    FIELD(3, UINT, import, bytes, "bytes", .max = IMPORTED_BYTES_MAX, .level = 9,
+          .about = "Expected size of the znodes. The request fails if their storage quota has less space."),
+};
+const struct record znode_import_begin_record = RECORD("znode_import_begin", import, begin_fields);
 #define IMPORT_ID                                                                                            \
     FIELD(1, UINT, import, id, "id", .flags = FIELD_REQUIRED, .min = 1, .about = "ID of the import.")
 static const struct field add_fields[] = {
@@ -84,45 +96,95 @@ bool znode_walk(struct rows *rows, struct arena *arena, struct long_key *cursor,
 
 /* --- beginning and aborting --- */
 
+static const struct import no_import;
+
+static struct slice root_of(struct slice import_path)
+{
+    return import_path.size ? import_path : SLICE("/");
+}
+
 /* Deletes a slice of an unfinished import, which can then never finish. */
 static void start_over(struct znode_tree *tree, bool begins)
 {
     struct apply *apply = tree->apply;
     struct import *result = arena_alloc(apply->arena, sizeof *result);
+    struct znode root;
     tree->valid_import = 0;
-    result->more = !znode_remove_below(tree, SLICE("/"));
+    result->more = !znode_remove_below(tree, root_of(tree->import_path));
     if (!result->more) {
-        znode_tree_plant(tree);
+        if (!tree->import_path.size || !tree->totals.znodes)
+            znode_tree_plant(tree);
+        else if (znode_load(apply, tree->import_path, &root))
+            znode_remove(tree, &root, NULL);
         result->id = tree->totals.import = tree->valid_import = begins ? apply->index : 0;
+        if (!begins) tree->import_path.size = 0;
     }
     znode_tree_save(tree);
     apply_answer(apply, OUTCOME_OK, &znode_import_record, result);
 }
 
+/* Returns why an import of the path cannot begin, or an empty string. */
+static struct slice conflict_of(const struct znode_tree *tree, struct slice path)
+{
+    struct apply *apply = tree->apply;
+    struct slice unfinished = root_of(tree->import_path);
+    if (tree->totals.import)
+        return slice_equal(unfinished, path) ? SLICE("")
+                                             : arena_printf(apply->arena,
+                                                            "the import of %.*s is unfinished; complete it, "
+                                                            "or discard it with DELETE /v1/zookeeper/import",
+                                                            SLICE_ARGS(unfinished));
+    if (path.size > 1)
+        return !znode_load(apply, path, &(struct znode){0})
+                   ? SLICE("")
+                   : arena_printf(
+                         apply->arena,
+                         "the cluster already has the znode %.*s; delete it, or import into another cluster",
+                         SLICE_ARGS(path));
+    if (tree->totals.znodes > ZNODE_BUILT_IN || tree->totals.data_bytes)
+        return SLICE("the cluster already has znodes; delete them, or import into another cluster");
+    if (tree->totals.sessions)
+        return SLICE("the cluster has open ZooKeeper sessions; stop their clients, which GET "
+                     "/v1/zookeeper/sessions lists");
+    return SLICE("");
+}
+
+static bool may_begin(const struct znode_tree *tree, struct slice path, uint64_t bytes)
+{
+    struct apply *apply = tree->apply;
+    if (!znode_path_is_valid(path) || znode_is_within(path, SLICE("/zookeeper")))
+        return apply_invalid(apply,
+                             SLICE("path must be a valid ZooKeeper path outside /zookeeper, such as /solr"));
+    struct slice conflict = conflict_of(tree, path);
+    if (conflict.size) return apply_reject(apply, OUTCOME_ZNODE_CONFLICT, conflict);
+    if (tree->totals.import) return true; /* The quota still counts the znodes that will be discarded. */
+    struct znode below = {.path = path.size > 1 && path.size < ZNODE_PATH_MAX
+                                      ? arena_printf(apply->arena, "%.*s/", SLICE_ARGS(path))
+                                      : path};
+    struct slice excess = znode_quota_excess(apply, &below, 0, bytes);
+    return !excess.size || apply_reject(apply, OUTCOME_STORAGE_QUOTA, excess);
+}
+
 void znode_import_begin(struct apply *apply, const void *arguments)
 {
-    (void)arguments;
+    const struct import *args = arguments;
     struct znode_tree tree = znode_tree_load(apply);
-    if (!tree.totals.import && (tree.totals.znodes > ZNODE_BUILT_IN || tree.totals.data_bytes))
-        apply_reject(apply, OUTCOME_ZNODE_CONFLICT,
-                     SLICE("the cluster already has znodes; delete them, or import into another cluster"));
-    else if (tree.totals.sessions)
-        apply_reject(apply, OUTCOME_ZNODE_CONFLICT,
-                     SLICE("the cluster has open ZooKeeper sessions; stop their clients, which GET "
-                           "/v1/zookeeper/sessions lists"));
-    else
+    if (!may_begin(&tree, root_of(args->path), args->bytes)) return;
+    if (args->path.size > 1) tree.import_path = args->path;
+    if (!args->dry_run)
         start_over(&tree, true);
+    else if (access_allows_prefix(apply, MAY_USE, SLICE(ZNODE_PREFIX "/")))
+        apply_answer(apply, OUTCOME_OK, &znode_import_record, &no_import);
 }
 
 void znode_import_abort(struct apply *apply, const void *arguments)
 {
     (void)arguments;
-    static const struct import none;
     struct znode_tree tree = znode_tree_load(apply);
     if (tree.totals.import)
         start_over(&tree, false);
     else
-        apply_answer(apply, OUTCOME_OK, &znode_import_record, &none);
+        apply_answer(apply, OUTCOME_OK, &znode_import_record, &no_import);
 }
 
 /* --- adding and finishing --- */
@@ -145,6 +207,18 @@ static struct problem invalid(struct arena *arena, struct slice path, const char
                             arena_printf(arena, "the znode %.*s %s", SLICE_ARGS(path), reason)};
 }
 
+/* For a parent outside the import, and for watches, this is an ordinary creation. */
+static void link_copy(struct znode_tree *tree, struct znode *znode, struct znode *parent)
+{
+    if (!znode_tree_imports(tree, parent->path)) {
+        parent->sequence++;
+        parent->stat.pzxid = znode_tree_zxid(tree);
+    }
+    znode_link(tree, znode, parent);
+    znode_tree_emit(tree, ZNODE_CREATED, znode->path,
+                    (struct znode_event){.acl = znode->acl, .parent_acl = parent->acl});
+}
+
 static struct problem add(struct znode_tree *tree, const struct znode_copy *copy)
 {
     struct apply *apply = tree->apply;
@@ -160,7 +234,13 @@ static struct problem add(struct znode_tree *tree, const struct znode_copy *copy
         return invalid(apply->arena, copy->path, "has a version that exceeds 32 bits");
     if (!znode_load(apply, znode_parent(copy->path), &parent))
         return invalid(apply->arena, copy->path, "must be added after its parent");
+    if (parent.stat.owner) return invalid(apply->arena, copy->path, "has an ephemeral parent");
     bool exists = znode_load(apply, copy->path, &znode);
+    if (!znode_tree_imports(tree, copy->path)) {
+        if (!znode_is_within(tree->import_path, copy->path))
+            return invalid(apply->arena, copy->path, "is outside the path of the import");
+        if (exists) return (struct problem){0};
+    }
     uint64_t before = exists ? znode_new_bytes(&znode, znode_data(apply, &znode)) : 0;
     if (!znode_acl_pack(apply->arena, copy->acl, &znode.acl))
         return invalid(apply->arena, copy->path, "needs an ACL of 1 to 65,536 bytes");
@@ -177,7 +257,7 @@ static struct problem add(struct znode_tree *tree, const struct znode_copy *copy
     if (exists)
         znode_save(tree, &znode);
     else
-        znode_link(tree, &znode, &parent);
+        link_copy(tree, &znode, &parent);
     return (struct problem){0};
 }
 
@@ -209,7 +289,7 @@ void znode_import_finish(struct apply *apply, const void *arguments)
     bool is_retry = !tree.totals.import && args->id == tree.valid_import;
     if (!is_retry) {
         if (!is_current(&tree, args->id)) return;
-        tree.totals.import = 0;
+        tree.totals.import = tree.import_path.size = 0;
         tree.totals.zxid = larger(tree.totals.zxid, args->zxid);
         znode_tree_save(&tree);
     }

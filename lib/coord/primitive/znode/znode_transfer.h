@@ -1,4 +1,4 @@
-/* Moves a whole tree of znodes into or out of the state. */
+/* Moves a tree of znodes into or out of the state. */
 #ifndef COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TRANSFER_H
 #define COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TRANSFER_H
 

@@ -20,6 +20,7 @@ static const struct field tree_fields[] = {
     FIELD(8, UINT, znode_tree, last_timer, "last_timer"),
     FIELD(9, UINT, znode_tree, valid_import, "valid_import"),
     FIELD(10, UINT, znode_tree, restored_at, "restored_at"),
+    FIELD(11, BYTES, znode_tree, import_path, "import_path", .level = 9),
 };
 static const struct record tree_record = RECORD("znode_tree", znode_tree, tree_fields);
 static const uint8_t tree_key[] = {KEY_ZNODE_TREE};
@@ -74,6 +75,7 @@ struct znode_tree znode_tree_load(struct apply *apply)
 {
     struct znode_tree tree = stored_tree(apply->rows);
     tree.apply = apply;
+    if (tree.import_path.size) tree.import_path = arena_copy(apply->arena, tree.import_path);
     return tree;
 }
 
@@ -125,7 +127,7 @@ uint64_t znode_tree_zxid(struct znode_tree *tree)
 void znode_tree_emit(struct znode_tree *tree, enum znode_event_kind kind, struct slice path,
                      struct znode_event event)
 {
-    if (tree->totals.import) return;
+    if (znode_tree_imports_all(tree)) return;
     struct znode_event *data = arena_alloc(tree->apply->arena, sizeof *data);
     struct long_key object;
     *data = event;

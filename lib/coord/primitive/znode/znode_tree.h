@@ -6,7 +6,7 @@
  * 3. An ephemeral znode is in the index of its session. That session is open, or deferred work is deleting its znodes.
  * 4. A znode that can expire has a timer, which is not later than its deadline.
  * 5. KEY_ZNODE_AT_RISK lists exactly the znodes that are at risk.
- * 6. Every session is attached to its lease, and there is no session during an import. */
+ * 6. Every session is attached to its lease, and there is no session during an import of the whole tree. */
 #ifndef COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TREE_H
 #define COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TREE_H
 
@@ -21,8 +21,9 @@ struct znode_tree {
     struct znode_totals totals;
     uint64_t changed_at;
     uint64_t last_timer;
-    uint64_t valid_import; /* The last import that began, or 0 if that one has lost znodes. */
-    uint64_t restored_at;  /* The revision of the last restore or recovery, or 0. */
+    uint64_t valid_import;    /* The last import that began, or 0 if that one has lost znodes. */
+    uint64_t restored_at;     /* The revision of the last restore or recovery, or 0. */
+    struct slice import_path; /* The root of an unfinished import, unless that is the whole tree. */
     struct apply *apply;
     bool changing; /* The current change has taken its zxid. Clear this to begin the next change. */
 };
@@ -42,6 +43,15 @@ struct znode {
 
 struct znode_tree znode_tree_load(struct apply *apply);
 void znode_tree_save(const struct znode_tree *tree);
+static inline bool znode_tree_imports_all(const struct znode_tree *tree)
+{
+    return tree->totals.import && !tree->import_path.size;
+}
+/* Whether the path belongs to an unfinished import. Clients may neither read nor change it. */
+static inline bool znode_tree_imports(const struct znode_tree *tree, struct slice path)
+{
+    return tree->totals.import && (!tree->import_path.size || znode_is_within(path, tree->import_path));
+}
 /* Writes the built-in znodes in their initial state. The tree must have no others. */
 void znode_tree_plant(struct znode_tree *tree);
 /* Returns the zxid of the current change. */

@@ -55,6 +55,7 @@ static enum znode_error prepare_create(struct znode_run *run, const struct znode
         znode->path =
             arena_printf(apply->arena, "%.*s%010d", SLICE_ARGS(request->path), (int32_t)parent->sequence);
     if (!znode_path_is_valid(znode->path)) return ZNODE_BAD_ARGUMENTS;
+    if (znode_tree_imports(&run->tree, znode->path)) return ZNODE_NO_AUTH;
     if (rows_has(apply->rows, znode_key(&key, KEY_ZNODE, znode->path))) return ZNODE_EXISTS_ALREADY;
     if (!znode_policy_permits(apply, MAY_USE, znode->path)) return ZNODE_NO_AUTH;
     if (parent->stat.owner) return ZNODE_EPHEMERAL_PARENT;
@@ -155,6 +156,7 @@ enum znode_error znode_write_one(struct znode_run *run, const struct znode_reque
     if (!znode_path_fits(request->path) || memchr(request->path.data, 0, request->path.size) ||
         request->data.size > ZNODE_DATA_MAX)
         return ZNODE_BAD_ARGUMENTS;
+    if (znode_tree_imports(&run->tree, request->path)) return ZNODE_NO_AUTH;
     switch (request->verb) {
     case ZNODE_CREATE:
         return create(run, request, reply);
