@@ -36,8 +36,7 @@ struct round {
 
 struct walk {
     struct source_session *session;
-    source_visitor *visit;
-    void *context;
+    const struct source_plan *plan;
     bool stats_only;
     uint64_t first_zxid, checksum;
     size_t largest_data;
@@ -108,10 +107,13 @@ static bool changed(struct source_session *session, struct slice what)
                           SLICE_ARGS(what));
 }
 
-static bool denied(struct source_session *session, const char *what, struct slice path)
+/* Returns whether the walk continues. */
+static bool denied(struct walk *walk, const char *what, struct slice path)
 {
-    session->denied = true;
-    return SOURCE_FAILURE(session, "the source denies reading %s%.*s", what, SLICE_ARGS(path));
+    const struct source_plan *plan = walk->plan;
+    walk->session->denied = !plan->unreadable;
+    return SOURCE_FAILURE(walk->session, "the source denies reading %s%.*s", what, SLICE_ARGS(path)) ||
+           (plan->unreadable && plan->unreadable(plan->context, &(struct znode_copy){.path = path}));
 }
 
 static bool receive_children(struct walk *walk, struct slice path)
@@ -160,13 +162,14 @@ static bool receive_stat(struct walk *walk, struct znode_copy *znode)
     const struct znode_stat *stat = &znode->stat;
     read_stat(&walk->session->reply, &znode->stat);
     if (!source_parsed(walk->session)) return false;
-    if (is_recent(walk, stat->mzxid) || is_recent(walk, stat->pzxid))
+    znode->sequence = (uint32_t)((uint64_t)stat->cversion + stat->children) / 2;
+    znode->kind = stat->owner ? ZNODE_IS_EPHEMERAL : ZNODE_IS_PERSISTENT;
+    if (znode->path.size < walk->plan->root.size) return true; /* Other programs may change an ancestor. */
+    if (!walk->plan->unreadable && (is_recent(walk, stat->mzxid) || is_recent(walk, stat->pzxid)))
         return changed(walk->session, znode->path);
     /* A sum does not depend on the order in which the server lists children. */
     walk->checksum += hash_bytes(hash_bytes(HASH_BEGIN, znode->path), slice_of(stat, sizeof *stat));
     walk->largest_data = larger(walk->largest_data, stat->data_size);
-    znode->sequence = (uint32_t)((uint64_t)stat->cversion + stat->children) / 2;
-    znode->kind = stat->owner ? ZNODE_IS_EPHEMERAL : ZNODE_IS_PERSISTENT;
     if (!slice_is(znode->path, SOURCE_QUOTAS)) push(walk, znode->path, stat->children, SLICE(""));
     return true;
 }
@@ -178,12 +181,14 @@ static bool receive_acl(struct walk *walk, struct slice path)
     struct arena *arena = &walk->next->arena;
     size_t count = jute_read_count(reply, (size_t)3 * JUTE_INT_SIZE);
     struct znode_acl *acl = arena_alloc(arena, count * sizeof *acl);
+    bool masked = false;
     for (size_t i = 0; i < count; i++) {
         acl[i].permissions = (uint32_t)jute_read_int(reply);
         acl[i].scheme = arena_copy(arena, jute_read_bytes(reply));
         acl[i].id = arena_copy(arena, jute_read_bytes(reply));
-        if (is_masked(acl[i])) return denied(walk->session, "the password digests in the ACL of ", path);
+        masked |= is_masked(acl[i]);
     }
+    if (masked && !denied(walk, "the password digests in the ACL of ", path)) return false;
     struct znode_copy znode = {.path = arena_copy(arena, path), .acl = {.items = acl, .count = count}};
     if (!receive_stat(walk, &znode)) return false;
     add_step(walk, ZK_GET_DATA, &znode, znode.stat.data_size);
@@ -206,15 +211,16 @@ static bool receive(struct walk *walk, struct step *step)
     struct znode_copy *znode = &step->znode;
     int32_t error;
     if (!source_receive(session, step->opcode, &error)) return false;
-    if (error == ZK_NO_NODE) return changed(session, znode->path);
-    if (error == ZK_NO_AUTH) return denied(session, "", znode->path);
+    if (error == ZK_NO_NODE) return walk->plan->unreadable || changed(session, znode->path);
+    if (error == ZK_NO_AUTH)
+        return denied(walk, step->opcode == ZK_GET_CHILDREN ? "the children of " : "", znode->path);
     if (error)
         return SOURCE_FAILURE(session, "the source returned ZooKeeper's error %d for %.*s", error,
                               SLICE_ARGS(znode->path));
     if (step->opcode == ZK_GET_CHILDREN) return receive_children(walk, znode->path);
     if (step->opcode == ZK_GET_ACL) return receive_acl(walk, znode->path);
     return (step->opcode == ZK_EXISTS ? receive_stat : receive_data)(walk, znode) &&
-           walk->visit(walk->context, znode);
+           (walk->stats_only ? walk->plan->recheck : walk->plan->visit)(walk->plan->context, znode);
 }
 
 /* The reads that can share a request come first. The server then reads ACLs while their znodes are being visited. */
@@ -235,12 +241,12 @@ static bool run_round(struct walk *walk, struct round *round)
     return true;
 }
 
-static bool run(struct walk *walk)
+static bool run(struct walk *walk, struct slice path)
 {
     struct round *rounds = memory_new(2 * sizeof *rounds);
     bool good = true;
     walk->next = rounds;
-    plan_znode(walk, SLICE("/"));
+    plan_znode(walk, path);
     while (good && (walk->next->count || walk->stack)) {
         struct round *round = walk->next;
         plan_round(walk);
@@ -255,15 +261,28 @@ static bool run(struct walk *walk)
     return good;
 }
 
-bool source_walk(struct source_session *session, source_visitor *copy, source_visitor *recheck, void *context)
+bool source_has_root(struct source_session *session, struct slice root)
+{
+    int32_t error;
+    struct znode_stat stat = {0};
+    source_request(session, ZK_EXISTS, root, 0);
+    if (!source_receive(session, ZK_EXISTS, &error)) return false;
+    if (!error) read_stat(&session->reply, &stat);
+    return (error != ZK_NO_NODE && !stat.owner) ||
+           SOURCE_FAILURE(session, "the source has no persistent znode %.*s", SLICE_ARGS(root));
+}
+
+bool source_walk(struct source_session *session, const struct source_plan *plan)
 {
     if (!source_sync(session)) return false;
-    struct walk first = {.session = session, .visit = copy, .context = context, .first_zxid = session->zxid};
+    struct walk first = {.session = session, .plan = plan, .first_zxid = session->zxid};
     struct walk second = first;
-    if (!run(&first) || !source_sync(session)) return false;
-    if (session->zxid == first.first_zxid) return true;
-    second.visit = recheck;
+    for (size_t size = 1; size < plan->root.size; size++)
+        if (plan->root.data[size] == '/' && !run(&first, slice_of(plan->root.data, size))) return false;
+    if (!run(&first, plan->root) || !source_sync(session)) return false;
+    if (plan->unreadable || session->zxid == first.first_zxid) return true;
     second.stats_only = true;
     second.largest_data = first.largest_data;
-    return run(&second) && (second.checksum == first.checksum || changed(session, SLICE("an ACL")));
+    return run(&second, plan->root) &&
+           (second.checksum == first.checksum || changed(session, SLICE("an ACL")));
 }

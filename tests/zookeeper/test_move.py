@@ -2,6 +2,7 @@
 
 import contextlib
 import select
+import shutil
 import signal
 import socket
 import subprocess
@@ -53,11 +54,11 @@ class PausedImport:
     LAST = "/a/b/c/last"
 
     def __init__(self, stack: contextlib.ExitStack, server: Endpoint, target: ZooKeeperNode, connections: int = 1,
-                 stop_at: bytes = LAST.encode()) -> None:
+                 stop_at: bytes = LAST.encode(), root: str = "", options: tuple[str, ...] = ()) -> None:
         listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         listener.settimeout(PATIENCE_S)
         self.process = stack.enter_context(subprocess.Popen(
-            [binary(), "import-zookeeper", f"127.0.0.1:{listener.getsockname()[1]}"], env=environment(target),
+            [binary(), "import-zookeeper", f"127.0.0.1:{listener.getsockname()[1]}{root}", *options], env=environment(target),
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         stack.callback(self.process.kill)
         self.target = target
@@ -265,10 +266,79 @@ def test_a_znode_that_cannot_be_copied_fails_the_import(source: Client, real_zoo
     assert_rejects_sessions(node)
 
 
+def subtree(client: Client, root: str) -> dict[str, tuple]:
+    return {path: znode for path, znode in tree(client).items() if f"{path}/".startswith(f"{root}/")}
+
+
+def test_one_application_moves_while_others_run(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode) -> None:
+    write(source, create("/a", b"shared", acl=[*OPEN, *PRIVATE]), create("/a/b", bytes(500_000)), create("/a/b/c"),
+          create(PausedImport.LAST), create("/a/b2", acl=PRIVATE), *[wire.set_data("/a/b/c", b"")] * 5000)
+    node = own_node("--zookeeper-timeout-max", "10m")
+    with owner(node) as running, contextlib.ExitStack() as stack:
+        write(running, create("/lock", mode=Mode.EPHEMERAL), wire.get_children("/", watch=True))
+        assert running.zxid < source.zxid
+        paused = PausedImport(stack, real_zookeeper, node, root="/a/b")
+        write(source, wire.set_data("/a/b/c", b"late"))
+        assert "the source changed during the import (/a/b/c)" in paused.resume(status=1)
+        assert running.reply(wire.get_data("/a/b")).error == Error.NO_AUTH
+        assert "the import of /a/b is unfinished" in coordd(node, "import-zookeeper", real_zookeeper.hosts, status=1)
+
+        paused = PausedImport(stack, real_zookeeper, node, root="/a/b")
+        write(source, create("/a/new"), wire.set_data("/a/b2", b"1"))
+        with node.connect() as newcomer:
+            write(newcomer, create("/during"))
+        paused.resume(status=0)
+        assert running.call(create("/during/after", stat=True))[1].czxid > source.zxid
+        assert running.next_event()[:2] == (wire.Change.CHILDREN, "/")
+        assert subtree(running, "/a/b") == subtree(source, "/a/b")
+        assert running.call(wire.get_children("/")) == ["a", "during", "lock", "zookeeper"]
+        assert running.call(wire.get_children("/a")) == ["b"]
+        assert tree(running)["/a"][::2] == tree(source)["/a"][::2]
+
+
+def test_the_check_lists_every_problem_and_changes_nothing(own_node: NewNode, tmp_path: Path,
+                                                           monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(RealZooKeeper, "jvm_flags", [*RealZooKeeper.jvm_flags, "-Djute.maxbuffer=4000000"])
+    node = own_node()
+    with RealZooKeeper(tmp_path / "source", "maxSessionTimeout=600000") as server, owner(server) as client:
+        write(client, *PAUSING_TREE, create("/private", acl=PRIVATE), create("/large", bytes(1_500_000)),
+              create("/masked", acl=[*PRIVATE, (READ, "world", "anyone")]), create("/masked/" + "p" * 4096),
+              create("/crowded", acl=[*OPEN, *((READ, "digest", f"user{each}:hash") for each in range(1000))]),
+              create("/a/lock", mode=Mode.EPHEMERAL))
+        output = coordd(node, "import-zookeeper", server.hosts, "--check", status=1)
+        for problem in ("denies reading /private", "data of /large has 1500000 bytes", "digests in the ACL of /masked",
+                        "has 4104 bytes", "the ACL of /crowded", "Problems: 5."):
+            assert problem in output
+        with contextlib.ExitStack() as stack:
+            paused = PausedImport(stack, server, node, root="/a", options=("--check",))
+            write(client, wire.delete(PausedImport.LAST))
+            assert "Ephemeral znodes: 1. Problems: 0." in paused.resume(status=0)
+        assert not any(node.request("GET", "/v1/zookeeper")[2].values())
+
+        coordd(node, "import-zookeeper", f"{server.hosts}/early")
+        assert "already has the znode /early" in coordd(node, "import-zookeeper", f"{server.hosts}/early", "--check", status=1)
+        assert node.request("PUT", "/v1/quotas/a?paths=/znodes/a/*&max_bytes=400000")[0] == 201
+        assert "quota" in coordd(node, "import-zookeeper", f"{server.hosts}/a", "--check", status=1)
+
+
+def test_a_private_copy_needs_no_credentials(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode,
+                                             tmp_path: Path) -> None:
+    write(source, create("/solr", b"secret", acl=PRIVATE), create("/solr/a", acl=[*PRIVATE, (ALL, "x509", "CN=solr")]))
+    node = own_node()
+    output = coordd(node, "import-zookeeper", f"{real_zookeeper.hosts}/solr", "--source-auth-file", "-", stdin="a:b", status=4)
+    assert "private copy" in output and "--source-auth-file" not in output
+    shutil.copytree(real_zookeeper.log.with_name("data"), tmp_path / "copy" / "data")
+    with RealZooKeeper(tmp_path / "copy", "skipACL=yes") as private:
+        coordd(node, "import-zookeeper", f"{private.hosts}/solr")
+    with owner(node) as client:
+        assert subtree(client, "/solr") == subtree(source, "/solr")
+
+
 def test_mistakes_leave_the_target_unchanged(real_zookeeper: RealZooKeeper, own_node: NewNode, tmp_path: Path) -> None:
     node, hosts = own_node(), real_zookeeper.hosts
     for arguments, status, message in [
-            ([f"{hosts}/kafka"], 2, "without a chroot"), ([f"127.0.0.1:{free_ports(1)[0]}"], 3, "Connection refused"),
+            ([f"{hosts}/kafka/"], 2, "for a subtree"), ([f"{hosts}/kafka"], 1, "no persistent znode /kafka"),
+            ([f"127.0.0.1:{free_ports(1)[0]}"], 3, "Connection refused"),
             ([f"127.0.0.1:{node.port}"], 3, "cannot read from ZooKeeper"), ([hosts, "--source-key", "key"], 2, "--source-cert"),
             ([hosts, "--source-ca", tmp_path / "missing"], 2, "--source-ca"),
             ([hosts, "--source-auth-file", "-"], 2, "USER:PASSWORD")]:

@@ -1,8 +1,11 @@
 /* `coordd import-zookeeper` copies the tree of a running ZooKeeper. A failed import is not rolled back, so that the
- * cluster keeps rejecting sessions: a program that found an empty tree would initialize it. */
+ * cluster keeps its znodes closed: a program that found an empty tree would initialize it. */
 #include "base/base64.h"
 #include "base/json_field.h"
+#include "coord/primitive/znode/znode_acl.h"
+#include "coord/primitive/znode/znode_tree.h"
 #include "coordd/client/cli_args.h"
+#include "coordd/client/table.h"
 #include "coordd/client/http/background.h"
 #include "coordd/commands.h"
 #include "coordd/zookeeper_source/source_walk.h"
@@ -13,16 +16,21 @@
 
 static const struct usage usage = {
     .name = "import-zookeeper",
-    .operands = "HOST:PORT[,...]",
+    .operands = "HOST:PORT[,...][/PATH]",
     .min_operands = 1,
     .max_operands = 1,
     .text =
         "Copies all znodes of a running ZooKeeper into a cluster that has none, with their data, stats, ACLs "
         "and sequence counters. Stop ZooKeeper's clients first; the import fails if the tree changes. "
         "Ephemeral znodes are left out, and container and TTL znodes become persistent.\n\n"
-        "The cluster rejects ZooKeeper sessions until the import is complete. If the command fails or is "
+        "With /PATH, it copies only that subtree and its missing ancestors. Programs that use other znodes "
+        "can keep running on both sides.\n\n"
+        "No client can use the imported znodes until the import is complete. If the command fails or is "
         "interrupted, run it again.",
     .options = {
+        {"check", NULL,
+         "Change nothing, and list all that would stop the import; ZooKeeper's clients may keep running",
+         true},
         {"source-auth-file", "FILE",
          "Digest credentials for ZooKeeper, normally the superuser's, with one USER:PASSWORD on each line",
          true},
@@ -40,7 +48,11 @@ struct import {
     struct cli_args args;
     struct source_session source;
     struct background target;
-    int status; /* The exit code of a failure that has been reported. */
+    struct slice root;
+    struct arena scratch;
+    bool checks;
+    uint64_t problems, stored_bytes; /* Only --check counts these. */
+    int status;                      /* The exit code of a failure that has been reported. */
     /* The cluster stores one batch while the next one is read from the source. */
     struct buffer sent, batch, item;
     size_t sent_count, batch_count;
@@ -91,9 +103,23 @@ static bool progress_is_due(struct import *import)
     return true;
 }
 
+static bool post_begin(struct import *import)
+{
+    struct json json = {.out = &import->item};
+    import->item.size = 0;
+    json_open(&json, '{');
+    if (import->root.size > 1) json_text_field(&json, "path", import->root);
+    if (import->checks) {
+        json_bool_field(&json, "dry_run", true);
+        json_uint_field(&json, "bytes", import->stored_bytes);
+    }
+    json_close(&json, '}');
+    return post(import, IMPORT_TARGET, buffer_slice(&import->item));
+}
+
 static bool begin(struct import *import)
 {
-    while (post(import, IMPORT_TARGET, SLICE(""))) {
+    while (post_begin(import)) {
         import->id = response_number(&import->target.response, "id");
         if (!json_is_true(json_object_get(import->target.response.json, "more"))) return true;
         if (progress_is_due(import))
@@ -177,12 +203,29 @@ static bool fits(struct import *import, struct slice path, const char *what, siz
                           (int)lesser(path.size, SHOWN_PATH_MAX), (const char *)path.data, size, max);
 }
 
+/* Sets the path and the ACL of `stored`, which are valid until the next call. */
+static bool is_importable(struct import *import, const struct znode_copy *znode, struct znode *stored)
+{
+    arena_reset(&import->scratch);
+    stored->path = znode->path;
+    if (!fits(import, znode->path, "path", znode->path.size, ZNODE_PATH_MAX) ||
+        !fits(import, znode->path, "data", znode->data.size, ZNODE_DATA_MAX))
+        return false;
+    if (!znode_path_is_valid(znode->path))
+        return SOURCE_FAILURE(&import->source, "current versions of ZooKeeper forbid the path %.*s",
+                              SLICE_ARGS(znode->path));
+    return (znode->acl.count <= ZNODE_ACL_ENTRIES_MAX &&
+            znode_acl_pack(&import->scratch, znode->acl, &stored->acl)) ||
+           SOURCE_FAILURE(&import->source, "the ACL of %.*s is empty, or exceeds %d entries or %d bytes",
+                          SLICE_ARGS(znode->path), ZNODE_ACL_ENTRIES_MAX, ZNODE_ACL_BYTES_MAX);
+}
+
 static bool leaves_out(struct import *import, const struct znode_copy *znode)
 {
     bool quotas = slice_is(znode->path, SOURCE_QUOTAS), ephemeral = znode->kind == ZNODE_IS_EPHEMERAL;
     if (quotas && znode->stat.children)
         cli_message(&import->args, "warning: ZooKeeper's quotas are left out");
-    if (ephemeral && !import->ephemerals++)
+    if (ephemeral && !import->ephemerals++ && !import->checks)
         cli_message(&import->args,
                     "warning: %.*s is ephemeral, so its client may still be running and holding a lock",
                     SLICE_ARGS(znode->path));
@@ -195,9 +238,7 @@ static bool copy_znode(void *context, const struct znode_copy *znode)
     import->zxid =
         larger(larger(import->zxid, znode->stat.czxid), larger(znode->stat.mzxid, znode->stat.pzxid));
     if (leaves_out(import, znode)) return true;
-    if (!fits(import, znode->path, "path", znode->path.size, ZNODE_PATH_MAX) ||
-        !fits(import, znode->path, "data", znode->data.size, ZNODE_DATA_MAX))
-        return false;
+    if (!is_importable(import, znode, &(struct znode){0})) return false;
     import->item.size = 0;
     write_znode(znode, &import->item);
     bool full = import->batch_count == BATCH_ZNODES || import->batch.size + import->item.size > BATCH_BYTES;
@@ -215,6 +256,31 @@ static bool count_rechecked(void *context, const struct znode_copy *znode)
     import->rechecked++;
     if (progress_is_due(import))
         cli_message(&import->args, "checked %" PRIu64 " znodes for changes", import->rechecked);
+    return true;
+}
+
+static bool list_problem(void *context, const struct znode_copy *znode)
+{
+    (void)znode;
+    struct import *import = context;
+    import->problems++;
+    import->item.size = 0;
+    table_add_text(&import->item, import->source.error);
+    printf("%.*s\n", SLICE_ARGS(buffer_slice(&import->item)));
+    return true;
+}
+
+static bool check_znode(void *context, const struct znode_copy *znode)
+{
+    struct import *import = context;
+    struct znode stored = {0};
+    if (leaves_out(import, znode)) return true;
+    if (!is_importable(import, znode, &stored)) list_problem(import, znode);
+    import->copied++;
+    import->data_bytes += znode->data.size;
+    import->stored_bytes += znode_new_bytes(&stored, znode->data);
+    if (progress_is_due(import))
+        cli_message(&import->args, "checked %" PRIu64 " znodes so far", import->copied);
     return true;
 }
 
@@ -250,13 +316,15 @@ static bool usage_error(struct import *import, const char *message)
 static bool open_source(struct import *import)
 {
     const struct cli_args *args = &import->args;
-    struct slice hosts = slice_text(args->operands[0]);
+    const char *operand = args->operands[0];
+    struct slice hosts = slice_of(operand, strcspn(operand, "/"));
+    import->root = slice_text(operand[hosts.size] ? operand + hosts.size : "/");
     struct certificate_files files = {.ca = {"--source-ca", cli_option(args, "source-ca")},
                                       .cert = {"--source-cert", cli_option(args, "source-cert")},
                                       .key = {"--source-key", cli_option(args, "source-key")}};
-    if (!source_hosts_are_valid(hosts))
+    if (!source_hosts_are_valid(hosts) || !znode_path_is_valid(import->root))
         return usage_error(
-            import, "write the source like zk1:2181,zk2:2181, without a chroot; the whole tree is copied");
+            import, "write the source like zk1:2181,zk2:2181, or like zk1:2181,zk2:2181/solr for a subtree");
     if (files.key.path && !files.cert.path) return usage_error(import, "--source-key needs --source-cert");
     char error[512];
     SSL_CTX *tls = NULL;
@@ -268,7 +336,7 @@ static bool open_source(struct import *import)
                 source_open(&import->source, &(struct source){hosts, tls, buffer_slice(&credentials)});
     SSL_CTX_free(tls);
     buffer_free(&credentials);
-    return open;
+    return open && source_has_root(&import->source, import->root);
 }
 
 static int report_source_failure(const struct import *import)
@@ -278,16 +346,42 @@ static int report_source_failure(const struct import *import)
         cli_message(&import->args, "cannot read from ZooKeeper: %s", source->error);
         return EXIT_NO_RESPONSE;
     }
-    cli_message(&import->args, "%s%s", source->error,
-                source->denied ? "; authenticate as its superuser with --source-auth-file or --source-cert"
-                               : "");
+    cli_message(&import->args, "%s", source->error);
+    if (source->denied)
+        cli_message(&import->args,
+                    "%simport from a private copy of ZooKeeper with skipACL=yes, which needs neither a "
+                    "superuser nor SASL",
+                    cli_option(&import->args, "source-auth-file")
+                        ? ""
+                        : "authenticate as its superuser with --source-auth-file or --source-cert, or ");
     return source->denied ? EXIT_DENIED : EXIT_REJECTED;
+}
+
+static int check(struct import *import)
+{
+    if (!open_source(import) ||
+        !source_walk(&import->source, &(struct source_plan){.root = import->root,
+                                                            .visit = check_znode,
+                                                            .unreadable = list_problem,
+                                                            .context = import}))
+        return import->status ? import->status : report_source_failure(import);
+    fflush(stdout);
+    import->problems += !post_begin(import);
+    printf("Checked %" PRIu64 " znodes with %" PRIu64 " bytes of data. Ephemeral znodes: %" PRIu64
+           ". Problems: %" PRIu64 ".\n",
+           import->copied, import->data_bytes, import->ephemerals, import->problems);
+    if (import->status) return import->status;
+    return import->problems ? EXIT_REJECTED : EXIT_DONE;
 }
 
 static int run(struct import *import)
 {
     if (open_source(import) && begin(import) &&
-        source_walk(&import->source, copy_znode, count_rechecked, import) && finish(import)) {
+        source_walk(&import->source, &(struct source_plan){.root = import->root,
+                                                           .visit = copy_znode,
+                                                           .recheck = count_rechecked,
+                                                           .context = import}) &&
+        finish(import)) {
         printf("Imported %" PRIu64 " znodes with %" PRIu64
                " bytes of data. Ephemeral znodes left out: %" PRIu64 ".\n",
                import->copied, import->data_bytes, import->ephemerals);
@@ -297,8 +391,9 @@ static int run(struct import *import)
     await_target(import);
     if (import->id)
         cli_message(&import->args,
-                    "the cluster rejects ZooKeeper sessions until an import is complete; run this "
-                    "command again, or cancel the import with DELETE " IMPORT_TARGET);
+                    "the cluster rejects %s until an import is complete; run this "
+                    "command again, or cancel the import with DELETE " IMPORT_TARGET,
+                    import->root.size > 1 ? "requests for that subtree" : "ZooKeeper sessions");
     return status;
 }
 
@@ -309,7 +404,9 @@ int import_zookeeper_command(int argc, char **argv)
     if (!cli_read(&import.args, &usage, argc, argv, &status)) return status;
     if (!(import.target.client = cli_client(&import.args))) return EXIT_NO_RESPONSE;
     signal(SIGPIPE, SIG_IGN);
-    status = run(&import);
+    import.checks = cli_option(&import.args, "check");
+    status = import.checks ? check(&import) : run(&import);
+    arena_free(&import.scratch);
     source_close(&import.source);
     client_close(import.target.client);
     response_free(&import.target.response);

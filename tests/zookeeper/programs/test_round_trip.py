@@ -19,7 +19,7 @@ MANUAL = (TOP / "api/guide/zookeeper.md").read_text()
 
 
 def commands(heading: str, hosts: str) -> list[list[str]]:
-    section = MANUAL.split(f"\n## {heading}\n")[1].split("\n## ")[0].replace("zk1:2181,zk2:2181,zk3:2181", hosts)
+    section = MANUAL.split(f"\n## {heading}\n")[1].split("\n## ")[0].replace("zk1:2181,zk2:2181,zk3:2181/solr", hosts)
     return [shlex.split(line) for line in re.findall(r"(?m)^ *coordd ((?:import-zookeeper|backup|convert) .*)", section)]
 
 
