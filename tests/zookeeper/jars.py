@@ -22,6 +22,7 @@ ARTIFACTS = {
                          "io.netty:netty-handler:4.1.138.Final",  # Its TLS needs Netty, which has become optional.
                          "io.netty:netty-transport-native-epoll:4.1.138.Final:linux-x86_64"],
     "old-zookeeper": ["org.apache.zookeeper:zookeeper:3.4.14"],
+    "old-client": ["org.apache.zookeeper:zookeeper:3.4.6"],  # The client of 3.4.14 cannot connect on Java 17.
     "solr": ["org.apache.solr:solr-test-framework:9.9.0"],
     "kafka": ["org.apache.kafka:kafka_2.13:3.9.1", LOGGER],
     "hbase": ["org.apache.hbase:hbase-server:2.6.1-hadoop3", LOGGER],
