@@ -12,13 +12,21 @@
 #include "coord/object/storage_quota.h"
 #include "coord/background/due.h"
 
+size_t command_args_max(const struct operation *operation, const void *args)
+{
+    const struct operation_item *inner =
+        operation == operation_guarded ? operation_part(operation, args, 0) : NULL;
+    if (inner) operation = inner->operation;
+    return operation->flags & OPERATION_LARGE ? LARGE_COMMAND_ARGS_MAX : COMMAND_ARGS_MAX;
+}
+
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena)
 {
     enum { GROWTH_MAX = 8 }; /* A boolean grows the most when it is encoded, from one byte to three. */
     if (arena_size(arena) <= COMMAND_ARGS_MAX / GROWTH_MAX) return true;
     struct buffer bytes = {0};
     record_encode(operation->args, args, &bytes);
-    bool fits = bytes.size <= COMMAND_ARGS_MAX;
+    bool fits = bytes.size <= command_args_max(operation, args);
     buffer_free(&bytes);
     return fits;
 }

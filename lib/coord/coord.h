@@ -30,7 +30,10 @@ struct command {
  * request, because a time zone's name is replaced by its rules. The limit leaves room for a batch of other
  * entries in the same message between nodes. */
 enum { COMMAND_ARGS_MAX = 2 * 1024 * 1024 };
-/* Returns true if the encoded arguments are within that limit. Everything that they point to must be in
+/* The limit for an OPERATION_LARGE. Its front end must keep to the ordinary limit below level 9. */
+enum { LARGE_COMMAND_ARGS_MAX = 4 * 1024 * 1024 + 512 * 1024 };
+size_t command_args_max(const struct operation *operation, const void *args);
+/* Returns true if the encoded arguments are within their limit. Everything that they point to must be in
  * `arena`: its size lets small commands pass without being encoded. */
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena);
 

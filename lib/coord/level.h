@@ -211,6 +211,7 @@ enum {
     X(DEFERRED_TURNS, 8, "deferred work takes turns, grants go first, and an entry runs many pieces")        \
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
     X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
+    X(LARGE_MULTIS, 9, "the data that a multi of znodes deletes or replaces has a separate limit")           \
     X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
     X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
 

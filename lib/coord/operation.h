@@ -44,6 +44,7 @@ enum operation_flag {
      * from its size, and its result must not depend on the rest of the entry. That excludes bulk operations,
      * and grants, which an entry makes only once per object. */
     OPERATION_BATCHABLE = 256,
+    OPERATION_LARGE = 32768,  /* Its arguments may have up to LARGE_COMMAND_ARGS_MAX bytes (coord.h). */
     OPERATION_CHEAP = 1024,   /* In a transaction, its base cost is BUDGET_CHEAP_OPERATION (budget.h). */
     OPERATION_SANDBOX = 2048, /* It controls `coordd sandbox`, so it bypasses the node. */
     OPERATION_FAILS_TXN =

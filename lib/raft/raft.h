@@ -26,7 +26,7 @@ enum {
     RAFT_MEMBERS_MAX = 9,
     RAFT_NAME_SIZE = 64,     /* a member's name, including the terminating NUL */
     RAFT_ADDRESS_SIZE = 124, /* HOST:PORT, including the terminating NUL */
-    RAFT_PAYLOAD_MAX = 4 * 1024 * 1024,
+    RAFT_PAYLOAD_MAX = 5 * 1024 * 1024,
     /* A peer has at most this many unacknowledged payload bytes in flight, and one more message. */
     RAFT_INFLIGHT_BYTES = 4 * 1024 * 1024
 };

@@ -16,7 +16,7 @@
 
 #include "storage/snapshot/snapshot.h"
 
-enum { BACKUP_FORMAT = 1, BACKUP_HEAD_SIZE = 64, BACKUP_CHUNK_MAX = 4 * 1024 * 1024 };
+enum { BACKUP_FORMAT = 1, BACKUP_HEAD_SIZE = 64, BACKUP_CHUNK_MAX = 5 * 1024 * 1024 };
 
 struct backup_head {
     uint64_t cluster, level;

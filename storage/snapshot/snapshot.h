@@ -15,7 +15,7 @@
 #include "raft/raft.h"
 #include "storage/datadir.h"
 
-enum { SNAPSHOT_CHUNK_MAX = 512 * 1024 }; /* bytes per chunk, unless one row is larger (up to 2 MiB) */
+enum { SNAPSHOT_CHUNK_MAX = 512 * 1024 }; /* bytes per chunk, unless one row is larger */
 
 /* The position of a snapshot: the last entry whose effects it includes. */
 struct snapshot_place {

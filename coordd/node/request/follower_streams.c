@@ -71,8 +71,9 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     const struct operation *operation = operation_by_code(item->code);
     if (!operation || operation->kind != OPERATION_COMMAND) return false;
     void *args = arena_alloc(&node->turn, operation->args->size);
-    bool too_large = item->args.size > COMMAND_ARGS_MAX;
+    bool too_large = item->args.size > LARGE_COMMAND_ARGS_MAX;
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
+    too_large = too_large || item->args.size > command_args_max(operation, args);
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
     if (too_large || space_refusal(node, operation, args)) {
         struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};

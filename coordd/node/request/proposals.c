@@ -44,9 +44,10 @@ enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 
 enum { STREAM_BYTES_MAX = 4 * 1024 * 1024 };
 
 /* A message is filled up to its batch size, and then takes one more command. */
-_Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a command must fit into an entry");
-_Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
-_Static_assert(APPEND_BYTES_MAX + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "entries must fit into a frame");
+_Static_assert(LARGE_COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX,
+               "a command must fit into an entry");
+_Static_assert(FRAME_BYTES + LARGE_COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
+_Static_assert(APPEND_BYTES_MAX + LARGE_COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "entries must fit into a frame");
 
 void proposals_open(struct node *node)
 {

@@ -3,7 +3,8 @@
  * (stored.h). No call can fail: a storage error terminates the process and never becomes the result of an
  * operation.
  *
- * Keys have 1 to ROW_KEY_MAX bytes, of which the first is the row's kind (key.h). Values have at most 2 MiB.
+ * Keys have 1 to ROW_KEY_MAX bytes, of which the first is the row's kind (key.h). Values have at most 2 MiB,
+ * except for the data of a znode (ZNODE_LARGE_DATA_MAX).
  * Returned slices stay valid until the next put or delete on the same store, or until a commit of the store
  * begins or ends. The values of key versions have a shorter lifetime (packed_rows.h). */
 #ifndef COORDD_COORD_STORE_ROWS_H

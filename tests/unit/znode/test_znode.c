@@ -148,6 +148,26 @@ static void large_work_is_split_or_rejected(void **state)
     assert_int_equal(totals().ephemerals, 0);
 }
 
+static void a_multi_replaces_more_data_than_a_savepoint_may_copy(void **state)
+{
+    (void)state;
+    enum { COUNT = 34 };
+    const char *parts = "", *errors = "0";
+    open_session();
+    for (int i = 0; i < COUNT; i++) {
+        EXPECT("0", CREATE("/%d", ",'data':'%0*d'"), i, ZNODE_DATA_MAX, 0);
+        parts = TEXT("%s" REQUEST("delete", "/%d") ",", parts, i);
+        errors = TEXT("%s 0", errors);
+    }
+    EXPECT(TEXT("%s 101", errors), "{'verb':'multi','parts':[%s" SET("/33", "x") "]}", parts);
+    assert_int_equal(totals().data_bytes, COUNT * ZNODE_DATA_MAX);
+    EXPECT(TEXT("%s 0 0 0", errors), "{'verb':'multi','parts':[%s%s]}", parts,
+           CREATE("/32", "") "," CREATE("/33", ",'data':'first'") "," SET("/33", "last"));
+    EXPECT("0", REQUEST("get_data", "/33"));
+    SAYS("'data':'last'");
+    znode_check(world->rows, &texts);
+}
+
 static void zxids_rise_after_a_restore(void **state)
 {
     (void)state;
@@ -171,6 +191,7 @@ int main(void)
         TEST(only_the_newest_connection_acts_for_a_session),
         TEST(containers_and_ttl_znodes_are_never_deleted_early),
         TEST(large_work_is_split_or_rejected),
+        TEST(a_multi_replaces_more_data_than_a_savepoint_may_copy),
         TEST(zxids_rise_after_a_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,6 +14,9 @@ enum {
     ZNODE_LEVEL = 8,
     ZNODE_PATH_MAX = 4096,
     ZNODE_DATA_MAX = 1024 * 1024,
+    ZNODE_LARGE_LEVEL = 9,                  /* From this level on, a call can raise ZNODE_DATA_MAX... */
+    ZNODE_LARGE_DATA_MAX = 4 * 1024 * 1024, /* ...up to this size. */
+    ZNODE_PARTS_MAX = 100000, /* Of a multi. Even the smallest node must be able to decode them. */
     ZNODE_ACL_BYTES_MAX = 64 * 1024,
     ZNODE_IDS_MAX = 64,         /* The identities of one connection. */
     ZNODE_WRITES_MAX = 256,     /* The requests that one command runs. */
@@ -144,6 +147,7 @@ struct znode_call {
     uint64_t session, connection;
     struct list ids;      /* struct znode_id */
     struct list requests; /* struct znode_request */
+    uint64_t data_max; /* The setting of the client's node, which all nodes apply. 0 means ZNODE_DATA_MAX. */
 };
 struct znode_result {
     /* struct znode_reply, for at least the first request. A call ends early once it has done much work, and the

@@ -8,10 +8,11 @@
 #include "coord/primitive/znode/znode_session.h"
 
 enum {
-    /* These bounds exceed what a frame can hold, so that an oversized request fails alone. */
+    /* These bounds exceed what a frame can hold by default, so that an oversized request fails alone. */
     ITEMS_MAX = 200000,
     BYTES_MAX = 2 * ZNODE_DATA_MAX,
-    CALL_BYTES = 1024 * 1024 /* A call starts no further request after moving this much. */
+    REPLACED_BYTES_MAX = 1024 * 1024 * 1024, /* zkCli's deleteall deletes 1,000 znodes in each multi. */
+    CALL_BYTES = 1024 * 1024                 /* A call starts no further request after moving this much. */
 };
 
 static const char *const verbs[] = {
@@ -23,7 +24,8 @@ static const struct record part_record, part_reply_record;
 static const struct field request_fields[] = {
     FIELD(1, CHOICE, znode_request, verb, "verb", .choices = verbs),
     FIELD(2, BYTES, znode_request, path, "path", .max = BYTES_MAX),
-    FIELD(3, BYTES, znode_request, data, "data", .max = BYTES_MAX),
+    FIELD(3, BYTES, znode_request, data, "data", .max = ZNODE_LARGE_DATA_MAX, .max_first = BYTES_MAX,
+          .max_level = ZNODE_LARGE_LEVEL),
     FIELD(4, BOOL, znode_request, null_data, "null_data"),
     FIELD(5, LIST, znode_request, acl, "acl", .record = &znode_acl_record, .max = ITEMS_MAX),
     FIELD(6, UINT, znode_request, version, "version", .flags = FIELD_SIGNED),
@@ -45,6 +47,8 @@ static const struct field call_fields[] = {
     FIELD(2, UINT, znode_call, connection, "connection"),
     FIELD(3, LIST, znode_call, ids, "ids", .record = &id_record, .max = ZNODE_IDS_MAX),
     FIELD(4, LIST, znode_call, requests, "requests", .record = &request_record, .max = ITEMS_MAX),
+    FIELD(5, UINT, znode_call, data_max, "data_max", .flags = FIELD_HIDDEN, .max = ZNODE_LARGE_DATA_MAX,
+          .level = ZNODE_LARGE_LEVEL),
 };
 const struct record znode_call_record = RECORD("znode_call", znode_call, call_fields);
 
@@ -102,7 +106,8 @@ static struct znode_reply run_single(struct znode_run *run, const struct znode_r
 {
     struct znode_reply reply = {0};
     budget_move(run->apply, MOVED_INSPECTED);
-    if (budget_moved_over(run->apply, writes ? MOVED_REJECT : MOVED_STOP))
+    if (budget_moved_over(run->apply, writes ? MOVED_REJECT : MOVED_STOP) ||
+        run->tree.multi.replaced_bytes > REPLACED_BYTES_MAX)
         return (struct znode_reply){.error = ZNODE_TOO_LARGE};
     enum znode_error error =
         writes ? znode_write_one(run, request, &reply) : znode_read_one(run, request, &reply);
@@ -117,11 +122,14 @@ static void run_multi(struct znode_run *run, const struct znode_request *parts, 
     const struct znode_tree tree = run->tree;
     size_t done = 0;
     rows_savepoint(run->apply->rows);
+    run->tree.multi.is_open = rule_holds(run->apply, RULE_LARGE_MULTIS);
     while (done < count && !(replies[done] = run_single(run, &parts[done], true)).error) done++;
     if (done == count) {
         rows_savepoint_end(run->apply->rows, true);
+        znode_end_multi(&run->tree, true);
         return;
     }
+    znode_end_multi(&run->tree, false);
     uint64_t wasted = run->apply->bytes_moved - before.bytes_moved;
     apply_roll_back(run->apply, &before);
     budget_move(run->apply, wasted);

@@ -207,17 +207,45 @@ void znode_save(struct znode_tree *tree, struct znode *znode)
     row_put(apply, znode_key(&key, KEY_ZNODE, znode->path), &row_record, znode);
 }
 
-void znode_store_data(struct znode_tree *tree, struct znode *znode, struct slice data)
+struct data_write {
+    struct slice path, data;
+};
+
+static void write_data(struct apply *apply, const struct data_write *change)
 {
     struct long_key key;
-    if (data.size)
-        row_put(tree->apply, znode_key(&key, KEY_ZNODE_DATA, znode->path), &data_record,
-                &(struct data_row){data});
-    else if (znode->stat.data_size)
-        row_delete(tree->apply, znode_key(&key, KEY_ZNODE_DATA, znode->path));
-    budget_move(tree->apply, znode->stat.data_size); /* The digest of the state reads the old data. */
+    if (change->data.size)
+        row_put(apply, znode_key(&key, KEY_ZNODE_DATA, change->path), &data_record,
+                &(struct data_row){change->data});
+    else
+        row_delete(apply, znode_key(&key, KEY_ZNODE_DATA, change->path));
+}
+
+void znode_store_data(struct znode_tree *tree, struct znode *znode, struct slice data)
+{
+    struct data_write change = {znode->path, data};
+    if (!data.size && !znode->stat.data_size) return;
+    if (tree->multi.is_open)
+        tree->multi.replaced_bytes += znode->stat.data_size;
+    else
+        budget_move(tree->apply, znode->stat.data_size); /* The digest of the state reads the old data. */
+    if (tree->multi.replaced_bytes > MOVED_DEFER)
+        buffer_add(&tree->multi.postponed, &change, sizeof change);
+    else
+        write_data(tree->apply, &change);
     tree->totals.data_bytes += data.size - znode->stat.data_size;
     znode->stat.data_size = data.size;
+}
+
+void znode_end_multi(struct znode_tree *tree, bool succeeded)
+{
+    struct znode_multi *multi = &tree->multi;
+    struct data_write change;
+    for (size_t at = 0; succeeded && at < multi->postponed.size; at += sizeof change)
+        write_data(tree->apply, memcpy(&change, multi->postponed.data + at, sizeof change));
+    budget_move(tree->apply, multi->replaced_bytes);
+    buffer_free(&multi->postponed);
+    *multi = (struct znode_multi){0};
 }
 
 void znode_link(struct znode_tree *tree, struct znode *znode, struct znode *parent)

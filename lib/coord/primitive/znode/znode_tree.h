@@ -16,6 +16,15 @@
 
 enum { ZNODE_CONTAINER_MS = 60 * 1000 };
 
+/* A savepoint keeps a copy of each row that is deleted or replaced. Once those copies would exceed MOVED_DEFER, a
+ * multi therefore postpones its writes of data until it has succeeded. None of its parts reads data. Quotas count
+ * a postponed write only then, so one multi can exceed a quota by its own size. */
+struct znode_multi {
+    bool is_open;
+    uint64_t replaced_bytes;
+    struct buffer postponed;
+};
+
 /* The tree's own row, while an operation has it loaded. */
 struct znode_tree {
     struct znode_totals totals;
@@ -25,6 +34,7 @@ struct znode_tree {
     uint64_t restored_at;  /* The revision of the last restore or recovery, or 0. */
     struct apply *apply;
     bool changing; /* The current change has taken its zxid. Clear this to begin the next change. */
+    struct znode_multi multi;
 };
 
 struct znode {
@@ -61,6 +71,8 @@ bool znode_next_child(struct rows *rows, struct long_key *from, size_t head, str
 void znode_save(struct znode_tree *tree, struct znode *znode);
 /* The caller saves the znode afterwards. */
 void znode_store_data(struct znode_tree *tree, struct znode *znode, struct slice data);
+/* Performs or discards the postponed writes, and charges the replaced data to the entry's budget. */
+void znode_end_multi(struct znode_tree *tree, bool succeeded);
 /* Counts a new znode, and saves it and its parent. It changes no zxid, and emits no event. */
 void znode_link(struct znode_tree *tree, struct znode *znode, struct znode *parent);
 /* Deletes a znode without children. `parent` is NULL unless the caller has loaded it. */

@@ -153,7 +153,7 @@ enum znode_error znode_write_one(struct znode_run *run, const struct znode_reque
                                  struct znode_reply *reply)
 {
     if (!znode_path_fits(request->path) || memchr(request->path.data, 0, request->path.size) ||
-        request->data.size > ZNODE_DATA_MAX)
+        request->data.size > (run->call->data_max ? run->call->data_max : ZNODE_DATA_MAX))
         return ZNODE_BAD_ARGUMENTS;
     switch (request->verb) {
     case ZNODE_CREATE:
