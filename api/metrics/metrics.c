@@ -308,7 +308,7 @@ static uint64_t resident_bytes(void)
     return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-static uint64_t open_files(void)
+uint64_t metrics_open_files(void)
 {
     DIR *directory = opendir("/proc/self/fd");
     if (!directory) return 0;
@@ -333,7 +333,7 @@ void metrics_process_text(struct buffer *out)
     buffer_printf(out,
                   "# HELP process_open_fds Open file descriptors.\n"
                   "# TYPE process_open_fds gauge\nprocess_open_fds %llu\n",
-                  (unsigned long long)open_files());
+                  (unsigned long long)metrics_open_files());
 }
 
 static uint64_t time_of_day_ms(void)

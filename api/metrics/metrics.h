@@ -98,5 +98,6 @@ void metrics_text(struct metrics *const *all, size_t count, struct slice of_fron
                   const struct node_view *view, const char *node, struct buffer *out);
 /* Appends only the statistics of the process. */
 void metrics_process_text(struct buffer *out);
+uint64_t metrics_open_files(void);
 
 #endif

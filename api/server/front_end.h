@@ -17,6 +17,8 @@ struct front_end {
     void (*start)(struct port *port, const struct api_settings *settings);
     void (*stop)(struct port *port);
     void (*write_metrics)(const struct port *port, struct buffer *out); /* Any thread may run it. */
+    /* Adds its problems to the diagnosis. It runs about once a second, outside the API threads. */
+    void (*report_symptoms)(const struct port *port, struct symptom_report *report, struct arena *arena);
 
     /* These run on each API thread. */
     void (*open_thread)(struct loop *loop, const struct port *port);

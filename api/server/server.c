@@ -219,6 +219,8 @@ void api_report_occupancy(struct api *api, struct symptom_report *report, struct
     headroom_report(report, arena, RESOURCE_WAITS, waits);
     headroom_report(report, arena, RESOURCE_STREAMS,
                     (struct occupancy){api->shared.streams, dispatcher_streams_max(&api->shared)});
+    for (const struct port *port = api->ports; port->front_end; port++)
+        if (port->front_end->report_symptoms) port->front_end->report_symptoms(port, report, arena);
 }
 
 void api_tick(struct api *api)

@@ -2,12 +2,12 @@
  * pass, zk_client_advance does whatever has become possible. */
 #include "api/zookeeper/port.h"
 
-#include "api/zookeeper/reply.h"
 #include "base/min_max.h"
 
 #include <stdio.h>
 
 enum { REPORT_INTERVAL_MS = 1000, REPORT_BURST_MS = 20 * REPORT_INTERVAL_MS };
+enum { FRAME_OVERHEAD = 128 * 1024 }; /* A request may have the largest data, and still a path and an ACL. */
 
 void zk_client_open(struct zk_client *client)
 {
@@ -54,7 +54,9 @@ static void release(struct zk_client *client)
     zk_run_cancel(client);
     exchange_close(&client->identity.lookup);
     zk_order_close(&client->order);
+    zk_roster_leave(&zk_thread.port->roster, &client->entry);
     buffer_free(&client->framer.partial);
+    zk_fifo_free(&client->intake.unparsed);
     heap_remove(&zk_thread.timers, &client->timer);
 }
 
@@ -88,27 +90,32 @@ static void take_first_frame(struct zk_client *client, enum zk_framing framing, 
     }
 }
 
-/* A ping overtakes the queue, so that a long pipeline cannot cost the session. */
+/* A ping starts its renewal on arrival, so that a long pipeline cannot cost the session. */
 static void take_request(struct zk_client *client, enum zk_framing framing, struct slice frame)
 {
     if (framing == ZK_FRAME_INVALID) {
         zk_client_report(client, SLICE("a frame has an invalid length"));
         zk_client_end(client, ZK_END_PROTOCOL);
-    } else if (zk_frame_opcode(frame) == ZK_PING && !zk_identity_is_missing(&client->identity)) {
+    } else if (!zk_intake_add(&client->intake, framing, frame, !client->framer.remaining,
+                              &client->order.queue.buffer)) {
+        zk_client_report(client, SLICE("the request that restores the client's watches is malformed"));
+        zk_client_end(client, ZK_END_PROTOCOL);
+    } else if (framing == ZK_FRAME_COMPLETE && zk_frame_opcode(frame) == ZK_PING) {
         zk_keepalive_ping(&client->keepalive);
     } else {
         client->keepalive.active = true;
-        zk_request_enqueue(frame, framing == ZK_FRAME_OVERSIZED, &client->order.queue.buffer);
     }
 }
 
 void zk_client_input(struct zk_client *client, struct slice bytes)
 {
+    client->framer.frame_max = zk_data_max() + FRAME_OVERHEAD;
     while (client->phase != ZK_ENDED && client->phase != ZK_ANSWERING_WORD) {
         struct slice frame;
         enum zk_framing framing = zk_framer_next(&client->framer, &bytes, &frame);
         if (framing == ZK_FRAME_INCOMPLETE) break;
-        metric_add(&zk_thread.counts->of[ZK_COUNT_FRAMES], 1);
+        metric_add(&zk_thread.counts->of[ZK_COUNT_FRAMES], framing != ZK_FRAME_CONTINUED);
+        metric_add(&client->entry.received, framing != ZK_FRAME_CONTINUED);
         if (client->phase == ZK_AWAITING_CONNECT)
             take_first_frame(client, framing, frame);
         else
@@ -128,7 +135,7 @@ bool zk_client_output(struct zk_client *client, struct buffer *out, size_t limit
         zk_client_wake(client);
     }
     if (!client->last_reply && !zk_keepalive_may_send(&client->keepalive, zk_now_ms())) return false;
-    if (zk_fifo_bytes(&client->order.queue).size || client->keepalive.confirmed_pings) zk_client_wake(client);
+    if (zk_fifo_bytes(&client->order.queue).size) zk_client_wake(client);
     size_t size = lesser(unsent.size, limit);
     buffer_add(out, unsent.data, size);
     zk_fifo_consume(&client->order.output, size);
@@ -138,32 +145,36 @@ bool zk_client_output(struct zk_client *client, struct buffer *out, size_t limit
 
 /* --- progress --- */
 
+/* Without the required authentication, a ping is rejected like any other request. */
+static bool ping_is_next(const struct zk_client *client)
+{
+    return zk_order_ping_is_next(&client->order) && !zk_identity_is_missing(&client->identity);
+}
+
 static void answer_pings(struct zk_client *client)
 {
-    for (; client->keepalive.confirmed_pings; client->keepalive.confirmed_pings--) {
-        zk_write_reply(ZK_PING_XID, 0, ZK_OK, (struct slice){0}, &client->order.output.buffer);
-        zk_count_reply(zk_thread.counts, ZK_PING, false);
-    }
+    for (; client->keepalive.confirmed_pings && ping_is_next(client); client->keepalive.confirmed_pings--)
+        zk_order_answer_ping(&client->order);
 }
 
 static void serve(struct zk_client *client, uint64_t now_ms)
 {
-    bool backed_up = zk_flow_is_backed_up(client),
-         has_requests = zk_fifo_bytes(&client->order.queue).size > 0;
+    bool backed_up = zk_flow_is_backed_up(client);
+    if (!backed_up) answer_pings(client);
+    bool has_requests = zk_fifo_bytes(&client->order.queue).size && !ping_is_next(client);
     /* A client that waits for this node counts as alive, but one that does not read must show it. */
     if (!backed_up && (has_requests || client->paused)) client->keepalive.active = true;
     if (zk_keepalive_due_ms(&client->keepalive) <= now_ms) zk_session_renew(client);
-    if (!backed_up) answer_pings(client);
     if (client->phase != ZK_CONNECTED || now_ms < client->retry_ms) return;
     if (client->order.suspended && (has_requests || client->order.held.size))
         zk_rights_look_up(client);
-    else if (!backed_up && zk_keepalive_may_send(&client->keepalive, now_ms))
+    else if (has_requests && !backed_up && zk_keepalive_may_send(&client->keepalive, now_ms))
         zk_run_next(client);
 }
 
 static uint64_t timeout_ms(const struct zk_client *client)
 {
-    return client->session ? client->keepalive.confirmed_ms + client->keepalive.timeout_ms
+    return client->session ? zk_keepalive_end_ms(&client->keepalive)
                            : client->opened_ms + CONNECTION_REQUEST_MS;
 }
 
@@ -186,6 +197,8 @@ void zk_client_advance(struct zk_client *client)
     if (now_ms >= timeout_ms(client)) zk_client_end(client, ZK_END_TIMEOUT);
     if (client->phase == ZK_CONNECTING && now_ms >= client->retry_ms) zk_session_connect(client);
     if (client->phase == ZK_CONNECTED) serve(client, now_ms);
+    metric_set(&client->entry.watch_bytes, client->order.watcher.bytes);
+    metric_set(&client->entry.events, client->order.events_sent);
     zk_flow_update(client);
     if (client->phase == ZK_ENDED)
         release(client);

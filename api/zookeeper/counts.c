@@ -53,11 +53,21 @@ static uint64_t fastest(uint64_t a, uint64_t b)
     return a && b ? lesser(a, b) : larger(a, b);
 }
 
-void zk_count_reply(struct zk_counts *counts, int32_t opcode, bool failed)
+static size_t type_of(int32_t opcode)
 {
     size_t type = 0;
     while (type < ZK_REQUEST_TYPES - 1 && types[type].opcode != opcode) type++;
-    metric_add(&counts->of[ZK_COUNT_REQUESTS + 2 * type + failed], 1);
+    return type;
+}
+
+const char *zk_request_type_name(int32_t opcode)
+{
+    return types[type_of(opcode)].name;
+}
+
+void zk_count_reply(struct zk_counts *counts, int32_t opcode, bool failed)
+{
+    metric_add(&counts->of[ZK_COUNT_REQUESTS + 2 * type_of(opcode) + failed], 1);
     metric_add(&counts->of[ZK_COUNT_REPLIES], 1);
 }
 

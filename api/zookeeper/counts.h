@@ -20,6 +20,7 @@ enum { ZK_REQUEST_TYPES = 28 };
 enum zk_count {
     ZK_COUNT_CONNECTIONS,
     ZK_COUNT_WATCHES,
+    ZK_COUNT_WATCHED_PATHS,
     ZK_COUNT_EVENTS,
     ZK_COUNT_FRAMES,
     ZK_COUNT_REPLIES,
@@ -37,6 +38,7 @@ struct zk_counts {
     metric of[ZK_COUNTS];
 };
 
+const char *zk_request_type_name(int32_t opcode);
 void zk_count_reply(struct zk_counts *counts, int32_t opcode, bool failed);
 void zk_count_run(struct zk_counts *counts, uint64_t duration_us);
 /* Combines the counts of all threads. */

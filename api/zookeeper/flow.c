@@ -7,7 +7,7 @@
 #include "base/min_max.h"
 
 /* Some clients do not read while they write a request, so each direction has space for more than the largest one. */
-enum { BUFFERED_MAX = 2 * 1024 * 1024, EVENTS_BEHIND_MAX = 64 * 1024 * 1024 };
+enum { BUFFERED_EXTRA = 1024 * 1024, EVENTS_BEHIND_MAX = 64 * 1024 * 1024 };
 
 static struct pool *pool(void)
 {
@@ -17,7 +17,7 @@ static struct pool *pool(void)
 static bool is_full(const struct zk_client *client, const struct zk_fifo *fifo)
 {
     size_t size = zk_fifo_bytes(fifo).size;
-    return size >= BUFFERED_MAX ||
+    return size >= client->framer.frame_max + BUFFERED_EXTRA ||
            (size && !pool_admits_more(pool(), POOL_SPARE, 0, 0, client->counted_bytes));
 }
 
@@ -86,9 +86,9 @@ void zk_flow_update(struct zk_client *client)
     client->paused = paused;
     /* The call has a second copy of the run. */
     count_bytes(client,
-                client->framer.partial.capacity + order->queue.buffer.size +
-                    2 * arena_size(&order->run.arena) + order->run.bodies.size + order->output.consumed +
-                    unread,
+                client->framer.partial.capacity + client->intake.unparsed.buffer.capacity +
+                    order->queue.buffer.size + 2 * arena_size(&order->run.arena) + order->run.bodies.size +
+                    order->output.consumed + unread,
                 unread);
     if (client->phase != ZK_ENDED && is_too_far_behind(client)) evict(&client->reader);
 }

@@ -24,19 +24,22 @@ static bool gather(struct zk_framer *framer, struct slice *input, size_t size, s
 
 enum zk_framing zk_framer_next(struct zk_framer *framer, struct slice *input, struct slice *frame)
 {
-    size_t skipped = lesser(framer->skipping, input->size);
-    framer->skipping -= skipped;
-    *input = slice_skip(*input, skipped);
+    if (framer->remaining) {
+        *frame = slice_of(input->data, lesser(framer->remaining, input->size));
+        framer->remaining -= frame->size;
+        *input = slice_skip(*input, frame->size);
+        return frame->size ? ZK_FRAME_CONTINUED : ZK_FRAME_INCOMPLETE;
+    }
     if (!framer->partial.size) buffer_free(&framer->partial);
     if (!gather(framer, input, JUTE_INT_SIZE, frame)) return ZK_FRAME_INCOMPLETE;
     int32_t length = jute_read_int(&(struct jute_reader){.rest = *frame});
     if (length < HEADER_SIZE || (!framer->begun && length > ZK_FIRST_FRAME_MAX)) return ZK_FRAME_INVALID;
-    size_t kept = length > ZK_FRAME_MAX ? HEADER_SIZE : (size_t)length;
+    size_t kept = (size_t)length > framer->frame_max ? HEADER_SIZE : (size_t)length;
     if (!gather(framer, input, JUTE_INT_SIZE + kept, frame)) return ZK_FRAME_INCOMPLETE;
     if (!framer->partial.size) *input = slice_skip(*input, frame->size);
     *frame = slice_skip(*frame, JUTE_INT_SIZE);
     framer->partial.size = framer->wanted = 0;
-    framer->skipping = (size_t)length - kept;
+    framer->remaining = (size_t)length - kept;
     framer->begun = true;
-    return framer->skipping ? ZK_FRAME_OVERSIZED : ZK_FRAME_COMPLETE;
+    return framer->remaining ? ZK_FRAME_OVERSIZED : ZK_FRAME_COMPLETE;
 }

@@ -4,21 +4,22 @@
 
 #include "base/buffer.h"
 
-/* A request may have the largest data, and still a path and an ACL. */
-enum { ZK_FRAME_MAX = (1024 + 128) * 1024, ZK_FIRST_FRAME_MAX = 1024 };
+enum { ZK_FIRST_FRAME_MAX = 1024 };
 
-/* A struct of zeroes is ready for use. The owner frees `partial`. */
+/* Set `frame_max`, and zero the rest. The owner frees `partial`. */
 struct zk_framer {
     struct buffer partial;
-    size_t wanted;   /* the size that `partial` must reach */
-    size_t skipping; /* the remaining bytes of an oversized frame */
-    bool begun;      /* The first frame has been returned. */
+    size_t frame_max;
+    size_t wanted;    /* the size that `partial` must reach */
+    size_t remaining; /* bytes of an oversized frame */
+    bool begun;       /* The first frame has been returned. */
 };
 
 enum zk_framing {
     ZK_FRAME_INCOMPLETE, /* The input is used up. */
     ZK_FRAME_COMPLETE,
-    ZK_FRAME_OVERSIZED, /* The frame has only its xid and opcode. The rest is skipped. */
+    ZK_FRAME_OVERSIZED, /* The frame has only its xid and opcode. */
+    ZK_FRAME_CONTINUED, /* These are the next bytes of an oversized frame. */
     ZK_FRAME_INVALID,   /* The frame has the four bytes that are no length. Nothing can follow. */
 };
 

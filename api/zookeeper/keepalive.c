@@ -3,11 +3,22 @@
 
 #include "base/min_max.h"
 
-enum { PINGS_MAX = 1024 }; /* Further pings share the replies of these. */
+static bool is_recent(const struct zk_keepalive *keepalive, uint64_t now_ms)
+{
+    return now_ms < keepalive->confirmed_ms + keepalive->timeout_ms / 3;
+}
+
+uint64_t zk_keepalive_end_ms(const struct zk_keepalive *keepalive)
+{
+    enum { NOTICE_MAX_MS = 250 };
+    return keepalive->confirmed_ms + keepalive->timeout_ms -
+           lesser(keepalive->timeout_ms / 20, NOTICE_MAX_MS);
+}
 
 bool zk_keepalive_may_send(const struct zk_keepalive *keepalive, uint64_t now_ms)
 {
-    return now_ms < keepalive->confirmed_ms + keepalive->timeout_ms / 3;
+    if (keepalive->active || keepalive->began_ms) return is_recent(keepalive, now_ms);
+    return now_ms < zk_keepalive_end_ms(keepalive);
 }
 
 /* A busy connection renews twice as often as it must, so that it never has to stop sending. */
@@ -21,8 +32,7 @@ uint64_t zk_keepalive_due_ms(const struct zk_keepalive *keepalive)
 void zk_keepalive_ping(struct zk_keepalive *keepalive)
 {
     keepalive->active = true;
-    if (keepalive->new_pings + keepalive->covered_pings + keepalive->confirmed_pings < PINGS_MAX)
-        keepalive->new_pings++;
+    keepalive->new_pings++;
 }
 
 void zk_keepalive_begin(struct zk_keepalive *keepalive, uint64_t now_ms)
@@ -33,13 +43,13 @@ void zk_keepalive_begin(struct zk_keepalive *keepalive, uint64_t now_ms)
     keepalive->new_pings = 0;
 }
 
-/* A confirmation that comes too late for sending is repeated, because the client may be waiting for its reply. */
+/* A slow renewal is repeated. Its late reply would make the client trust the session for longer than it lasts. */
 void zk_keepalive_confirm(struct zk_keepalive *keepalive, uint64_t now_ms)
 {
     keepalive->confirmed_ms = keepalive->began_ms;
     keepalive->confirmed_pings += keepalive->covered_pings;
     keepalive->began_ms = keepalive->covered_pings = 0;
-    if (!zk_keepalive_may_send(keepalive, now_ms)) keepalive->active = true;
+    if (!is_recent(keepalive, now_ms)) keepalive->active = true;
 }
 
 void zk_keepalive_fail(struct zk_keepalive *keepalive, uint64_t retry_ms)

@@ -1,7 +1,10 @@
 /* Decides when a connection renews its session, and when it may send.
  *
- * A client doubts its session after two thirds of the timeout without any input. The server therefore sends only
- * within one third of the timeout after a confirmed renewal began. The doubt then precedes the end of the lease. */
+ * While confirmed renewals cover all of a client's input, the lease lasts at least as long as ZooKeeper's session
+ * would, so the server sends freely. It disconnects a silent client shortly before the lease can end.
+ *
+ * Otherwise the client may count on a renewal that never happens. It doubts its session after two thirds of the
+ * timeout without any input, so the server then sends only within one third after a confirmed renewal began. */
 #ifndef COORDD_API_ZOOKEEPER_KEEPALIVE_H
 #define COORDD_API_ZOOKEEPER_KEEPALIVE_H
 
@@ -19,6 +22,8 @@ struct zk_keepalive {
 };
 
 bool zk_keepalive_may_send(const struct zk_keepalive *keepalive, uint64_t now_ms);
+/* Returns when the connection must end, unless another renewal is confirmed. */
+uint64_t zk_keepalive_end_ms(const struct zk_keepalive *keepalive);
 /* Returns when the next renewal is due, or UINT64_MAX. */
 uint64_t zk_keepalive_due_ms(const struct zk_keepalive *keepalive);
 void zk_keepalive_ping(struct zk_keepalive *keepalive);

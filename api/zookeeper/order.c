@@ -16,6 +16,7 @@ static void send_event(struct zk_order *order, enum zk_event_type type, int64_t 
     size_t before = order->output.buffer.size;
     zk_write_event(type, zxid, path, &order->output.buffer);
     order->event_bytes += order->output.buffer.size - before;
+    order->events_sent++;
     order->orders->events_sent++;
 }
 
@@ -149,13 +150,14 @@ static enum zk_error check_watches(struct zk_order *order, const struct zk_reque
 
 /* --- runs --- */
 
-/* An authentication changes the rights of the requests after it, so it runs alone. */
+/* An authentication changes the rights of the requests after it, so it runs alone. A ping also ends a run. */
 static size_t count_frames(struct slice queue, size_t count_max)
 {
     struct jute_reader in = {.rest = queue};
     size_t count = 0;
     for (; in.rest.size && count < count_max; count++) {
-        bool alone = zk_opcode_authenticates(zk_frame_opcode(jute_read_bytes(&in)));
+        int32_t opcode = zk_frame_opcode(jute_read_bytes(&in));
+        bool alone = zk_opcode_authenticates(opcode) || opcode == ZK_PING;
         if (alone || queue.size - in.rest.size > RUN_BYTES_MAX) return larger(count, 1);
     }
     return count;
@@ -259,6 +261,23 @@ void zk_order_resume(struct zk_order *order)
 {
     order->suspended = false;
     if (order->state != ZK_ORDER_RUNNING) merge(order);
+}
+
+static struct slice next_frame(const struct zk_order *order)
+{
+    return jute_read_bytes(&(struct jute_reader){.rest = zk_fifo_bytes(&order->queue)});
+}
+
+bool zk_order_ping_is_next(const struct zk_order *order)
+{
+    return order->state == ZK_ORDER_IDLE && zk_frame_opcode(next_frame(order)) == ZK_PING;
+}
+
+void zk_order_answer_ping(struct zk_order *order)
+{
+    zk_fifo_consume(&order->queue, JUTE_INT_SIZE + next_frame(order).size);
+    zk_write_reply(ZK_PING_XID, 0, ZK_OK, (struct slice){0}, &order->output.buffer);
+    order->orders->replied(order, &(struct zk_request){.xid = ZK_PING_XID, .opcode = ZK_PING});
 }
 
 void zk_order_close(struct zk_order *order)

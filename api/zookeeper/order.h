@@ -47,13 +47,14 @@ struct zk_order {
     struct zk_orders *orders;
     enum { ZK_ORDER_IDLE, ZK_ORDER_RUNNING, ZK_ORDER_MERGING } state;
     bool suspended;        /* `may_see` cannot decide, so changes and replies wait until zk_order_resume. */
-    struct zk_fifo queue;  /* the requests without a reply, from zk_request_enqueue */
+    struct zk_fifo queue;  /* the requests without a reply, from zk_intake_add */
     struct zk_fifo output; /* frames for the client */
     struct zk_run run;
     struct zk_watcher watcher;
     struct buffer held; /* changes */
     uint64_t offered;   /* the serial number of the last change that concerned it */
     uint64_t revision;  /* the newest state that it has seen */
+    uint64_t events_sent;
     size_t event_bytes; /* It grows with each event in the output. The caller may lower it. */
     CHAIN_LINK(zk_order) link;
 };
@@ -76,6 +77,9 @@ struct zk_run *zk_order_begin(struct zk_order *order, size_t count_max);
 /* Call this when the run has its result, or has failed without any effect. */
 void zk_order_finish(struct zk_order *order);
 void zk_order_resume(struct zk_order *order);
+/* A ping needs no run, but keeps its place, because some clients match replies to requests by position. */
+bool zk_order_ping_is_next(const struct zk_order *order);
+void zk_order_answer_ping(struct zk_order *order);
 /* Frees everything but the output. */
 void zk_order_close(struct zk_order *order);
 

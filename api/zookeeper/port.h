@@ -4,9 +4,10 @@
 
 #include "api/server/front_end.h"
 #include "api/zookeeper/counts.h"
-#include "api/zookeeper/framer.h"
+#include "api/zookeeper/intake.h"
 #include "api/zookeeper/keepalive.h"
 #include "api/zookeeper/order.h"
+#include "api/zookeeper/roster.h"
 #include "api/zookeeper/zookeeper_front_end.h"
 
 enum { ZK_RETRY_MS = 50 };
@@ -15,12 +16,14 @@ struct zk_port {
     struct zookeeper_options options;
     enum stream_form form;
     uint64_t started_ms;
+    struct zk_watch_memory watch_memory;
+    struct zk_roster roster;
     struct zk_counts counts[]; /* of each thread */
 };
 
 struct zk_thread {
     struct loop *loop;
-    const struct zk_port *port;
+    struct zk_port *port;
     struct zk_counts *counts;
     struct zk_orders orders;
     struct client_connection own; /* for the calls that belong to no client's connection */
@@ -58,6 +61,8 @@ struct zk_client {
     struct connection connection;
     enum zk_phase phase;
     struct zk_framer framer;
+    struct zk_intake intake;
+    struct zk_roster_entry entry;
     struct zk_order order;
     struct zk_keepalive keepalive;
     struct zk_identity identity;
@@ -65,8 +70,7 @@ struct zk_client {
     struct zk_connect_request connect;
     uint64_t session, number; /* The state machine numbers the connections of a session. */
     struct exchange work, renewal;
-    size_t outstanding; /* the requests in `work` */
-    size_t singles;     /* This many requests run one at a time, to find the one that made their run fail. */
+    size_t singles; /* This many requests run one at a time, to find the one that made their run fail. */
     uint64_t opened_ms;
     uint64_t retry_ms;   /* No work is submitted before this time. */
     uint64_t stalled_ms; /* since when its work has been rejected, or 0 */
@@ -83,6 +87,9 @@ static inline uint64_t zk_now_ms(void)
 {
     return loop_now_ms(zk_thread.loop);
 }
+
+/* Returns how much data a client can write to a znode through this node. */
+size_t zk_data_max(void);
 
 /* --- client.c --- */
 

@@ -5,10 +5,9 @@
 
 enum { ACL_ENTRY_SIZE_MIN = 3 * JUTE_INT_SIZE };
 
-/* The lists of setWatches2. Those of setWatches are the first three. */
-static const unsigned restored_kinds[] = {ZK_WATCH_DATA, ZK_WATCH_DATA, ZK_WATCH_CHILDREN,
-                                          ZK_WATCH_PERSISTENT, ZK_WATCH_RECURSIVE};
-enum { CREATION_LIST = 1, OLD_LISTS = 3, LISTS = sizeof restored_kinds / sizeof *restored_kinds };
+static const unsigned restored_kinds[ZK_WATCH_LISTS] = {ZK_WATCH_DATA, ZK_WATCH_DATA, ZK_WATCH_CHILDREN,
+                                                        ZK_WATCH_PERSISTENT, ZK_WATCH_RECURSIVE};
+enum { CREATION_LIST = 1 };
 
 /* The client's last zxid is ignored, because connecting is a write, after which this node is up to date. */
 bool zk_connect_parse(struct slice frame, struct zk_connect_request *request)
@@ -24,52 +23,11 @@ bool zk_connect_parse(struct slice frame, struct zk_connect_request *request)
     return !in.failed && version == 0;
 }
 
-/* --- the queue --- */
-
 int32_t zk_frame_opcode(struct slice frame)
 {
     struct jute_reader in = {.rest = frame};
     jute_read_int(&in);
     return jute_read_int(&in);
-}
-
-static size_t begin_request(int32_t xid, int32_t opcode, struct buffer *queue)
-{
-    size_t start = jute_begin_frame(queue);
-    jute_write_int(queue, xid);
-    jute_write_int(queue, opcode);
-    return start;
-}
-
-/* The request itself follows its watches, and only reports whether it was malformed. */
-static void enqueue_watches(int32_t xid, int32_t opcode, struct jute_reader *in, struct buffer *queue)
-{
-    size_t before = queue->size;
-    int64_t zxid = jute_read_long(in);
-    for (int32_t list = 0; list < (opcode == ZK_SET_WATCHES ? OLD_LISTS : LISTS); list++)
-        for (size_t count = jute_read_count(in, JUTE_INT_SIZE); count && !in->failed; count--) {
-            size_t start = begin_request(xid, ZK_RESTORE_WATCH, queue);
-            jute_write_bytes(queue, jute_read_bytes(in));
-            jute_write_int(queue, list);
-            jute_write_long(queue, zxid);
-            jute_end_frame(queue, start);
-        }
-    if (in->failed) queue->size = before;
-    size_t start = begin_request(xid, ZK_SET_WATCHES, queue);
-    jute_write_bool(queue, in->failed);
-    jute_end_frame(queue, start);
-}
-
-void zk_request_enqueue(struct slice frame, bool oversized, struct buffer *queue)
-{
-    struct jute_reader in = {.rest = frame};
-    int32_t xid = jute_read_int(&in), opcode = jute_read_int(&in);
-    if (oversized || opcode == ZK_RESTORE_WATCH)
-        jute_end_frame(queue, begin_request(xid, ZK_OVERSIZED, queue));
-    else if (opcode == ZK_SET_WATCHES || opcode == ZK_SET_WATCHES2)
-        enqueue_watches(xid, opcode, &in, queue);
-    else
-        jute_write_bytes(queue, frame);
 }
 
 /* --- requests about one znode --- */
@@ -156,17 +114,19 @@ static size_t read_parts(struct jute_reader *in, int32_t multi, struct arena *ar
     }
 }
 
-static void read_multi(struct jute_reader *in, struct arena *arena, struct zk_request *request)
+static enum zk_error read_multi(struct jute_reader *in, struct arena *arena, struct zk_request *request)
 {
     struct jute_reader again = *in;
     size_t count = read_parts(in, request->opcode, arena, NULL, NULL);
     request->znode.verb = request->opcode == ZK_MULTI ? ZNODE_MULTI : ZNODE_MULTI_READ;
-    if (!count) return;
+    if (count > ZNODE_PARTS_MAX) return ZK_BAD_ARGUMENTS;
+    if (!count) return ZK_OK;
     struct znode_request *parts = arena_alloc(arena, count * sizeof *parts);
     int32_t *opcodes = arena_alloc(arena, count * sizeof *opcodes);
     read_parts(&again, request->opcode, arena, parts, opcodes);
     request->znode.parts = (struct list){parts, count};
     request->part_opcodes = opcodes;
+    return ZK_OK;
 }
 
 /* --- watches --- */
@@ -213,8 +173,7 @@ static enum zk_error read_body(struct jute_reader *in, struct arena *arena, stru
     switch (request->opcode) {
     case ZK_MULTI:
     case ZK_MULTI_READ:
-        read_multi(in, arena, request);
-        return ZK_OK;
+        return read_multi(in, arena, request);
     case ZK_CLOSE:
         request->znode.verb = ZNODE_CLOSE;
         return ZK_OK;
@@ -229,8 +188,6 @@ static enum zk_error read_body(struct jute_reader *in, struct arena *arena, stru
     case ZK_RESTORE_WATCH:
         read_restored_watch(in, request);
         return ZK_OK;
-    case ZK_SET_WATCHES:
-        return jute_read_bool(in) ? ZK_MARSHALLING_ERROR : ZK_OK;
     case ZK_AUTH:
         jute_read_int(in);
         request->scheme = jute_read_bytes(in);
@@ -239,6 +196,7 @@ static enum zk_error read_body(struct jute_reader *in, struct arena *arena, stru
     case ZK_SASL:
         request->credential = jute_read_bytes(in);
         return ZK_OK;
+    case ZK_SET_WATCHES:
     case ZK_PING:
     case ZK_WHO_AM_I:
         return ZK_OK;

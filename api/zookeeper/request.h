@@ -11,6 +11,8 @@ enum {
     ZK_RESTORE_WATCH,         /* one watch of a setWatches request; it gets no reply */
 };
 
+enum { ZK_OLD_WATCH_LISTS = 3, ZK_WATCH_LISTS = 5 }; /* The lists of setWatches and of setWatches2. */
+
 enum zk_watch_kind {
     ZK_WATCH_DATA = 1,
     ZK_WATCH_CHILDREN = 2,
@@ -50,9 +52,6 @@ struct zk_connect_request {
 bool zk_connect_parse(struct slice frame, struct zk_connect_request *request);
 
 int32_t zk_frame_opcode(struct slice frame);
-/* Appends the frame with its length. Each watch of a setWatches becomes a request of its own, so that any number of
- * them can be restored over several calls. */
-void zk_request_enqueue(struct slice frame, bool oversized, struct buffer *queue);
 /* Parses a queued frame, into which the request then points. A bad request gets a `rejection`. */
 void zk_request_parse(struct slice frame, struct arena *arena, struct zk_request *request);
 void zk_request_reject(struct zk_request *request, enum zk_error error);

@@ -12,8 +12,8 @@ static struct zk_client *owner_of(struct exchange *exchange)
 
 static void set_outstanding(struct zk_client *client, size_t count)
 {
-    metric_add(&zk_thread.counts->of[ZK_COUNT_OUTSTANDING], count - client->outstanding);
-    client->outstanding = count;
+    metric_add(&zk_thread.counts->of[ZK_COUNT_OUTSTANDING], count - client->entry.outstanding);
+    metric_set(&client->entry.outstanding, count);
 }
 
 void zk_run_cancel(struct zk_client *client)
@@ -41,9 +41,12 @@ void zk_run_answer(struct zk_client *client, enum zk_error error)
 
 /* --- replies --- */
 
+#define TOO_LARGE "a request is too large; raise --zookeeper-request-mb, which needs cluster level 9"
+
 static struct slice explain(const struct zk_request *request)
 {
-    if (request->opcode == ZK_OVERSIZED) return SLICE("a request is too large; a znode holds at most 1 MiB");
+    if (request->opcode == ZK_OVERSIZED) return SLICE(TOO_LARGE);
+    if (request->rejection == ZK_BAD_ARGUMENTS) return SLICE("a multi has too many operations; split it");
     if (request->opcode == ZK_RECONFIG)
         return SLICE("reconfig is not supported; change the members through /v1/cluster instead");
     if (request->sets_quota)
@@ -61,9 +64,27 @@ void zk_run_replied(struct zk_order *order, const struct zk_request *request)
     if (request->rejection) zk_client_report(client, explain(request));
     if (request->opcode == ZK_RESTORE_WATCH) return;
     zk_count_reply(zk_thread.counts, request->opcode, error != ZK_OK);
+    zk_roster_count_reply(&client->entry, request, zk_now_ms());
     if (request->opcode != ZK_CLOSE && error != ZK_AUTH_FAILED && error != ZK_AUTH_REQUIRED) return;
     client->last_reply = true;
     zk_client_end(client, error ? ZK_END_AUTHENTICATION : ZK_END_CLIENT);
+}
+
+/* The state machine reports its limits only by an error code. */
+static void report_limits(const struct zk_client *client, const struct znode_request *request,
+                          const struct znode_reply *reply)
+{
+    const struct znode_request *parts = request->parts.items;
+    const struct znode_reply *replies = reply->parts.items;
+    for (size_t i = 0; i < reply->parts.count && !reply->error; i++)
+        if (replies[i].error) request = &parts[i], reply = &replies[i];
+    if (reply->error == ZNODE_BAD_ARGUMENTS && request->data.size > zk_data_max())
+        zk_client_report(client, SLICE(TOO_LARGE));
+    if (reply->error == ZNODE_TOO_LARGE)
+        zk_client_report(client,
+                         SLICE("a request reads or changes too much data or too many znodes; split it"));
+    if (reply->error == ZNODE_QUOTA_EXCEEDED)
+        zk_client_report(client, SLICE("a write exceeds a storage quota; delete znodes, or raise the quota"));
 }
 
 static size_t encode_response(struct exchange *exchange, const struct call *call)
@@ -74,20 +95,26 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
     const struct znode_result *result = call->response.result;
     const struct znode_reply *replies = result->replies.items;
     CHECK(result->replies.count && result->replies.count <= run->count);
-    for (size_t i = 0; i < result->replies.count; i++)
+    for (size_t i = 0; i < result->replies.count; i++) {
         zk_reply_encode(&run->requests[i], &replies[i], zk_identity_ids(&client->identity), &run->bodies);
+        report_limits(client, &run->requests[i].znode, &replies[i]);
+    }
     return client == zk_thread.favored ? 0 : run->bodies.size;
 }
 
-/* Each request counts against the client's rate, although they share a call. */
-static void count_run(struct exchange *exchange, size_t requests, size_t bytes)
+/* Each request counts against the client's rate, although they share a call. Restored watches do not, because the
+ * client gets no reply meanwhile, not even to a ping. */
+static void count_run(struct exchange *exchange, const struct zk_run *run, size_t answered)
 {
+    size_t requests = 0;
+    for (size_t i = 0; i < answered; i++) requests += run->requests[i].opcode != ZK_RESTORE_WATCH;
     struct dispatcher *dispatcher = &zk_thread.loop->dispatcher;
-    exchange_count_sent(exchange, bytes);
+    exchange_count_sent(exchange, run->bodies.size);
     if (exchange->client && requests > 1)
         quota_add_requests(dispatcher->shared->quota, exchange->client, requests - 1,
                            dispatcher_now_ns(dispatcher));
     zk_count_run(zk_thread.counts, exchange->service_ns / 1000);
+    zk_roster_count_run(&owner_of(exchange)->entry, exchange->service_ns / 1000);
 }
 
 static void send_response(struct exchange *exchange, struct call *call)
@@ -95,7 +122,7 @@ static void send_response(struct exchange *exchange, struct call *call)
     struct zk_client *client = owner_of(exchange);
     struct zk_run *run = &client->order.run;
     const struct znode_result *result = call->response.result;
-    if (call->response.outcome == OUTCOME_OK) count_run(exchange, result->replies.count, run->bodies.size);
+    if (call->response.outcome == OUTCOME_OK) count_run(exchange, run, result->replies.count);
     if (!zk_call_succeeded(exchange, call)) return;
     run->revision = call->response.revision;
     run->changed_at = result->changed_at;
@@ -119,7 +146,10 @@ static void send_error(struct exchange *exchange, const struct problem *problem)
     buffer_free(&run->bodies);
     if (error && run->count == 1) {
         zk_call_report(client, problem);
-        zk_run_answer(client, error);
+        if (run->requests[0].opcode == ZK_RESTORE_WATCH) /* See lost_watch. */
+            zk_client_end(client, ZK_END_LIMIT);
+        else
+            zk_run_answer(client, error);
     } else if (error) {
         client->singles = run->count;
         finish(client, 0);
@@ -143,10 +173,12 @@ static void submit(struct zk_client *client, struct zk_run *run)
         if (run->kind == ZK_RUN_WRITE && znode_request_grows(&requests[i])) operation = operation_znode_write;
         client->closes |= requests[i].verb == ZNODE_CLOSE;
     }
+    size_t data_max = zk_data_max() > ZNODE_DATA_MAX ? zk_data_max() : 0;
     struct call *call = zk_call_new(operation, &(struct znode_call){.session = client->session,
                                                                     .connection = client->number,
                                                                     .ids = zk_identity_ids(&client->identity),
-                                                                    .requests = {requests, run->count}});
+                                                                    .requests = {requests, run->count},
+                                                                    .data_max = data_max});
     struct request_info info = zk_call_info(client);
     info.body_size = run->bytes;
     call->request.stale = run->kind == ZK_RUN_READ;

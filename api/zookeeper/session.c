@@ -56,6 +56,7 @@ static void connected(struct exchange *exchange, struct call *call)
     client->keepalive.timeout_ms = result->timeout_ms;
     zk_keepalive_begin(&client->keepalive, call->request.arrived_ms);
     zk_keepalive_confirm(&client->keepalive, zk_now_ms());
+    zk_roster_join(&zk_thread.port->roster, &client->entry, &client->connection, result);
     zk_write_connected(&client->connect, result->session, result->timeout_ms, &client->order.output.buffer);
     zk_client_wake(client);
 }

@@ -43,7 +43,7 @@ static struct zk_topic *enter_topic(struct zk_watch_table *table, struct slice p
     topic->recursive = recursive;
     memcpy(topic->path, path.data, path.size);
     map_put(&table->topics, topic->key, topic);
-    table->bytes += TOPIC_BYTES + path.size;
+    table->memory->used += TOPIC_BYTES + path.size;
     return topic;
 }
 
@@ -54,13 +54,13 @@ static void free_topic(struct zk_watch_table *table, struct zk_topic *topic)
     *place = topic->next;
     if (first) map_put(&table->topics, topic->key, first);
     if (!table->topics.count) map_free(&table->topics);
-    table->bytes -= TOPIC_BYTES + topic->size;
+    table->memory->used -= TOPIC_BYTES + topic->size;
     free(topic);
 }
 
 bool zk_watch_has_capacity(const struct zk_watch_table *table, const struct zk_watcher *watcher)
 {
-    return table->bytes + watcher->bytes < table->bytes_max;
+    return table->memory->used + watcher->bytes < table->memory->max;
 }
 
 struct zk_watch *zk_watch_find(const struct zk_watch_table *table, const struct zk_watcher *watcher,
@@ -82,7 +82,7 @@ struct zk_watch *zk_watch_enter(struct zk_watch_table *table, struct zk_watcher 
     map_put(&watcher->watches, (uintptr_t)topic, watch);
     table->count++;
     table->recursive_count += recursive;
-    table->bytes += WATCH_BYTES;
+    table->memory->used += WATCH_BYTES;
     watcher->recursive_count += recursive;
     watcher->bytes += WATCH_BYTES + TOPIC_BYTES + path.size;
     return watch;
@@ -93,7 +93,7 @@ static void free_watch(struct zk_watch_table *table, struct zk_watch *watch)
     struct zk_topic *topic = watch->topic;
     table->count--;
     table->recursive_count -= topic->recursive;
-    table->bytes -= WATCH_BYTES;
+    table->memory->used -= WATCH_BYTES;
     watch->watcher->recursive_count -= topic->recursive;
     watch->watcher->bytes -= WATCH_BYTES + TOPIC_BYTES + topic->size;
     CHAIN_REMOVE(&topic->watches, watch, link);

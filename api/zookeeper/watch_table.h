@@ -6,11 +6,18 @@
 #include "base/map.h"
 #include "base/slice.h"
 
-/* Set `seed` to a random number and `bytes_max`, and zero the rest. */
+/* The tables of all threads share this. */
+struct zk_watch_memory {
+    _Atomic size_t used;
+    size_t max;
+};
+
+/* Set `seed` to a random number and `memory`, and zero the rest. */
 struct zk_watch_table {
     struct map topics; /* chains of paths, by hash */
     uint64_t seed;
-    size_t count, recursive_count, bytes, bytes_max;
+    size_t count, recursive_count;
+    struct zk_watch_memory *memory;
 };
 
 /* The watches of one connection. A struct of zeroes is empty. */

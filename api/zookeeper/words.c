@@ -4,6 +4,7 @@
 #include "coord/primitive/znode/znode_transfer.h"
 
 #include <inttypes.h>
+#include <sys/resource.h>
 
 /* Programs parse this, and choose their features by the first three numbers. */
 #define VERSION "3.9.4-coordd-" COORDD_VERSION ", built on 1970-01-01 00:00 UTC"
@@ -67,10 +68,29 @@ static void write_srvr(const struct page *page)
     write_summary(page, "");
 }
 
-/* The list of clients stays empty, because a word has no credential. */
+/* Health checks call this often, so only `cons` lists the clients. */
 static void write_stat(const struct page *page)
 {
     write_summary(page, "Clients:\n\n");
+}
+
+static void write_cons(const struct page *page)
+{
+    zk_roster_text(&zk_thread.port->roster, page->out);
+    buffer_add_byte(page->out, '\n');
+}
+
+static void write_wchs(const struct page *page)
+{
+    buffer_printf(page->out, "%zu connections watching %" PRIu64 " paths\nTotal watches:%" PRIu64 "\n",
+                  zk_roster_watchers(&zk_thread.port->roster).count, total(ZK_COUNT_WATCHED_PATHS),
+                  total(ZK_COUNT_WATCHES));
+}
+
+static uint64_t open_files_max(void)
+{
+    struct rlimit files;
+    return getrlimit(RLIMIT_NOFILE, &files) ? 0 : files.rlim_cur;
 }
 
 static void write_mntr(const struct page *page)
@@ -92,6 +112,8 @@ static void write_mntr(const struct page *page)
         {"ephemerals_count", page->totals->ephemerals},
         {"approximate_data_size", page->totals->data_bytes},
         {"global_sessions", page->totals->sessions},
+        {"open_file_descriptor_count", metrics_open_files()},
+        {"max_file_descriptor_count", open_files_max()},
         {"uptime", zk_now_ms() - zk_thread.port->started_ms},
         {"quorum_size", view->voters},
         {"learners", view->voters_connected - 1},
@@ -105,14 +127,25 @@ static void write_mntr(const struct page *page)
         buffer_printf(page->out, "zk_%s\t%" PRIu64 "\n", rows[i].name, rows[i].value);
 }
 
+/* Returns the port of the first address with or without TLS, or -1. */
+static struct slice first_port(const struct port *port, bool secure)
+{
+    for (struct slice rest = slice_text((const char *)port->listens.data); rest.size;) {
+        struct slice address = slice_take_until(&rest, ',');
+        const uint8_t *colon = memrchr(address.data, ':', address.size);
+        if (slice_starts_with(address, SLICE("https://")) == secure)
+            return slice_skip(address, (size_t)(colon - address.data) + 1);
+    }
+    return SLICE("-1");
+}
+
 static void write_conf(const struct page *page)
 {
     const struct zookeeper_options *options = &zk_thread.port->options;
     const struct connection *connection = page->connection;
-    const char *port = strrchr((const char *)connection->port->listens.data, ':') + 1;
-    buffer_printf(page->out, "clientPort=%s\nsecureClientPort=%s\nmaxClientCnxns=%zu\n",
-                  connection->secure ? "-1" : port, connection->secure ? port : "-1",
-                  connection->port->api->address_max);
+    struct slice plain = first_port(connection->port, false), secure = first_port(connection->port, true);
+    buffer_printf(page->out, "clientPort=%.*s\nsecureClientPort=%.*s\nmaxClientCnxns=%zu\n",
+                  SLICE_ARGS(plain), SLICE_ARGS(secure), connection->port->api->address_max);
     buffer_printf(page->out,
                   "tickTime=%" PRIu64 "\nminSessionTimeout=%" PRIu64 "\nmaxSessionTimeout=%" PRIu64 "\n",
                   options->timeout_min_ms / 2, options->timeout_min_ms, options->timeout_max_ms);
@@ -128,7 +161,8 @@ static const struct zk_word words[] = {
     {"ruok", write_ruok, .is_public = true},     {"isro", write_isro, .is_public = true},
     {"envi", write_envi, .is_public = true},     {"conf", write_conf, .needs_service = true},
     {"srvr", write_srvr, .needs_service = true}, {"stat", write_stat, .needs_service = true},
-    {"mntr", write_mntr, .needs_service = true},
+    {"mntr", write_mntr, .needs_service = true}, {"cons", write_cons, .needs_service = true},
+    {"wchs", write_wchs, .needs_service = true},
 };
 
 static void end_page(struct zk_client *client)

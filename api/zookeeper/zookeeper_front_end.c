@@ -2,9 +2,11 @@
 #include "api/zookeeper/port.h"
 
 #include "api/call/boottime.h"
+#include "api/metrics/figures.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/memory_share.h"
+#include "coord/primitive/diagnosis/symptom.h"
 
 #include <openssl/rand.h>
 
@@ -71,7 +73,7 @@ static void open_thread(struct loop *loop, const struct port *port)
 {
     static const struct protocol own = {.address = own_address};
     struct zk_port *shared = port->state;
-    struct zk_watch_table table = {.bytes_max = memory_share(MEMORY_CLIENTS) / port->api->loop_count};
+    struct zk_watch_table table = {.memory = &shared->watch_memory};
     CHECK(RAND_bytes((uint8_t *)&table.seed, sizeof table.seed) == 1);
     zk_thread = (struct zk_thread){
         .loop = loop,
@@ -95,6 +97,7 @@ static void end_pass(void)
     while (zk_thread.ready.first || zk_flow_next_turn()) zk_client_advance(zk_thread.ready.first);
     metric_set(&zk_thread.counts->of[ZK_COUNT_CONNECTIONS], zk_thread.sessions.count);
     metric_set(&zk_thread.counts->of[ZK_COUNT_WATCHES], zk_thread.orders.table.count);
+    metric_set(&zk_thread.counts->of[ZK_COUNT_WATCHED_PATHS], zk_thread.orders.table.topics.count);
     metric_set(&zk_thread.counts->of[ZK_COUNT_EVENTS], zk_thread.orders.events_sent);
 }
 
@@ -129,18 +132,52 @@ static void start(struct port *port, const struct api_settings *settings)
     shared->options = *(const struct zookeeper_options *)port->options;
     shared->form = zk_feed_add_form();
     shared->started_ms = boottime_ms();
+    shared->watch_memory.max = memory_share(MEMORY_CLIENTS);
+    pthread_mutex_init(&shared->roster.mutex, NULL);
     port->state = shared;
 }
 
 static void stop(struct port *port)
 {
-    free(port->state);
+    struct zk_port *shared = port->state;
+    if (shared) pthread_mutex_destroy(&shared->roster.mutex);
+    free(shared);
+}
+
+static size_t data_max_at(const struct zookeeper_options *options, uint64_t level)
+{
+    return level >= ZNODE_LARGE_LEVEL ? options->data_max : ZNODE_DATA_MAX;
+}
+
+size_t zk_data_max(void)
+{
+    return data_max_at(&zk_thread.port->options, dispatcher_view(&zk_thread.loop->dispatcher)->level);
+}
+
+/* The connection with the most watches reaches its limit first (zk_watch_has_capacity). */
+static void report_symptoms(const struct port *port, struct symptom_report *report, struct arena *arena)
+{
+    enum { WARNING_PERCENT = 75 };
+    struct zk_port *shared = port->state;
+    if (!shared) return;
+    struct zk_watchers watchers = zk_roster_watchers(&shared->roster);
+    size_t percent = 100 * (shared->watch_memory.used + watchers.largest_bytes) / shared->watch_memory.max;
+    if (percent < WARNING_PERCENT) return;
+    size_t watches = zk_counts_total(shared->counts, port->api->loop_count, ZK_COUNT_WATCHES);
+    struct symptom *symptom =
+        SYMPTOM(report, arena, FINDING_ZNODE_WATCHES_MANY,
+                "has %zu ZooKeeper watches, which is %zu%% of its limit.", watches, percent);
+    symptom->client = arena_printf(arena, "The client %s has the most.", watchers.largest_address);
 }
 
 static void write_metrics(const struct port *port, struct buffer *out)
 {
     const struct zk_port *shared = port->state;
     if (shared) zk_counts_text(shared->counts, port->api->loop_count, out);
+    figure_head(out, "zookeeper_data_max_bytes", "gauge",
+                "Largest data that a ZooKeeper client can write to a znode through this node.");
+    buffer_printf(out, "coordd_zookeeper_data_max_bytes %zu\n",
+                  data_max_at(port->options, mailbox_view(port->api->shared.mailbox).level));
 }
 
 const struct front_end zookeeper_front_end = {
@@ -149,6 +186,7 @@ const struct front_end zookeeper_front_end = {
     .start = start,
     .stop = stop,
     .write_metrics = write_metrics,
+    .report_symptoms = report_symptoms,
     .open_thread = open_thread,
     .begin_pass = begin_pass,
     .end_pass = end_pass,

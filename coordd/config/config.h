@@ -26,7 +26,7 @@ struct config {
     const char *peer_listen, *advertise_peer, *initial_cluster, *join;         /* NULL if not set */
     const char *zookeeper_listen, *zookeeper_superuser, *zookeeper_users_file; /* NULL if not set */
     const char *zookeeper_keytab, *zookeeper_principal, *zookeeper_principal_strip;
-    uint64_t zookeeper_timeout_min_ms, zookeeper_timeout_max_ms;
+    uint64_t zookeeper_timeout_min_ms, zookeeper_timeout_max_ms, zookeeper_request_mb;
     const char *tls_cert, *tls_key, *tls_client_ca, *tls_client_auth;
     const char *admin_token_file, *second_admin_token_file;
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;

@@ -118,6 +118,21 @@ static bool is_principal(struct slice name)
     return name.size < 256 && slice_take_until(&name, '/').size && slice_take_until(&name, '@').size;
 }
 
+static bool check_zookeeper_listen(const struct config *config, char *error, size_t error_size)
+{
+    for (const char *at = config->zookeeper_listen;; at++) {
+        at += strspn(at, " ");
+        struct slice address = slice_of(at, strcspn(at, ",")), rest = without_scheme(at);
+        if (!is_host_and_port(slice_take_until(&rest, ',')))
+            return REJECT("--zookeeper-listen must be HOST:PORT with a port from 0 to 65535, not '%.*s'",
+                          SLICE_ARGS(address));
+        if (slice_starts_with(address, SLICE("https://")) && !config->tls_cert)
+            return REJECT("--zookeeper-listen %.*s needs --tls-cert and --tls-key", SLICE_ARGS(address));
+        at += address.size;
+        if (!*at) return true;
+    }
+}
+
 static bool check_zookeeper(const struct config *config, char *error, size_t error_size)
 {
     const char *listen = config->zookeeper_listen, *principal = config->zookeeper_principal;
@@ -130,11 +145,7 @@ static bool check_zookeeper(const struct config *config, char *error, size_t err
     if (principal && !is_principal(slice_text(principal)))
         return REJECT("--zookeeper-principal must be SERVICE/HOST, not '%s'", principal);
     if (!listen) return true;
-    if (!is_host_and_port(without_scheme(listen)))
-        return REJECT("--zookeeper-listen must be one HOST:PORT with a port from 0 to 65535, not '%s'",
-                      listen);
-    if (strncmp(listen, "https://", 8) == 0 && !config->tls_cert)
-        return REJECT("--zookeeper-listen %s needs --tls-cert and --tls-key", listen);
+    if (!check_zookeeper_listen(config, error, error_size)) return false;
     if (config->zookeeper_require_auth && !config->zookeeper_users_file && !principal &&
         !config->tls_client_ca && !config->admin_token_file)
         return REJECT("--zookeeper-require-auth needs --zookeeper-users-file, --zookeeper-keytab, "

@@ -46,9 +46,12 @@ const struct config_row config_rows[] = {
     ROW("etcd-version", ADDRESS, etcd_version, "VERSION", .unset = "3.7.4",
         .about = "Version of etcd that the etcd API reports. Programs such as kubeadm require a minimum "
                  "version. The setting does not change how the API behaves."),
-    ROW("zookeeper-listen", ADDRESS, zookeeper_listen, "HOST:PORT", .unset = "the ZooKeeper protocol is off",
-        .about = "Address on which this node serves ZooKeeper's clients. With --tls-cert it uses TLS, unless "
-                 "the address starts with http://."),
+    ROW("zookeeper-listen", LIST, zookeeper_listen, "ADDRESS,...", .unset = "the ZooKeeper protocol is off",
+        .about = "Addresses (HOST:PORT) on which this node serves ZooKeeper's clients. With --tls-cert they "
+                 "use TLS, except for those that start with http://."),
+    ROW("zookeeper-request-mb", NUMBER, zookeeper_request_mb, "N", .initial = "1", .min = 1, .max = 4,
+        .about = "MiB of data that a ZooKeeper client can write in one request, like jute.maxbuffer. Use the "
+                 "same value on all nodes."),
     ROW("zookeeper-timeout-min", DURATION, zookeeper_timeout_min_ms, "DURATION", .initial = "4s", .min = 500,
         .max = 86400000, .about = "Shortest session timeout that a ZooKeeper client gets."),
     ROW("zookeeper-timeout-max", DURATION, zookeeper_timeout_max_ms, "DURATION", .initial = "40s", .min = 500,

@@ -37,6 +37,7 @@ struct api_ports front_ends(const struct config *config)
     static struct zookeeper_options zookeeper;
     zookeeper = (struct zookeeper_options){.timeout_min_ms = config->zookeeper_timeout_min_ms,
                                            .timeout_max_ms = config->zookeeper_timeout_max_ms,
+                                           .data_max = config->zookeeper_request_mb << 20,
                                            .require_auth = config->zookeeper_require_auth,
                                            .superuser = config->zookeeper_superuser,
                                            .report = report_zookeeper_client};

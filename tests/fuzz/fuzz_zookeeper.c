@@ -1,6 +1,6 @@
 /* The input of a ZooKeeper connection, in pieces whose size is the first byte. Its requests pass the parser, the order
  * and the state machine. Each must get one reply, and the invariants of the state must hold. */
-#include "api/zookeeper/framer.h"
+#include "api/zookeeper/intake.h"
 #include "api/zookeeper/order.h"
 #include "api/zookeeper/reply.h"
 #include "base/check.h"
@@ -15,6 +15,8 @@ static struct world {
     struct arena arena;
     struct zk_orders orders;
     struct zk_order order;
+    struct zk_intake intake;
+    struct zk_watch_memory watch_memory;
     struct znode_call call;
     size_t requests, replies;
 } world;
@@ -78,17 +80,20 @@ static bool take(struct zk_framer *framer, struct slice piece)
         if (framing == ZK_FRAME_INCOMPLETE || framing == ZK_FRAME_INVALID)
             return framing == ZK_FRAME_INCOMPLETE;
         if (first && !zk_connect_parse(frame, &(struct zk_connect_request){0})) return false;
-        if (!first) zk_request_enqueue(frame, framing == ZK_FRAME_OVERSIZED, &world.order.queue.buffer);
-        world.requests += !first;
+        if (first) continue;
+        world.requests += framing != ZK_FRAME_CONTINUED;
+        if (!zk_intake_add(&world.intake, framing, frame, !framer->remaining, &world.order.queue.buffer))
+            return false;
     }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct znode_id ids[] = {{SLICE("ip"), SLICE("127.0.0.1")}, {SLICE("digest"), SLICE("user:hash")}};
-    struct zk_framer framer = {0};
+    struct zk_framer framer = {.frame_max = size % 2 ? ZK_FIRST_FRAME_MAX : ZNODE_DATA_MAX};
     world = (struct world){.rows = rows_memory_begun(),
-                           .orders = {may_see, replied, changed, .table.bytes_max = 4096},
+                           .orders = {may_see, replied, changed, .table.memory = &world.watch_memory},
+                           .watch_memory.max = 4096,
                            .order.orders = &world.orders};
     const struct znode_connected *session =
         execute(operation_znode_connect, &(struct znode_connect_args){.timeout_ms = 4000});
@@ -101,7 +106,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     coord_check(world.rows, &world.arena);
     zk_order_close(&world.order);
-    CHECK(world.replies == world.requests && !world.orders.table.bytes);
+    bool is_unfinished = world.intake.lists > 0;
+    CHECK(world.replies + is_unfinished == world.requests && !world.watch_memory.used);
+    zk_fifo_free(&world.intake.unparsed);
     zk_fifo_free(&world.order.output);
     buffer_free(&framer.partial);
     arena_free(&world.arena);

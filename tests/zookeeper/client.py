@@ -69,6 +69,8 @@ class Client:
 
     def frame(self, request: Request) -> bytes:
         """Returns the bytes of a request, which the caller must send."""
+        if request.op == Op.PING:
+            self.pending.append((FIXED_XIDS[Op.PING], Op.PING))
         if request.op in FIXED_XIDS:
             return encode(encode((FIXED_XIDS[request.op], request)))
         self.xid += 1
@@ -87,7 +89,7 @@ class Client:
             assert (error, state) == (0, 3)
             return Event(Change(change), frame.string(), zxid)
         value = None
-        if xid not in FIXED_XIDS.values():
+        if xid == FIXED_XIDS[Op.PING] or xid not in FIXED_XIDS.values():
             expected, op = self.pending.popleft()
             assert xid == expected
             value = None if error else frame.result(op)

@@ -26,7 +26,6 @@ BAD_REQUESTS = {
     "truncated": (Request(Op.CREATE, ("/a",)), Error.MARSHALLING),
     "huge list": (Request(Op.CREATE, ("/a", b"", 2**31 - 1)), Error.MARSHALLING),
     "negative size": (Request(Op.GET_DATA, (-2, True)), Error.MARSHALLING),
-    "huge watch list": (Request(Op.SET_WATCHES, (Long(0), ["/a"], 2**30)), Error.MARSHALLING),
     "nested multi": (wire.multi(wire.multi()), Error.MARSHALLING),
     "write in a read": (wire.multi_read(delete("/a")), Error.MARSHALLING),
     "unknown": (Request(999), Error.UNIMPLEMENTED),
@@ -45,6 +44,13 @@ def test_a_bad_request_fails_alone(client: Client, root: str, name: str) -> None
     bad, error = BAD_REQUESTS[name]
     replies = client.pipeline([set_data(root, b"", 0), bad, set_data(root, b"", 1)])
     assert [reply.error for reply in replies] == [Error.OK, error, Error.OK] and not client.events
+
+
+@pytest.mark.parametrize("lists", [(["/a"], 2**30), (-2, [], []), (1, -2), (["/" * 2 * MIB], [], [])])
+def test_a_malformed_restoration_ends_the_connection(client: Client, lists: tuple) -> None:
+    with contextlib.suppress(ConnectionError):
+        client.send(Request(Op.SET_WATCHES, (Long(0), *lists)), exists("/"))
+    assert client.wait_closed() == []
 
 
 @pytest.mark.parametrize("length", [-1, 0, 7])
@@ -127,14 +133,22 @@ def test_requests_that_fill_the_memory_take_turns(own_node: Callable[..., ZooKee
 
 
 @needs_plain_build
-def test_watches_that_cannot_be_restored_end_the_connection(own_node: Callable[..., ZooKeeperNode]) -> None:
-    node = own_node("--api-threads", "8", kind=SmallNode)
-    paths = [f"/{number:04000}" for number in range(600)]
+@pytest.mark.parametrize("threads", ["1", "8"])
+def test_the_limit_on_watches_is_announced_and_loses_none(own_node: Callable[..., ZooKeeperNode], threads: str) -> None:
+    node = own_node("--api-threads", threads, kind=SmallNode)
+    paths = [f"/{number:04000}" for number in range(4100)]
+
+    def warns() -> bool:
+        return any(problem["code"] == "znode_watches_many" for problem in node.request("GET", "/v1/cluster")[2]["problems"])
+
     with node.session() as client:
-        replies = client.pipeline([exists(path, watch=True) for path in paths])
-        assert (replies[400].error, replies[-1].error) == (Error.NO_NODE, Error.QUOTA_EXCEEDED)
+        assert client.pipeline([exists(path, watch=True) for path in paths[:3200]])[-1].error == Error.NO_NODE
+        until(warns, "the diagnosis warns", pause_s=0.1)
+        replies = client.pipeline([exists(path, watch=True) for path in paths[3200:]])
+        assert (replies[-100].error, replies[-1].error) == (Error.NO_NODE, Error.QUOTA_EXCEEDED)
         client.send(wire.set_watches(0, exist=paths[-1:]))
         assert client.wait_closed() == []
+    until(lambda: not warns(), "the warning ends", pause_s=0.1)
 
 
 def test_a_client_quota_counts_each_request_and_fails_none(own_node: Callable[..., ZooKeeperNode]) -> None:
@@ -144,6 +158,13 @@ def test_a_client_quota_counts_each_request_and_fails_none(own_node: Callable[..
         assert not any(client.next_reply().error for _ in range(2500))
     assert times_limited(node, "client_requests_per_second") > 0
     assert 2500 <= 1300 + 500 * (time.monotonic() - began)
+
+
+def test_restored_watches_count_as_few_requests(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node("--client-requests-per-second", "500")
+    with node.session() as client:
+        client.call(wire.set_watches(0, exist=[f"/{number}" for number in range(3000)]))
+    assert times_limited(node, "client_requests_per_second") == 0
 
 
 def test_the_connection_limit_applies(own_node: Callable[..., ZooKeeperNode]) -> None:

@@ -1,16 +1,22 @@
 """Sessions, order, watches and four-letter words on a real node."""
 
+import contextlib
+import os
 import re
+import resource
 import socket
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
-from tests.support.node import readable, until
+from tests.support.authority import Authority, client_context
+from tests.support.cluster import free_ports
+from tests.support.node import until
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client, Event
-from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
+from tests.zookeeper.servers import Endpoint, ZooKeeperCluster, ZooKeeperNode
 from tests.zookeeper.wire import CLOSE, PING, Change, Error, Mode, Watches, create, delete, encode, exists, get_data, set_data
 
 
@@ -59,16 +65,19 @@ def test_a_silent_client_loses_its_session(own_node: Callable[..., ZooKeeperNode
         until(lambda: watcher.reply(exists("/holder")).error == Error.NO_NODE, "the znode is deleted", pause_s=0.05)
 
 
-def test_an_event_waits_for_a_renewal_that_is_overdue(node: ZooKeeperNode, client: Client, root: str) -> None:
-    """Any input would make the client trust its session for another two thirds of the timeout."""
+def test_an_event_does_not_wait_for_a_ping(node: ZooKeeperNode, client: Client, root: str) -> None:
+    """The Rust client pings only after two thirds of its timeout."""
     with node.session(timeout_ms=15_000) as silent:
         silent.pipeline([exists(root, watch=True), PING])
-        until(lambda: remaining_ms(node, silent) < 10_000, "a third of the timeout has passed", pause_s=0.2)
+        until(lambda: remaining_ms(node, silent) < 9_500, "a third of the timeout has passed", pause_s=0.2)
         client.call(set_data(root, b""))
-        client.call(PING)
-        assert not readable(silent.socket)
-        silent.call(PING)
         assert silent.next_event().path == root
+
+
+def test_pings_keep_their_place_among_the_replies(client: Client, root: str) -> None:
+    """The Rust client matches replies by position."""
+    requests = [PING, get_data(root), set_data(root, b""), PING, set_data(root, b"")] * 50 + [PING] * 2000
+    assert [reply.xid < 0 for reply in client.pipeline(requests, len(requests))] == [each == PING for each in requests]
 
 
 def test_the_timeout_counts_from_the_last_request(node: ZooKeeperNode, client: Client) -> None:
@@ -119,6 +128,14 @@ def test_restored_watches_report_what_they_missed(node: ZooKeeperNode, client: C
         assert changes(again) == [(Change.DATA, same), (Change.DATA, changed), (Change.CREATED, absent[-1])]
 
 
+def test_one_request_restores_any_number_of_watches(node: ZooKeeperNode, client: Client, root: str) -> None:
+    """The C and Node.js clients do not split this request, and ignore its reply."""
+    paths = [f"{root}/{number:0100}" for number in range(40_000)]
+    with node.reattach(client) as again:
+        again.pipeline([wire.set_watches(client.zxid, exist=paths, children=[root]), PING, create(paths[0]), create(paths[-1])])
+        assert changes(again) == [(Change.CREATED, paths[0]), (Change.CHILDREN, root), (Change.CREATED, paths[-1])]
+
+
 def test_all_events_of_a_large_multi_precede_its_reply(client: Client, root: str) -> None:
     paths = [f"{root}/{number}" for number in range(3000)]
     client.call(wire.add_watch(root, recursive=True))
@@ -146,6 +163,45 @@ def test_words_and_metrics(own_node: Callable[..., ZooKeeperNode]) -> None:
         half_closed.sendall(b"mntr\n")
         half_closed.shutdown(socket.SHUT_WR)
         assert half_closed.recv(10) == b"zk_version"
+
+
+def test_words_cover_the_connections_of_all_threads(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node("--api-threads", "4")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(node.session()) for _ in range(8)]
+        for number, client in enumerate(clients):
+            client.pipeline([exists(f"/{number}/{name}", watch=number < 5) for name in "ab"])
+        assert node.word("wchs") == "5 connections watching 10 paths\nTotal watches:10\n"
+        lines = [rf" /127.0.0.1:{each.socket.getsockname()[1]}\[1]\(queued=0,recved=3,sent=3,sid={each.session_id:#x},lop=EXIS,"
+                 rf"est=\d{{13}},to=40000,lcxid=0x2,lzxid={each.zxid:#x},lresp=\d+,llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+\)\n"
+                 for each in clients]
+        assert re.fullmatch("".join(lines) + "\n", node.word("cons"))
+        monitored = dict(line.split("\t") for line in node.word("mntr").splitlines())
+        assert abs(int(monitored["zk_open_file_descriptor_count"]) - len(os.listdir(f"/proc/{node.pid}/fd"))) < len(clients)
+        assert int(monitored["zk_max_file_descriptor_count"]) == resource.prlimit(node.pid, resource.RLIMIT_NOFILE)[0]
+    until(lambda: node.word("cons") == "\n", "the connections have ended", pause_s=0.05)
+
+
+def test_a_session_moves_between_a_plain_and_a_tls_address(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
+    authority, (port,) = Authority(tmp_path, "ca"), free_ports(1)
+    certificate, key = authority.certificate("node", names="IP:127.0.0.1")
+    node = own_node("--listen", "http://127.0.0.1:0", "--zookeeper-listen", f"http://127.0.0.1:{port}",
+                    "--tls-cert", str(certificate), "--tls-key", str(key))
+    plain = Endpoint()
+    plain.zookeeper_port = port
+    with node.session(tls=client_context(authority.ca)) as secure:
+        secure.call(create("/a", mode=Mode.EPHEMERAL))
+    with plain.reattach(secure) as moved:
+        assert moved.call(wire.get_ephemerals()) == ["/a"]
+    assert plain.word("conf").startswith(f"clientPort={port}\nsecureClientPort={node.zookeeper_port}\n")
+
+
+@pytest.mark.parametrize("second, why", [("", "must be HOST:PORT"), ("unix:/a", "must be HOST:PORT"),
+                                         ("https://127.0.0.1:0", "https://127.0.0.1:0 needs --tls-cert")])
+def test_each_address_is_checked(tmp_path: Path, second: str, why: str) -> None:
+    node = ZooKeeperNode(tmp_path, "--zookeeper-listen", f"127.0.0.1:0,{second}")
+    node.launch()
+    assert node.wait_exit() == 2 and f"--zookeeper-listen {why}" in node.log_text()
 
 
 def test_a_session_survives_a_restart(own_node: Callable[..., ZooKeeperNode]) -> None:

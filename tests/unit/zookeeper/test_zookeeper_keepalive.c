@@ -29,10 +29,13 @@ static struct history run(uint64_t interval_ms, bool pings, uint64_t delay_ms, u
             zk_keepalive_confirm(&keepalive, now_ms);
             history.lease_ends_ms = began_ms + TIMEOUT_MS;
         }
-        if (zk_keepalive_may_send(&keepalive, now_ms))
-            assert_true(now_ms + TIMEOUT_MS * 2 / 3 < history.lease_ends_ms);
-        else
+        bool covers_input = history.lease_ends_ms >= history.last_input_ms + TIMEOUT_MS;
+        bool doubts_in_time = now_ms + TIMEOUT_MS * 2 / 3 < history.lease_ends_ms;
+        assert_true(zk_keepalive_end_ms(&keepalive) < history.lease_ends_ms);
+        if (!zk_keepalive_may_send(&keepalive, now_ms))
             history.blocked_ms += now_ms < END_MS / 2;
+        else if (!doubts_in_time) /* ZooKeeper would also send an event now, but no late reply. */
+            assert_true(covers_input && now_ms != began_ms + delay_ms && now_ms < history.lease_ends_ms);
     }
     assert_int_equal(keepalive.confirmed_pings, history.pings);
     assert_true(history.lease_ends_ms >= history.last_input_ms + TIMEOUT_MS);
@@ -45,6 +48,7 @@ static void a_client_doubts_its_session_before_the_lease_ends(void **state)
     for (uint64_t delay_ms = 1; delay_ms < TIMEOUT_MS; delay_ms += 37)
         for (unsigned failing = 2; failing < 6; failing++) {
             run(TIMEOUT_MS / 3, true, delay_ms, failing);
+            run(TIMEOUT_MS * 2 / 3, true, delay_ms, failing);
             run(7, false, delay_ms, failing);
         }
 }
@@ -58,11 +62,20 @@ static void a_busy_client_never_waits_and_a_silent_one_expires(void **state)
     assert_true(history.lease_ends_ms <= history.last_input_ms + TIMEOUT_MS + TIMEOUT_MS / 6);
 }
 
+static void output_waits_only_for_the_renewal_of_a_late_ping(void **state)
+{
+    (void)state;
+    enum { DELAY_MS = 2 };
+    struct history history = run(TIMEOUT_MS * 2 / 3, true, DELAY_MS, UINT32_MAX);
+    assert_int_equal(history.blocked_ms, history.pings * DELAY_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_doubts_its_session_before_the_lease_ends),
         cmocka_unit_test(a_busy_client_never_waits_and_a_silent_one_expires),
+        cmocka_unit_test(output_waits_only_for_the_renewal_of_a_late_ping),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

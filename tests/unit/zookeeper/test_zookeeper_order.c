@@ -23,6 +23,7 @@ static struct world {
     uint64_t random, zxid, revision, changed_at;
     bool exists[PATHS];
     struct zk_orders orders;
+    struct zk_watch_memory watch_memory;
     struct client clients[CLIENTS];
     struct change {
         enum znode_event_kind kind;
@@ -121,7 +122,7 @@ static void send_request(struct client *client)
         jute_write_bool(&frame, draw(3));
     else
         jute_write_int(&frame, (int32_t)(opcode == ZK_REMOVE_WATCHES ? 1 + draw(5) : draw(2)));
-    zk_request_enqueue(buffer_slice(&frame), false, &client->order.queue.buffer);
+    jute_write_bytes(&client->order.queue.buffer, buffer_slice(&frame));
     buffer_free(&frame);
 }
 
@@ -182,7 +183,8 @@ static void begin(uint64_t seed, size_t watch_bytes)
     world = (struct world){
         .random = seed,
         .exists = {true},
-        .orders = {may_see, replied, changed, .table = {.seed = seed, .bytes_max = watch_bytes}}};
+        .orders = {may_see, replied, changed, .table = {.seed = seed, .memory = &world.watch_memory}},
+        .watch_memory.max = watch_bytes};
     for (size_t i = 0; i < CLIENTS; i++) world.clients[i].order.orders = &world.orders;
 }
 
@@ -193,7 +195,7 @@ static void end(void)
         zk_fifo_free(&client->order.output);
         buffer_free(&client->expected);
     }
-    assert_int_equal(world.orders.table.bytes + world.orders.table.count, 0);
+    assert_int_equal(world.watch_memory.used + world.orders.table.count, 0);
 }
 
 static void delays_change_nothing(void **state)
@@ -234,7 +236,7 @@ static size_t watch_until_rejected(struct zk_order *order)
         rejected = run->requests[0].rejection == ZK_QUOTA_EXCEEDED;
         run->answered = 1;
         zk_order_finish(order);
-        assert_true(world.orders.table.bytes < world.orders.table.bytes_max);
+        assert_true(world.watch_memory.used < world.watch_memory.max);
     }
     return order->watcher.watches.count;
 }

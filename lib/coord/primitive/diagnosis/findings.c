@@ -118,6 +118,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ZNODE_SEQUENCE_ENDING] =
         {"znode_sequence_ending", "warning",
          "Stop the programs that use this znode, delete it, and create it again."},
+    /* The watches of a member's ZooKeeper clients have reached three quarters of their limit. At the limit, new
+     * watches fail, and a client that cannot restore its watches is disconnected. */
+    [FINDING_ZNODE_WATCHES_MANY] =
+        {"znode_watches_many", "warning",
+         "Give the nodes more memory, or check whether a client sets watches that it no longer needs."},
     /* If one member failed, the others could not take all connections, waiting requests or streams. */
     [FINDING_CAPACITY_LOW] = {"capacity_low", "warning",
                               "Give the nodes more memory, or add an observer. Also check their open file "
