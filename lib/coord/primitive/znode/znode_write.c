@@ -154,7 +154,7 @@ enum znode_error znode_write_one(struct znode_run *run, const struct znode_reque
                                  struct znode_reply *reply)
 {
     if (!znode_path_fits(request->path) || memchr(request->path.data, 0, request->path.size) ||
-        request->data.size > ZNODE_DATA_MAX)
+        request->data.size > (run->call->data_max ? run->call->data_max : ZNODE_DATA_MAX))
         return ZNODE_BAD_ARGUMENTS;
     if (znode_tree_imports(&run->tree, request->path)) return ZNODE_NO_AUTH;
     switch (request->verb) {
