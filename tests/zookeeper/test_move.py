@@ -1,6 +1,7 @@
 """`coordd import-zookeeper` and `coordd convert --to zookeeper`, with a real ZooKeeper."""
 
 import contextlib
+import random
 import select
 import shutil
 import signal
@@ -194,6 +195,17 @@ def test_batches_of_large_znodes_stay_small(own_node: NewNode) -> None:
         client.call(wire.multi(create("/early/a"), wire.delete("/early/a")))
         assert "the source changed during the import (/early)" in paused.resume(status=1)  # The second walk has read them.
     coordd(node, "import-zookeeper", server.hosts)
+    assert_same_tree(node, server)
+
+
+def test_a_large_znode_is_sent_in_pieces(own_node: NewNode) -> None:
+    server, node = (own_node("--zookeeper-request-mb", "4") for _ in range(2))
+    with owner(server) as client:
+        for size in (1 << 20) + 1, (3 << 20) + 5, 4 << 20:
+            client.call(create(f"/{size}", random.Random(size).randbytes(size)))
+    output = coordd(own_node("--zookeeper-request-mb", "2"), "import-zookeeper", server.hosts, "--check", status=1)
+    assert "--zookeeper-request-mb" in output and "Problems: 2." in output
+    assert "Imported 5 znodes" in coordd(node, "import-zookeeper", server.hosts)
     assert_same_tree(node, server)
 
 

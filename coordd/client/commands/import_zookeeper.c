@@ -51,6 +51,7 @@ struct import {
     struct slice root;
     struct arena scratch;
     bool checks;
+    size_t data_max; /* The limit of the cluster's ZooKeeper port; 0 until a large znode needs it. */
     uint64_t problems, stored_bytes; /* Only --check counts these. */
     int status;                      /* The exit code of a failure that has been reported. */
     /* The cluster stores one batch while the next one is read from the source. */
@@ -132,7 +133,6 @@ static bool await_batch(struct import *import)
 {
     if (!import->sent_count) return true;
     if (!finish_post(import)) return false;
-    import->copied += import->sent_count;
     import->sent_count = 0;
     if (progress_is_due(import))
         cli_message(&import->args, "copied %" PRIu64 " znodes so far", import->copied);
@@ -186,6 +186,7 @@ static void write_znode(const struct znode_copy *znode, struct buffer *out)
     json_uint_field(&json, "sequence", znode->sequence);
     json_int_field(&json, "version", znode->stat.version);
     json_int_field(&json, "aversion", znode->stat.aversion);
+    if (znode->offset) json_uint_field(&json, "offset", znode->offset);
     if (znode->null_data) json_bool_field(&json, "null_data", true);
     if (znode->data.size) {
         /* Escaped text can grow sixfold, and would then exceed the limit of a request. */
@@ -203,13 +204,38 @@ static bool fits(struct import *import, struct slice path, const char *what, siz
                           (int)lesser(path.size, SHOWN_PATH_MAX), (const char *)path.data, size, max);
 }
 
+/* The application must also be able to write its znodes. A caller that may not read metrics cannot check that. */
+static size_t read_data_max(struct import *import)
+{
+    static const char metric[] = "\ncoordd_zookeeper_data_max_bytes ";
+    struct response response = {0};
+    size_t max = ZNODE_LARGE_DATA_MAX;
+    await_target(import);
+    if (client_send(import->target.client, &(struct request){.target = "/metrics", .accept = "text/plain"},
+                    &response)) {
+        const char *line = strstr((const char *)response.body.data, metric);
+        max = line ? strtoull(line + strlen(metric), NULL, 10) : ZNODE_DATA_MAX;
+    }
+    response_free(&response);
+    cli_message(&import->args, "znodes above 1 MiB need a sufficient --zookeeper-request-mb on every node");
+    return max;
+}
+
+/* The cluster never changes an ancestor that exists, so an ancestor must fit into one piece. */
+static size_t data_max_of(struct import *import, const struct znode_copy *znode)
+{
+    if (znode->data.size <= ZNODE_DATA_MAX || znode->path.size < import->root.size) return ZNODE_DATA_MAX;
+    if (!import->data_max) import->data_max = read_data_max(import);
+    return import->data_max;
+}
+
 /* Sets the path and the ACL of `stored`, which are valid until the next call. */
 static bool is_importable(struct import *import, const struct znode_copy *znode, struct znode *stored)
 {
     arena_reset(&import->scratch);
     stored->path = znode->path;
     if (!fits(import, znode->path, "path", znode->path.size, ZNODE_PATH_MAX) ||
-        !fits(import, znode->path, "data", znode->data.size, ZNODE_DATA_MAX))
+        !fits(import, znode->path, "data", znode->data.size, data_max_of(import, znode)))
         return false;
     if (!znode_path_is_valid(znode->path))
         return SOURCE_FAILURE(&import->source, "current versions of ZooKeeper forbid the path %.*s",
@@ -232,6 +258,17 @@ static bool leaves_out(struct import *import, const struct znode_copy *znode)
     return quotas || ephemeral;
 }
 
+static bool add_piece(struct import *import, const struct znode_copy *znode)
+{
+    import->item.size = 0;
+    write_znode(znode, &import->item);
+    bool full = import->batch_count == BATCH_ZNODES || import->batch.size + import->item.size > BATCH_BYTES;
+    if (full && !send_batch(import)) return false;
+    buffer_add_text(&import->batch, import->batch_count++ ? "," : "{\"znodes\":[");
+    buffer_add_slice(&import->batch, buffer_slice(&import->item));
+    return true;
+}
+
 static bool copy_znode(void *context, const struct znode_copy *znode)
 {
     struct import *import = context;
@@ -239,12 +276,15 @@ static bool copy_znode(void *context, const struct znode_copy *znode)
         larger(larger(import->zxid, znode->stat.czxid), larger(znode->stat.mzxid, znode->stat.pzxid));
     if (leaves_out(import, znode)) return true;
     if (!is_importable(import, znode, &(struct znode){0})) return false;
-    import->item.size = 0;
-    write_znode(znode, &import->item);
-    bool full = import->batch_count == BATCH_ZNODES || import->batch.size + import->item.size > BATCH_BYTES;
-    if (full && !send_batch(import)) return false;
-    buffer_add_text(&import->batch, import->batch_count++ ? "," : "{\"znodes\":[");
-    buffer_add_slice(&import->batch, buffer_slice(&import->item));
+    struct znode_copy piece = *znode;
+    piece.data.size = lesser(znode->data.size, ZNODE_DATA_MAX);
+    if (!add_piece(import, &piece)) return false;
+    while ((piece.offset += ZNODE_DATA_MAX) < znode->data.size) {
+        piece.data = slice_of(znode->data.data + piece.offset,
+                              lesser(znode->data.size - piece.offset, ZNODE_DATA_MAX));
+        if (!add_piece(import, &piece)) return false;
+    }
+    import->copied++;
     import->data_bytes += znode->data.size;
     return true;
 }

@@ -88,6 +88,7 @@ static void the_import_of_a_subtree_touches_no_other_znode(void **state)
     begin_at("/p/a");
     EXPECT("102 102", CREATE("/p/a", "") "," REQUEST("exists", "/p/a/b"));
     ADD(SENSELESS, COPY("/p/ab", ""));
+    ADD(SENSELESS, COPY("/p/a", ",'offset':1"));
     ADD(OK, COPY("/p", "") "," COPY("/p/a", "") "," COPY("/p/a/b", "") "," COPY("/p/a/c", ""));
     EXPECT("102 102 0", SET("/p/a", "") "," REQUEST("delete", "/p/a/b") "," SET("/p/ab", ""));
     RUN(ZNODE_CONFLICT, "znode.get", "{'name':'p/a'}");

@@ -34,6 +34,9 @@ static const struct field copy_fields[] = {
           .about = "Version of its ACL."),
     FIELD(12, UINT, znode_copy, sequence, "sequence", .max = UINT32_MAX,
           .about = "Number of children ever created, which is the next sequence number."),
+    FIELD(13, UINT, znode_copy, offset, "offset", .max = ZNODE_LARGE_DATA_MAX - ZNODE_DATA_MAX,
+          .level = ZNODE_LARGE_LEVEL,
+          .about = "For a znode that is sent in pieces: the number of bytes that precede `data`."),
 };
 const struct record znode_copy_record = RECORD("znode_copy", znode_copy, copy_fields);
 
@@ -219,6 +222,15 @@ static void link_copy(struct znode_tree *tree, struct znode *znode, struct znode
                     (struct znode_event){.acl = znode->acl, .parent_acl = parent->acl});
 }
 
+static struct slice joined_data(struct apply *apply, const struct znode *znode, const struct znode_copy *copy)
+{
+    if (!copy->offset) return copy->data;
+    uint8_t *bytes = arena_alloc(apply->arena, copy->offset + copy->data.size);
+    memcpy(bytes, znode_data(apply, znode).data, copy->offset);
+    if (copy->data.size) memcpy(bytes + copy->offset, copy->data.data, copy->data.size);
+    return slice_of(bytes, copy->offset + copy->data.size);
+}
+
 static struct problem add(struct znode_tree *tree, const struct znode_copy *copy)
 {
     struct apply *apply = tree->apply;
@@ -241,19 +253,22 @@ static struct problem add(struct znode_tree *tree, const struct znode_copy *copy
             return invalid(apply->arena, copy->path, "is outside the path of the import");
         if (exists) return (struct problem){0};
     }
+    if (copy->offset > znode.stat.data_size)
+        return invalid(apply->arena, copy->path, "has an offset above its size");
+    struct slice data = joined_data(apply, &znode, copy);
     uint64_t before = exists ? znode_new_bytes(&znode, znode_data(apply, &znode)) : 0;
     if (!znode_acl_pack(apply->arena, copy->acl, &znode.acl))
         return invalid(apply->arena, copy->path, "needs an ACL of 1 to 65,536 bytes");
-    struct slice excess = znode_quota_excess(apply, &znode, before, znode_new_bytes(&znode, copy->data));
+    struct slice excess = znode_quota_excess(apply, &znode, before, znode_new_bytes(&znode, data));
     if (excess.size) return (struct problem){OUTCOME_STORAGE_QUOTA, excess};
 
     stat.children = znode.stat.children;
     stat.data_size = znode.stat.data_size;
     znode.stat = stat;
     znode.sequence = copy->sequence;
-    znode.null_data = copy->null_data && !copy->data.size;
+    znode.null_data = copy->null_data && !data.size;
     tree->totals.zxid = larger(larger(tree->totals.zxid, stat.czxid), larger(stat.mzxid, stat.pzxid));
-    znode_store_data(tree, &znode, copy->data);
+    znode_store_data(tree, &znode, data);
     if (exists)
         znode_save(tree, &znode);
     else

@@ -15,6 +15,7 @@ struct znode_copy {
     /* The number of children ever created, which ZooKeeper's snapshots store as cversion. Clients see
      * 2 * sequence - children as cversion. */
     uint64_t sequence;
+    uint64_t offset;       /* An import appends `data` to this many bytes of an earlier copy. */
     uint64_t kind, ttl_ms; /* An import ignores these, and creates persistent znodes. */
 };
 /* An item of `znodes` in znode.import_add. */
