@@ -46,6 +46,9 @@ enum operation_flag {
     OPERATION_BATCHABLE = 256,
     OPERATION_CHEAP = 1024,   /* In a transaction, its base cost is BUDGET_CHEAP_OPERATION (budget.h). */
     OPERATION_SANDBOX = 2048, /* It controls `coordd sandbox`, so it bypasses the node. */
+    /* Unless its argument "key" is set, it accesses only the keys from its argument "from" up to "to". An etcd
+     * user needs its right on exactly that range (access/etcd_rights.h). */
+    OPERATION_KEY_RANGE = 65536,
     OPERATION_FAILS_TXN =
         512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };

@@ -138,6 +138,17 @@ def test_a_new_password_ends_the_old_logins_and_keeps_the_leases(guarded, root):
     assert "etcd.user_password" in shown and "$2" not in shown and PASSWORD not in shown
 
 
+def test_a_watch_outlives_a_password_change_as_in_etcd(own_node, tmp_path):
+    with closing(start_real_etcd(tmp_path)) as etcd:
+        for server in etcd, own_node():
+            add_user(server.gateway(), "ann", {"key": b"k"})
+            add_root(server.gateway())
+            with login(server, "ann", transport="grpc") as client, watch(client, key=b"k") as stream:
+                login(server, "root").call("UserChangePassword", name="ann", password="another")
+                assert client.error("Range", key=b"k").args == INVALID_TOKEN
+                assert login(server, "root").put(b"k", b"later") and events(stream, 1)[0].kv.value == b"later"
+
+
 def test_a_user_watches_and_locks_only_within_its_ranges(guarded, root):
     add_user(root, "ranged", {"key": b"m", "range_end": b"p"}, {"key": b"p", "range_end": b"s"})
     client = login(guarded, "ranged")

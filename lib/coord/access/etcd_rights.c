@@ -10,7 +10,6 @@
 #include "coord/codec/record_field.h"
 #include "coord/lease/lease.h"
 #include "coord/store/derived.h"
-#include "coord/watch/watch_keys.h"
 
 #include <stdlib.h>
 
@@ -115,9 +114,7 @@ static struct slice argument(const struct operation *operation, const void *args
 
 bool key_range_of(const struct operation *operation, const void *args, struct key_range *range)
 {
-    bool on_keys =
-        operation->code == WATCH_KEYS_CODE || (operation->on && strstr(operation->on, "/kv/{prefix}*"));
-    if (!on_keys || argument(operation, args, "key").size) return false;
+    if (!(operation->flags & OPERATION_KEY_RANGE) || argument(operation, args, "key").size) return false;
     *range = (struct key_range){argument(operation, args, "from"), argument(operation, args, "to")};
     return true;
 }

@@ -409,6 +409,7 @@ static const struct operation operations[] = {
      .level = 5,
      .may = MAY_PARTS,
      .kind = OPERATION_STREAM,
+     .flags = OPERATION_KEY_RANGE,
      .args = &watch_keys_args_record,
      .refusal = &watch_refused_record,
      .watch = watch_keys,
