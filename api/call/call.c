@@ -88,8 +88,11 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
 {
     struct client_connection *connection = exchange->connection;
     struct dispatcher *dispatcher = connection->dispatcher;
-    call->request.caller = caller_of(info->authorization, info->certificate, dispatcher->shared->admin,
-                                     &dispatcher->digests, &call->arena);
+    if (info->sasl.size && !info->authorization.data)
+        call->request.caller = caller_of_sasl(info->sasl, info->certificate, &call->arena);
+    else
+        call->request.caller = caller_of(info->authorization, info->certificate, dispatcher->shared->admin,
+                                         &dispatcher->digests, &call->arena);
     accounting_identify(exchange, call->request.caller);
     if (info->trace.size) call->request.trace_id = trace_id_of(info->trace, &call->arena);
     if (!dispatcher_view(dispatcher)->access_on && !dispatcher_view(dispatcher)->any_access_on) return;

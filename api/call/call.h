@@ -92,6 +92,7 @@ struct exchange {
 struct request_info {
     struct slice authorization; /* "Bearer TOKEN"; `data` is NULL if the client sent none. */
     struct slice certificate;   /* the name in the client's verified certificate, or empty */
+    struct slice sasl;          /* the name that the client has proved with SASL, or empty */
     struct slice path;          /* what was requested, for the audit log */
     struct slice trace;         /* a W3C traceparent, or empty */
     struct slice reason;        /* the client's reason for an audited operation, or empty */

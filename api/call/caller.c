@@ -103,12 +103,23 @@ const struct caller *caller_of(struct slice authorization, struct slice certific
     return caller;
 }
 
+const struct caller *caller_of_sasl(struct slice name, struct slice certificate, struct arena *arena)
+{
+    struct caller *caller = arena_alloc(arena, sizeof *caller);
+    size_t size = name.size + 1 + certificate.size;
+    uint8_t *key = arena_alloc(arena, size);
+    memcpy(key, name.data, name.size);
+    if (certificate.size) memcpy(key + name.size + 1, certificate.data, certificate.size);
+    *caller = (struct caller){.kind = CALLER_SASL, .key = slice_of(key, size)};
+    return caller;
+}
+
 /* A name uses a different part of its digest, because any client can send that name as a token. */
 uint64_t caller_number(const struct caller *caller, struct digest_cache *cache)
 {
     uint8_t digest[ACCESS_DIGEST_SIZE];
     uint64_t number;
-    if (caller->kind == CALLER_CERTIFICATE) {
+    if (caller->kind == CALLER_CERTIFICATE || caller->kind == CALLER_SASL) {
         digest_cache_hash(cache, caller->key, digest);
         memcpy(&number, digest + sizeof number, sizeof number);
     } else {

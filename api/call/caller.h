@@ -24,6 +24,8 @@ void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
  * neither. */
 const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct digest_cache *cache, struct arena *arena);
+/* Identifies a client that has logged in with SASL. `name` has no zero byte, and `certificate` may be empty. */
+const struct caller *caller_of_sasl(struct slice name, struct slice certificate, struct arena *arena);
 /* Returns the nonzero number under which quotas and fair queues count a caller that has a key. No client can find a
  * credential that has the number of another. */
 uint64_t caller_number(const struct caller *caller, struct digest_cache *cache);

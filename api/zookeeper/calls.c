@@ -16,6 +16,7 @@ struct request_info zk_call_info(const struct zk_client *client)
 {
     return (struct request_info){.authorization = buffer_slice(&client->identity.authorization),
                                  .certificate = connection_certificate(&client->connection),
+                                 .sasl = zk_identity_sasl_name(&client->identity),
                                  .path = SLICE(ZNODE_PREFIX),
                                  .decoded_is_counted = true,
                                  .paced = true};

@@ -21,6 +21,15 @@ struct list zk_identity_ids(const struct zk_identity *identity)
     return (struct list){identity->ids.data, identity->ids.size / sizeof(struct znode_id)};
 }
 
+struct slice zk_identity_sasl_name(const struct zk_identity *identity)
+{
+    struct list list = zk_identity_ids(identity);
+    const struct znode_id *ids = list.items;
+    for (size_t i = 0; i < list.count; i++)
+        if (slice_is(ids[i].scheme, "sasl")) return ids[i].id;
+    return (struct slice){0};
+}
+
 bool zk_identity_is_missing(const struct zk_identity *identity)
 {
     return zk_thread.port->options.require_auth && !identity->verified;
@@ -196,6 +205,7 @@ static void authenticate_sasl(struct zk_client *client, struct slice token)
         zk_sasl_free(identity->sasl);
         identity->sasl = NULL;
         zk_run_answer(client, ZK_OK);
+        zk_rights_forget(client);
     } else {
         fail(client,
              SLICE("the connection has too many identities, or the SASL name is too long or not UTF-8"));

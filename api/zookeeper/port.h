@@ -164,6 +164,8 @@ void zk_feed_proceed(void);
 void zk_identity_open(struct zk_client *client);
 void zk_identity_free(struct zk_identity *identity);
 struct list zk_identity_ids(const struct zk_identity *identity);
+/* Returns the name of its first SASL login, or an empty string. */
+struct slice zk_identity_sasl_name(const struct zk_identity *identity);
 /* Whether the operator requires an authentication that the connection lacks. */
 bool zk_identity_is_missing(const struct zk_identity *identity);
 /* Whether the operator requires authentication or has turned on access control. */

@@ -58,6 +58,7 @@ enum {
     KEY_CLAIMS_LEVEL = 6,         /* A delete can skip a key that a client-side mutex uses. */
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
     TXN_ALLOWANCE_LEVEL = 8,      /* A transaction can carry its own limit (budget.h). */
+    SASL_CALLER_LEVEL = 9,        /* An entry can have a CALLER_SASL. */
 };
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */
@@ -212,7 +213,8 @@ enum {
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
     X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
     X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
-    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
+    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
+    X(SASL_NAMES_RESERVED, 9, "the name of a new access token cannot start with sasl:")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

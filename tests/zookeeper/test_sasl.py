@@ -2,23 +2,33 @@
 
 import contextlib
 import os
+import re
 import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
 from tests.support import java
+from tests.support.access import ADMIN, ask, make_token
+from tests.support.admin import admin_token_flags
+from tests.support.authority import Authority, client_context
 from tests.support.clocks import SHIM, needs_clock_shim
+from tests.support.cluster import STEADY
+from tests.support.etcd_access import as_admin
+from tests.support.node import until
 from tests.support.rate_limits import burst, times_limited
 from tests.zookeeper import jars
+from tests.zookeeper.client import Client
 from tests.zookeeper.kdc import AWAY, HOME, SERVICE, USER, Kdc
-from tests.zookeeper.servers import ZooKeeperNode
-from tests.zookeeper.wire import WHO_AM_I, Error, sasl
+from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
+from tests.zookeeper.wire import WHO_AM_I, Error, auth, create, sasl, set_data, set_watches
 
 puresasl = pytest.importorskip("puresasl.client")
 Start = Callable[..., ZooKeeperNode]
+BOB = {"username": "bob", "password": "a: secret"}
 
 
 @pytest.fixture(scope="module")
@@ -41,20 +51,106 @@ def kerberos_flags(kdc: Kdc) -> list[str]:
     return ["--zookeeper-keytab", kdc.service_keytab, "--zookeeper-principal", f"{SERVICE}@{HOME}", "--zookeeper-require-auth"]
 
 
-def identity(node: ZooKeeperNode, **credentials: str) -> str | None:
-    """Uses Kerberos unless there is a password. Returns None if the node rejects the client."""
+def log_in(client: Client, **credentials: str) -> str | None:
+    """Uses Kerberos unless there is a password. Returns the client's name, or None if the node rejects the client."""
     host, name = ("zk-sasl-md5", "DIGEST-MD5") if "password" in credentials else ("localhost", "GSSAPI")
     mechanism, challenge = puresasl.SASLClient(host, "zookeeper", name, **credentials), None
+    while not mechanism.complete:
+        token = mechanism.process(challenge)
+        if mechanism.complete and not token:
+            break
+        error, challenge, *_ = client.reply(sasl(token or b""))
+        if error:
+            assert error == Error.AUTH_FAILED and client.wait_closed() == []
+            return None
+    return dict(client.call(WHO_AM_I))["sasl"]
+
+
+def identity(node: ZooKeeperNode, **credentials: str) -> str | None:
     with node.session() as client:
-        while not mechanism.complete:
-            token = mechanism.process(challenge)
-            if mechanism.complete and not token:
-                break
-            error, challenge, *_ = client.reply(sasl(token or b""))
-            if error:
-                assert error == Error.AUTH_FAILED and client.wait_closed() == []
-                return None
-        return dict(client.call(WHO_AM_I))["sasl"]
+        return log_in(client, **credentials)
+
+
+def allow(node: ZooKeeperNode, policy: str, *paths: str) -> None:
+    rules = [{"path": f"/znodes{path}", "may": ["read", "use"]} for path in paths]
+    as_admin(node, "PUT", f"/v1/auth/policies/{quote(policy, safe='')}", {"rules": rules})
+
+
+def writable(client: Client) -> list[str]:
+    return [path for path in ("/public", "/own", "/other") if client.reply(create(path)).error != Error.NO_AUTH]
+
+
+@pytest.mark.parametrize("name", ["bob", f"{USER}@{HOME}"])
+def test_a_client_has_its_own_policy_or_else_anonymous(own_node: Start, tmp_path: Path, users: Path, kdc: Kdc, name: str) -> None:
+    node = own_node("--zookeeper-users-file", str(users), *kerberos_flags(kdc), *admin_token_flags(tmp_path, ADMIN))
+    kdc.log_in(HOME)
+    with node.session() as client:
+        assert log_in(client, **(BOB if name == "bob" else {})) == name and writable(client) == []
+        allow(node, "anonymous", "/public")
+        assert writable(client) == ["/public"]
+        allow(node, f"sasl:{name}", "/own")
+        assert writable(client) == ["/own"]
+        allow(node, f"sasl:{name}")
+        assert writable(client) == []
+        until(lambda: f"sasl:{name}" in str(as_admin(node, "GET", "/v1/clients")), "the client is listed", pause_s=0.1)
+        assert re.search(f'access denied.* by="?sasl:{name}.*/znodes/other', node.log_text())
+        client.call(auth("bob:" + make_token(node, "app", ("/znodes/other", "use"))))
+        assert writable(client) == ["/other"]
+    assert ask(node, ADMIN, "POST", "/v1/auth/tokens", {"name": f"sasl:{name}"})[0] == 422
+
+
+def test_events_follow_the_policy_from_the_login_on(own_node: Start, tmp_path: Path, users: Path) -> None:
+    node = own_node("--zookeeper-users-file", str(users), *admin_token_flags(tmp_path, ADMIN))
+    allow(node, "anonymous", "/public")
+    allow(node, "sasl:bob", "/own")
+    with node.session() as client, node.session() as admin:
+        client.call(set_watches(0, recursive=["/"]))
+        log_in(client, **BOB)
+        admin.call(auth(f"any:{ADMIN}"))
+        assert len(writable(admin)) == 3 and client.next_event().path == "/own"
+
+
+def test_a_name_that_is_too_long_for_a_policy(own_node: Start, tmp_path: Path, users: Path) -> None:
+    users.write_text("n" * 900 + ":secret")
+    node = own_node("--zookeeper-users-file", str(users), *admin_token_flags(tmp_path, ADMIN))
+    allow(node, "anonymous", "/public")
+    with node.session() as client:
+        assert log_in(client, username="n" * 900, password="secret") and writable(client) == ["/public"]
+
+
+def test_the_policy_of_a_certificate_takes_precedence(own_node: Start, tmp_path: Path, users: Path) -> None:
+    authority = Authority(tmp_path, "ca")
+    files = authority.certificate("host", names="IP:127.0.0.1")
+    node = own_node(*map(str, ["--listen", "http://127.0.0.1:0", "--tls-cert", files[0], "--tls-key", files[1], "--tls-client-ca",
+                               authority.ca, "--zookeeper-users-file", users]), *admin_token_flags(tmp_path, ADMIN))
+    allow(node, "anonymous", "/public")
+    with node.session(tls=client_context(authority.ca, files)) as client:
+        assert log_in(client, **BOB) and writable(client) == []
+        for policy, path in ("sasl:bob", "/own"), ("cert:host", "/other"):
+            allow(node, policy, path)
+            assert writable(client) == [path]
+
+
+def test_the_policy_applies_when_the_upgrade_is_finished(tmp_path: Path, users: Path) -> None:
+    cluster = ZooKeeperCluster(tmp_path, 3, *STEADY, "--zookeeper-users-file", str(users))
+    cluster["n3"].flags += ["--max-level", "8"]
+    with cluster:
+        node = cluster["n1"]
+        cluster.make_leader("n2")
+        cluster.stop("n1")
+        node.flags += admin_token_flags(tmp_path, ADMIN)
+        cluster.restart("n1")
+        allow(node, "anonymous", "/public")
+        allow(node, "sasl:bob", "/own")
+        with node.session() as client:
+            assert log_in(client, **BOB) and writable(client) == ["/public"]
+            client.call(set_watches(0, recursive=["/"]))
+            cluster.stop("n3")
+            del cluster["n3"].flags[-2:]
+            cluster.restart("n3")
+            until(lambda: writable(client) == ["/own"], "the policy applies", pause_s=0.1)
+            client.call(set_data("/own", b""))
+            assert client.next_event().path == "/own"
 
 
 def test_passwords(own_node: Start, users: Path) -> None:

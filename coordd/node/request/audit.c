@@ -8,6 +8,7 @@
 #include "coord/level.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease.h"
+#include "coord/primitive/znode/znode_request.h"
 #include "coord/txn/txn.h"
 #include "coordd/process/log.h"
 
@@ -213,6 +214,35 @@ static void note_refusal(struct audit *audit, struct call *call, const struct op
     if (!log_refusal(audit, call, denial)) audit->suppressed_refusals++;
 }
 
+static const struct znode_request *first_denied(struct list requests, struct list replies)
+{
+    for (size_t i = 0; i < requests.count && i < replies.count; i++) {
+        const struct znode_request *request = (const struct znode_request *)requests.items + i;
+        const struct znode_reply *reply = (const struct znode_reply *)replies.items + i;
+        if (reply->error == ZNODE_NO_AUTH) return request;
+        const struct znode_request *part = first_denied(request->parts, reply->parts);
+        if (part) return part;
+    }
+    return NULL;
+}
+
+/* A ZooKeeper client's call succeeds even if its requests are denied. It has an address only under access control. */
+static void note_znode_refusal(struct audit *audit, struct call *call, uint64_t now_ms)
+{
+    if (call->response.shape != &znode_result_record || !call->response.result || !call->request.address.size)
+        return;
+    const struct znode_call *args = call->work.args;
+    const struct znode_result *result = call->response.result;
+    const struct znode_request *denied = first_denied(args->requests, result->replies);
+    if (!denied) return;
+    struct operation_result denial = {
+        .operation = call->work.operation,
+        .outcome = OUTCOME_FORBIDDEN,
+        .detail = access_path(&call->arena, "a policy or an ACL denies access to " ZNODE_PREFIX,
+                              shortened(denied->path))};
+    note_refusal(audit, call, &denial, now_ms);
+}
+
 static void end_minute(struct audit *audit)
 {
     if (audit->suppressed_refusals)
@@ -233,6 +263,7 @@ void audit_calls(struct audit *audit, struct call_chain calls, uint64_t now_ms)
                                           call->response.result, call->response.detail};
         const struct operation_result *denial = txn_find_denial(&result);
         if (denial) note_refusal(audit, call, denial, now_ms);
+        note_znode_refusal(audit, call, now_ms);
         if (call->work.by.size && !call->response.replayed &&
             outcome_facts(call->response.outcome)->status < 300)
             log_action(audit, call, &(struct operation_item){call->work.operation, call->work.args}, &result);

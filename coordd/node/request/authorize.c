@@ -76,8 +76,20 @@ static void warn_of_expiry(struct node *node, struct call *call)
     arena_reset(&node->arena);
 }
 
+/* An older member would apply the entry of a SASL caller without any rights. */
+static void adapt_sasl_caller(const struct node *node, struct call *call)
+{
+    if (node->cluster.levels.cluster >= SASL_CALLER_LEVEL || !call->work.caller ||
+        call->work.caller->kind != CALLER_SASL)
+        return;
+    struct caller *former = arena_alloc(&call->arena, sizeof *former);
+    *former = access_without_sasl(call->work.caller);
+    call->work.caller = former;
+}
+
 void authorize_prepare(struct node *node, struct call *call)
 {
+    adapt_sasl_caller(node, call);
     if (call->work.operation->kind != OPERATION_COMMAND) return;
     bool can_check = node->cluster.levels.cluster >= ISSUER_REVISION_LEVEL;
     if (!can_check && operation_has_audited(call->work.operation, call->work.args)) copy_arguments(call);
@@ -235,7 +247,10 @@ void authorize_refresh(struct node *node)
 {
     struct authorization *authorization = &node->request.authorization;
     uint64_t changed = access_revision(node->rows);
-    if (changed == authorization->changed) return;
+    bool has_sasl_callers = node->cluster.levels.cluster >= SASL_CALLER_LEVEL;
+    bool sasl_policies_begin = authorization->on && has_sasl_callers && !authorization->has_sasl_callers;
+    authorization->has_sasl_callers = has_sasl_callers;
+    if (changed == authorization->changed && !sasl_policies_begin) return;
     bool on = access_is_on(node->rows);
     if (on != authorization->on)
         LOG(INFO, on ? "access control is on" : "access control is off: all clients have full access",
@@ -243,11 +258,7 @@ void authorize_refresh(struct node *node)
     if (on && !authorization->on && !node->settings.admin)
         LOG(WARN, "access control is on, but this node has no admin token",
             {"hint", "start it with --admin-token-file"});
-    bool on_for_etcd = access_is_on_for_etcd(node->rows);
-    if (on_for_etcd && !authorization->on_for_etcd && !on && !node->settings.admin)
-        LOG(WARN, "authentication is enabled only on the etcd port: native clients have full access",
-            {"hint", "start the nodes with --admin-token-file"});
-    authorization->on_for_etcd = on_for_etcd;
+    authorization->on_for_etcd = access_is_on_for_etcd(node->rows);
     authorization->needs_callers = access_needs_callers(node->rows);
     authorization->metrics_protected = metrics_are_protected(node->rows);
     authorization->on = on;

@@ -1,7 +1,7 @@
 /* Access control.
  *
- * A client is anonymous, or it presents an access token, a JWT, a certificate or the admin token. The node
- * that has its connection reports which (struct caller). The client's rights are stored in the rows, as
+ * A client is anonymous, or it presents an access token, a JWT, a certificate, a SASL login or the admin token.
+ * The node that has its connection reports which (struct caller). The client's rights are stored in the rows, as
  * policies and as tokens that name policies. A command is therefore authorized in its own entry, and a
  * query in the state that it reads. A revocation applies to everything after it in the log.
  *
@@ -24,6 +24,7 @@
 #include "coord/store/key.h"
 
 enum {
+    ACCESS_POLICY_NAME_MAX = 255,
     ACCESS_RULES_MAX = 1000,     /* Per policy. */
     ACCESS_POLICIES_MAX = 100,   /* Per token. */
     ACCESS_PATH_MAX = 4116,      /* The size of a rule's path in bytes. */
@@ -33,13 +34,15 @@ enum {
 };
 #define ACCESS_ANONYMOUS "anonymous" /* The policy for requests without a credential. */
 #define ACCESS_ADMIN "admin"
+#define ACCESS_SASL_PREFIX "sasl:"
 
-enum caller_kind { CALLER_NOBODY, CALLER_ADMIN, CALLER_TOKEN, CALLER_CERTIFICATE, CALLER_JWT };
+enum caller_kind { CALLER_NOBODY, CALLER_ADMIN, CALLER_TOKEN, CALLER_CERTIFICATE, CALLER_JWT, CALLER_SASL };
 
 /* A client's credential and request details, as reported by the node that has its connection. */
 struct caller {
     uint64_t kind;
-    /* The digest of a token, the name in a certificate, or the id of an admin token (access_admins.h). */
+    /* The digest of a token, the name in a certificate, or the id of an admin token (access_admins.h). For SASL,
+     * it is the client's name, a zero byte, and the name in its certificate if it has one. */
     struct slice key;
     /* The client's address, or empty. This and the next two fields are only for the journal. */
     struct slice address;
@@ -58,6 +61,8 @@ struct caller {
     const char *refusal; /* Why it was not accepted. */
 };
 extern const struct record caller_record;
+/* Returns the caller that a CALLER_SASL was before its SASL login. */
+struct caller access_without_sasl(const struct caller *caller);
 
 struct access_rule {
     /* An object and everything below it. A trailing * matches every path with that prefix. */

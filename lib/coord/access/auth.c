@@ -75,7 +75,7 @@ struct policy {
     bool of_etcd;
 };
 static const struct field policy_args_fields[] = {
-    FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+    FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = ACCESS_POLICY_NAME_MAX,
           .about = "The name of the policy."),
     FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record, .max = ACCESS_RULES_MAX,
           .about = "The rules that grant permissions. A request that no rule allows is denied."),
@@ -279,6 +279,11 @@ static bool may_create(struct apply *apply, const struct token *args)
         return apply_invalid(apply,
                              SLICE("names that start with jwt: are reserved for the identities of JWTs; "
                                    "choose a different name"));
+    if (rule_holds(apply, RULE_SASL_NAMES_RESERVED) &&
+        slice_starts_with(args->name, SLICE(ACCESS_SASL_PREFIX)))
+        return apply_invalid(
+            apply,
+            SLICE("names that start with sasl: are reserved for SASL clients; choose a different name"));
     if (rows_has(apply->rows, key_slice(&key))) {
         apply_answer(apply, OUTCOME_TOKEN_EXISTS, NULL, NULL);
         return false;
@@ -499,7 +504,8 @@ static const struct operation operations[] = {
      .shown = &policy_record,
      .apply = policy_put,
      .about = "Creates or replaces a policy.",
-     .description = "The policy named cert:NAME applies to clients with a certificate of that name, and the "
+     .description = "The policy named cert:NAME applies to clients with a certificate of that name, the "
+                    "policy named sasl:NAME applies to ZooKeeper clients with that SASL name, and the "
                     "policy named anonymous applies to requests without a credential. A caller can grant "
                     "only permissions that it has itself.",
      .outcomes = "ok senseless precondition_failed"},

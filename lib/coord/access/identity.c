@@ -125,6 +125,31 @@ static void identify_certificate(struct apply *reading, const struct credential 
         *identity = identity_of_token(user, &row);
 }
 
+struct caller access_without_sasl(const struct caller *caller)
+{
+    struct caller former = *caller;
+    slice_take_until(&former.key, 0);
+    former.kind = former.key.size ? CALLER_CERTIFICATE : CALLER_NOBODY;
+    return former;
+}
+
+/* The policy of a certificate takes precedence. A client without a policy keeps the rights that it had before its
+ * login, so a certificate never gets those of `anonymous`. */
+static void identify_sasl(struct apply *reading, const struct credential *credential, struct slice key,
+                          struct identity *identity)
+{
+    struct slice certificate = key;
+    struct slice name = access_path(reading->arena, ACCESS_SASL_PREFIX, slice_take_until(&certificate, 0));
+    if (certificate.size) identify_certificate(reading, credential, certificate, identity);
+    if (identity->policies.count) return;
+    *identity = (struct identity){.name = name, .account = blake2b_number(name)};
+    if (name.size <= ACCESS_POLICY_NAME_MAX) identify_by_name(reading, name, identity);
+    if (identity->policies.count || certificate.size) return;
+    struct identity *anonymous = arena_alloc(reading->arena, sizeof *anonymous);
+    identify_by_name(reading, SLICE(ACCESS_ANONYMOUS), anonymous);
+    identity->policies = anonymous->policies;
+}
+
 static struct identity identify_jwt(struct apply *reading, struct slice proof, bool refreshed)
 {
     struct issuer_identity jwt = issuer_resolve(reading, proof, refreshed);
@@ -193,6 +218,8 @@ static void derive_credential(struct rows *rows, struct slice input, struct buff
         identity = identify_jwt(&reading, key, credential->refreshed);
     } else if (credential->kind == CALLER_CERTIFICATE) {
         identify_certificate(&reading, credential, key, &identity);
+    } else if (credential->kind == CALLER_SASL) {
+        identify_sasl(&reading, credential, key, &identity);
     } else if (credential->kind == CALLER_NOBODY) {
         identify_by_name(&reading, identity.name, &identity);
     }
