@@ -6,6 +6,7 @@
 #include "coordd/credentials/api_tls.h"
 #include "coordd/commands.h"
 #include "coordd/config/config.h"
+#include "coordd/config/config_ports.h"
 #include "coordd/config/config_serve.h"
 #include "coordd/config/config_table.h"
 #include "coordd/process/early_api.h"
@@ -155,10 +156,6 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
         node_set_etcd_url(node, etcd_url(api));
         serving_announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader",
                          config, api);
-        if (front_ends_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
-            LOG(WARN, "access control is off: any client that can reach this node has full access",
-                {"listen", api_listens(api, front_ends_reachable(config))},
-                {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
         wait_for_the_end(config, admin, node, signals, &watchdog, api);
         kill(getpid(), SIGTERM); /* It stays pending, so that a restart for damage (restart.h) stops too. */
@@ -220,6 +217,7 @@ static int serve(int argc, char **argv)
                                      .damage = restart_damage(),
                                      .level = config.max_level,
                                      .misconfigured = &misconfigured,
+                                     .ports = config_ports(&config),
                                      .open = front_ends_reachable(&config) != NULL,
                                      .admin = config.admin_token_file != NULL,
                                      .cluster_secret_file = config.cluster_secret_file,

@@ -3,6 +3,7 @@
 #include "api/api.h"
 #include "base/json.h"
 #include "coord/primitive/cluster.h"
+#include "coordd/config/config_ports.h"
 #include "raft/raft.h"
 #include "storage/datadir.h"
 
@@ -170,6 +171,7 @@ bool config_can_serve(const struct config *config, char *error, size_t error_siz
     if ((config->tls_cert || config->tls_key || config->tls_client_ca) &&
         !(config->tls_cert && config->tls_key))
         return REJECT("TLS needs --tls-cert and --tls-key; set both");
+    if (!config_ports_check(config, error, error_size)) return false;
     if (config->observer && !config->join)
         return REJECT("--observer requires --join, because an observer cannot bootstrap a cluster");
     return check_listen(config, error, error_size) && check_etcd(config, error, error_size) &&

@@ -85,6 +85,9 @@ const struct config_row config_rows[] = {
     ROW("second-admin-token-file", PATH, second_admin_token_file, "FILE", .file_reloaded = true,
         .about =
             "File with another admin token to accept during a rotation. The file may be missing or empty."),
+    ROW("accept-access-gap", LIST, accept_access_gap, "PORT,...",
+        .about = "Ports that may serve protected data to clients without credentials: http, etcd or "
+                 "zookeeper. The node does not report the problem access_gap for these ports."),
     ROW("initial-cluster", PORTS, initial_cluster, "NAME=HOST:PORT,...", .common = true,
         .about = "Names and peer addresses of the nodes that bootstrap the cluster, including this node. "
                  "Keep it for later starts, when the node uses it to find the cluster."),

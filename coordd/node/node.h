@@ -7,6 +7,7 @@
 #define COORDD_NODE_H
 
 #include "api/call/mailbox.h"
+#include "coord/primitive/diagnosis/access_gap.h"
 
 enum { LEADER_PRIORITY_DEFAULT = 100 };
 
@@ -36,6 +37,7 @@ struct node_settings {
     const char *damage;  /* What the previous process passed to damage_found, or NULL. */
     /* If node_open fails and only different settings can help, it sets this to true. May be NULL. */
     bool *misconfigured;
+    struct port_settings ports;
     bool open;  /* The client port is reachable from other machines. */
     bool admin; /* This node has an admin token, so it turns access control on. */
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;

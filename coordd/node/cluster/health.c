@@ -76,6 +76,7 @@ void health_tick(struct node *node)
         SYMPTOM(&report, &node->turn, FINDING_CLUSTER_SPLIT,
                 "rejects requests, because the peers in its --initial-cluster or --join belong to another "
                 "cluster.");
+    open_ports_tick(node, &report, shown->access_gaps);
     const struct raft_member *proxied = peer_info_proxied_member(node);
     if (proxied)
         SYMPTOM(
@@ -90,5 +91,6 @@ void health_tick(struct node *node)
 void health_free(struct node *node)
 {
     object_survey_free(&node->cluster.health.survey);
+    open_ports_free(node);
     symptoms_free(node);
 }

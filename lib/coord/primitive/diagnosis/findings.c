@@ -89,6 +89,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CLUSTER_SECRET_DIFFERS] = {"cluster_secret_differs", "warning",
                                         "Give all members the same --cluster-secret-file. Until then, a "
                                         "member that restarts may be unable to connect."},
+    /* One port gives clients without credentials the data that another port protects. The problem's `detail`
+     * names both ports and the setting that closes the gap. */
+    [FINDING_ACCESS_GAP] = {"access_gap", "warning",
+                            "Give each client a credential and a policy before you close the gap. If only "
+                            "trusted clients can reach the open port, list it in --accept-access-gap."},
     /* A schedule, a queue's `dead_letter` or a lease's `on_expire` has no effect, because the credential that
      * set it has expired, was revoked or has lost a right. */
     [FINDING_RIGHTS_LOST] = {"rights_lost", "warning",
