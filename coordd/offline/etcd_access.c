@@ -130,6 +130,10 @@ bool etcd_snapshot_import_access(struct etcd_snapshot *snapshot, struct rows *ro
         buffer_add_text(&snapshot->access,
                         "warning: etcd required authentication, and so does the etcd port. The native API "
                         "accepts every client unless you start coordd with --admin-token-file.\n");
+    else if (import.users)
+        buffer_add_text(&snapshot->access,
+                        "warning: etcd had authentication disabled, so its users protect nothing. All ports "
+                        "accept clients without a login unless you start coordd with --admin-token-file.\n");
     arena_free(&import.decoded);
     arena_free(&import.arena);
     return good;

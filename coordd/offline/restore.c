@@ -2,8 +2,10 @@
  *
  * The file is read twice, so that nothing is created in the directory until all checksums have been
  * verified. */
+#include "coord/primitive/diagnosis/access_survey.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
+#include "coordd/config/config_ports.h"
 #include "coordd/offline/backup_file.h"
 #include "coordd/offline/restore_etcd.h"
 #include "coordd/offline/validation.h"
@@ -82,6 +84,23 @@ static void report(const struct restore *restore, const char *data_dir)
         offline_print_notes(restore->contents.state, restore->file.last, restore->user);
 }
 
+/* An admin token turns access control on at the start. The import from etcd has its own warning about users. */
+static void report_access_gaps(struct restore *restore, const struct config *config)
+{
+    struct access_survey survey = {0};
+    struct access_facts facts = {.settings = config_ports(config)};
+    while (!access_survey_step(&survey, state_rows(restore->contents.state), &facts)) {
+    }
+    access_survey_free(&survey);
+    if (config->admin_token_file && !facts.access_control) return;
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
+        struct access_gap gap = access_gap_find(&facts, port);
+        if (!gap.protection || (restore->is_etcd && gap.protection == PROTECTION_ETCD_USERS)) continue;
+        struct slice detail = access_gap_describe(&gap, &restore->arena);
+        printf("warning: with these settings, the node %.*s\n", SLICE_ARGS(detail));
+    }
+}
+
 static bool run(struct restore *restore, const struct config *config)
 {
     if (!check(restore) || !offline_become_owner(config->data_dir, &restore->user, restore->error))
@@ -92,6 +111,7 @@ static bool run(struct restore *restore, const struct config *config)
     if (restore->file.intake) snapshot_intake_end(restore->file.intake);
     if (good && datadir_restored(restore->directory, restore->error, sizeof restore->error)) {
         report(restore, config->data_dir);
+        report_access_gaps(restore, config);
         offline_end(restore->directory, &restore->contents);
         return true;
     }

@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "base/json_field.h"
 #include "coordd/client/cli_args.h"
+#include "coordd/client/commands/import_access.h"
 #include "coordd/client/http/background.h"
 #include "coordd/commands.h"
 #include "coordd/zookeeper_source/source_walk.h"
@@ -46,6 +47,7 @@ struct import {
     size_t sent_count, batch_count;
     uint64_t id, zxid, copied, data_bytes, ephemerals, rechecked;
     uint64_t progress_ms, ping_ms;
+    bool has_acls;
 };
 
 static void start_post(struct import *import, const char *target, struct slice body)
@@ -198,6 +200,7 @@ static bool copy_znode(void *context, const struct znode_copy *znode)
     if (!fits(import, znode->path, "path", znode->path.size, ZNODE_PATH_MAX) ||
         !fits(import, znode->path, "data", znode->data.size, ZNODE_DATA_MAX))
         return false;
+    import->has_acls = import->has_acls || import_is_protected(znode);
     import->item.size = 0;
     write_znode(znode, &import->item);
     bool full = import->batch_count == BATCH_ZNODES || import->batch.size + import->item.size > BATCH_BYTES;
@@ -291,6 +294,7 @@ static int run(struct import *import)
         printf("Imported %" PRIu64 " znodes with %" PRIu64
                " bytes of data. Ephemeral znodes left out: %" PRIu64 ".\n",
                import->copied, import->data_bytes, import->ephemerals);
+        if (import->has_acls) import_warn_if_open(&import->args, import->target.client);
         return EXIT_DONE;
     }
     int status = import->status ? import->status : report_source_failure(import);
