@@ -9,7 +9,7 @@ static void access_gaps_text(const struct access_gap *gaps, struct buffer *out)
                 "labels then name that port, and the setting that closes the gap.");
     for (size_t port = 0; port < CLIENT_PORTS; port++) {
         bool open = gaps[port].protection != PROTECTION_NONE;
-        buffer_printf(out, "coordd_access_gap{open_port=\"%s\",protected_port=\"%s\",close_with=\"%s\"} %d\n",
+        buffer_printf(out, "coordd_access_gap{port=\"%s\",protected=\"%s\",setting=\"%s\"} %d\n",
                       client_port_names[port], open ? client_port_names[gaps[port].protected_port] : "none",
                       open ? gaps[port].setting : "none", open);
     }

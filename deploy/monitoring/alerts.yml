@@ -47,12 +47,12 @@ groups:
           runbook: /guide/reference/problems.html#level_held
 
       - alert: CoorddAccessGap
-        expr: max by (job, open_port, protected_port, close_with) (coordd_access_gap) > 0
+        expr: max by (job, port, protected, setting) (coordd_access_gap) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.open_port }} port of {{ $labels.job }} needs no credentials for data that the {{ $labels.protected_port }} port protects
-          description: Close the gap with {{ $labels.close_with }}. If it is intended, set --accept-access-gap {{ $labels.open_port }}.
+          summary: The {{ $labels.port }} port of {{ $labels.job }} needs no credentials for data that the {{ $labels.protected }} port protects
+          description: Close the gap with {{ $labels.setting }}. If it is intended, set --accept-access-gap {{ $labels.port }}.
           runbook: /guide/reference/problems.html#access_gap
 
       - alert: CoorddGroupUnavailable

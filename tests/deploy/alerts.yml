@@ -259,15 +259,15 @@ tests:
     input_series:
       - {series: 'coordd_ready{job="c", instance="n1"}', values: 1x40}
       - {series: 'coordd_problems{job="c", instance="n1", code="access_gap", severity="warning"}', values: 1x40}
-      - {series: 'coordd_access_gap{job="c", instance="n1", open_port="etcd"}', values: 0x40}
-      - series: 'coordd_access_gap{job="c", instance="n1", open_port="http", protected_port="etcd", close_with="--admin-token-file"}'
+      - {series: 'coordd_access_gap{job="c", instance="n1", port="etcd"}', values: 0x40}
+      - series: 'coordd_access_gap{job="c", instance="n1", port="http", protected="etcd", setting="--admin-token-file"}'
         values: 1x40
     alert_rule_test:
       - {eval_time: 11m, alertname: CoorddProblem, exp_alerts: []}
       - eval_time: 6m
         alertname: CoorddAccessGap
         exp_alerts:
-          - exp_labels: {severity: warning, job: c, open_port: http, protected_port: etcd, close_with: --admin-token-file}
+          - exp_labels: {severity: warning, job: c, port: http, protected: etcd, setting: --admin-token-file}
             exp_annotations:
               summary: The http port of c needs no credentials for data that the etcd port protects
               description: Close the gap with --admin-token-file. If it is intended, set --accept-access-gap http.

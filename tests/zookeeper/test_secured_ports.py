@@ -117,7 +117,7 @@ def secure(node: ThreePorts, setup: Setup) -> None:
 
 
 def gaps(node: Node) -> dict[str, tuple[str, str]]:
-    pattern = r'^coordd_access_gap{open_port="(.*)",protected_port="(.*)",close_with="(.*)"} 1$'
+    pattern = r'^coordd_access_gap{port="(.*)",protected="(.*)",setting="(.*)"} 1$'
     return {port: (other, setting) for port, other, setting in re.findall(pattern, as_admin(node, "GET", "/metrics"), re.M)}
 
 
