@@ -21,6 +21,7 @@
 #include "coordd/process/self_check.h"
 #include "coordd/process/serving.h"
 #include "coordd/process/slow_log.h"
+#include "coordd/process/suspending.h"
 #include "coordd/process/watchdog.h"
 #include "coordd/process/zones.h"
 #include "raft/divergence.h"
@@ -143,6 +144,7 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     struct watchdog watchdog = {.mailbox = mailbox};
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
+    suspending_begin(node, config);
     if (pthread_create(&watchdog.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);

@@ -5,6 +5,7 @@
 #include "coordd/credentials/api_tls.h"
 #include "coordd/process/limits.h"
 #include "coordd/process/log.h"
+#include "coordd/process/suspending.h"
 #include "coordd/peers/peers.h"
 
 static const char *describe_peer_credentials(const struct config *config)
@@ -47,6 +48,7 @@ void reload(const struct config *config, struct secret_set *admin_tokens, struct
         struct quota_limits client = limits_of_clients(&latest);
         log_configure(latest.log_level, latest.log_format);
         api_limit(api, &client);
+        suspending_configure(node, &latest);
         const char *admin = reload_admin(admin_tokens, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";
         bool peer_keys = peers_reload(node_peers(node), error, sizeof error);

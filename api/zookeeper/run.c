@@ -115,6 +115,9 @@ static void send_error(struct exchange *exchange, const struct problem *problem)
     struct zk_client *client = owner_of(exchange);
     struct zk_run *run = &client->order.run;
     enum zk_error error = error_of(problem->outcome);
+    /* A restored watch has no reply that could carry an error, so its connection must end instead. */
+    if (problem->outcome == OUTCOME_OPERATION_SUSPENDED && run->requests[0].opcode != ZK_RESTORE_WATCH)
+        error = ZK_SYSTEM_ERROR;
     exchange_close(exchange);
     buffer_free(&run->bodies);
     if (error && run->count == 1) {

@@ -5,6 +5,7 @@
 #include "coordd/config/config_check.h"
 #include "coordd/config/config_file.h"
 #include "coordd/config/config_table.h"
+#include "coordd/config/suspend_list.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -305,7 +306,7 @@ bool config_read(struct config *config, int argc, char *const *argv, char *error
         return REFUSE(&reading, "--second-cluster-secret-file requires --cluster-secret-file");
     if (strcmp(config->tls_client_auth, "required") == 0 && !config->tls_client_ca)
         return REFUSE(&reading, "--tls-client-auth=required needs --tls-client-ca");
-    return true;
+    return suspend_list_read(config->suspend, &(struct operation_set){0}, error, error_size);
 }
 
 void config_free(struct config *config)

@@ -33,6 +33,7 @@ struct config {
     uint64_t log_keep_mb, heartbeat_ms, election_timeout_ms, api_threads, connections_max,
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,
         client_requests_per_second, client_bytes_per_second;
+    const char *suspend; /* NULL if not set; see suspend_list.h */
     uint64_t slow_request_ms;
     uint64_t etcd_txn_max_mb; /* 0 if not set */
     uint64_t leader_priority;

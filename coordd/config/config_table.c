@@ -99,6 +99,11 @@ const struct config_row config_rows[] = {
                  "prevents an election."),
     ROW("repair", SWITCH, repair, "true|false", .initial = "true",
         .about = "Repair damaged data from the other members. With false, a damaged node stops instead."),
+    ROW("suspend", LIST, suspend, "OPERATION,...", .reloaded = true,
+        .about = "Operations that this node neither proposes nor reads, to contain a bug. Requests and "
+                 "transactions that contain one fail with 503 `operation_suspended`. `barrier.*` names a "
+                 "whole primitive except its renewals, and `due` names all timers. Open streams, waiting "
+                 "writes and stored `on_expire` actions continue. Set the same value on all nodes."),
     ROW("max-level", NUMBER, max_level, "N", .unset = "the newest level of this version", .min = 1,
         .max = 255,
         .about = "Highest cluster feature level that this node allows. Set it to the current level before an "

@@ -65,6 +65,7 @@ void node_close(struct node *node)
     places_free(node);
     questions_free(node);
     reads_free(node);
+    suspension_free(node);
     jwt_callers_free(node);
     health_free(node);
     arena_free(&node->arena);

@@ -111,6 +111,7 @@ static void supply_entries(struct node *node)
 
 static void step(struct node *node, struct mail mail, const struct peer_frame *frames)
 {
+    suspension_begin_turn(node);
     struct notice_chain gone = requests_notices(node, mail.notices);
     /* Frames are dropped while the log cannot be written. Their senders repeat them, except for greetings. */
     if (node->disk.saving.blocked) {

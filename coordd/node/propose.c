@@ -10,6 +10,7 @@
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request)
 {
+    if (suspension_covers(node, operation, args)) return 0;
     struct command command = {entry_time_next(node),          operation, origin, request, args,
                               presence_sessions(node, origin)};
     node->payload.size = 0;

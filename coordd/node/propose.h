@@ -6,7 +6,8 @@
 
 struct node;
 
-/* Appends a command to the leader's log and returns its index, or 0 if this node cannot append. */
+/* Appends a command to the leader's log and returns its index. Returns 0 if this node cannot append, or if
+ * the command is suspended. */
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request);
 

@@ -237,6 +237,11 @@ static void send_nothing_yet(struct watches *watches, struct watcher *watcher)
 
 static void add(struct watches *watches, struct call *call, const struct watch_request *request, bool anew)
 {
+    if (request->initial && !call->work.since_given && initial_is_suspended(watches, &request->scopes[0])) {
+        pending_refuse(watches->pending, call, OUTCOME_OPERATION_SUSPENDED,
+                       "initial=true needs a read that is suspended on this node");
+        return;
+    }
     struct watcher *watcher = watcher_new(watches, call, request);
     pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, watcher->seen);
     if (anew) send_reset(watches, watcher);

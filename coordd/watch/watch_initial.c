@@ -337,6 +337,20 @@ static bool is_wanted(const struct initial *initial, struct slice parent)
     return slice_starts_with(parent, initial->scope.path) || slice_starts_with(initial->scope.path, parent);
 }
 
+bool initial_is_suspended(const struct watches *watches, const struct watch_scope *scope)
+{
+    struct list_of_objects list;
+    size_t position;
+    if (!watches->view.suspended || !watches->view.suspended->count) return false;
+    if (!scope->prefix)
+        return list_of(scope, scope->path, &list, &position) && watches_suspend(watches, list.get);
+    for (position = 0; list_at(position, scope, &list); position++)
+        if (is_wanted(&(struct initial){.scope = *scope}, list.parent) &&
+            (watches_suspend(watches, list.list) || watches_suspend(watches, list.get)))
+            return true;
+    return false;
+}
+
 /* The next piece of what this watcher is to be shown. */
 static void step(struct watches *watches, struct watcher *watcher)
 {

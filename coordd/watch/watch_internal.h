@@ -344,7 +344,14 @@ void hold_seen(struct watches *watches, struct watcher *watcher, const struct ev
 /* Call this before the watcher is freed. */
 void hold_let_go(struct watches *watches, struct watcher *watcher);
 
+static inline bool watches_suspend(const struct watches *watches, const struct operation *query)
+{
+    return watches->view.suspended && operation_set_has(watches->view.suspended, query);
+}
+
 /* watch_initial.c */
+/* Whether showing the objects of this scope needs a suspended query. */
+bool initial_is_suspended(const struct watches *watches, const struct watch_scope *scope);
 struct initial *initial_new(const struct watch_scope *scope, uint64_t revision);
 void initial_free(struct initial *initial);
 bool initial_has_shown(const struct initial *initial, struct slice path);

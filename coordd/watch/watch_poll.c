@@ -260,6 +260,11 @@ static void run(struct watches *watches, struct waiter *waiter)
     const struct watches_view *view = &watches->view;
     CHAIN_REMOVE(&watches->woken, waiter, of_woken);
     waiter->woken = false;
+    if (call->work.operation->kind == OPERATION_QUERY && watches_suspend(watches, call->work.operation)) {
+        let_go(watches, waiter);
+        again(watches, call); /* The node rejects it. */
+        return;
+    }
     if (waiter->searching && poll_search(watches, call) == POLL_UNDECIDED) {
         run_soon(watches, waiter);
         return;

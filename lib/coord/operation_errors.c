@@ -54,7 +54,7 @@ const struct error_group error_groups[] = {
      always},
     {"availability", "The node or the cluster cannot process the request now.",
      "no_leader no_quorum overloaded shutting_down starting node_unavailable outcome_unknown "
-     "too_many_requests",
+     "operation_suspended too_many_requests",
      always},
     {"authentication", "Access control is on, and the caller could not be identified.",
      "unauthenticated access_begins issuer_changed", always},

@@ -138,6 +138,7 @@
     X(SECRET_NOT_REPLAYED, 138, 409, "secret_not_replayed", false, "secret cannot be shown again")           \
     X(NODE_UNAVAILABLE, 139, 503, "node_unavailable", true, "this node cannot serve the request")            \
     X(ISSUER_CHANGED, 149, 503, "issuer_changed", true, "JWT issuer was just changed")                       \
+    X(OPERATION_SUSPENDED, 150, 503, "operation_suspended", true, "operation is suspended")                  \
     X(TOO_MANY_REQUESTS, 135, 429, "too_many_requests", true, "client quota exceeded")
 
 enum outcome {

@@ -302,6 +302,10 @@ ADVICE(SECRET_NOT_REPLAYED,
 ADVICE(ISSUER_CHANGED,
        "A JWT issuer was changed while the request was in flight. Nothing was changed by the request.",
        "Repeat the request.")
+ADVICE(OPERATION_SUSPENDED,
+       "An operator has suspended the operation with `--suspend`, or the node has crashed twice in this "
+       "read. Nothing was changed.",
+       "Retry later or on another node. `coordd doctor` shows what each node has suspended.")
 ADVICE(TOO_MANY_REQUESTS,
        "This client has exceeded a per-client limit on connections, waiting requests, requests or bytes. "
        "Nothing was changed.",

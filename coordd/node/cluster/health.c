@@ -83,6 +83,7 @@ void health_tick(struct node *node)
             "holds the feature level back, because a proxy terminates TLS on its link to %s. Let the proxy "
             "forward TCP unchanged.",
             proxied->name);
+    suspension_report(node, &report);
     self_watch_tick(node, &view, &report);
     symptoms_publish(node, &report);
 }

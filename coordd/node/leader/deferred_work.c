@@ -27,14 +27,23 @@ void deferred_work_reset(struct node *node)
     node->leader.deferred.burst = 1;
 }
 
+static bool must_wait(const struct node *node, const struct operation *operation)
+{
+    return space_delays_work(node) || suspension_covers(node, operation, NULL);
+}
+
 bool deferred_work_is_due(struct node *node)
 {
-    return !node->leader.deferred.in_flight && current_work(node)->deferred && !space_delays_work(node);
+    return !node->leader.deferred.in_flight && current_work(node)->deferred &&
+           !must_wait(node, operation_deferred);
 }
 
 void deferred_work_propose_one(struct node *node)
 {
-    if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
+    /* No request waits in the first entry, so cancelling its wait changes nothing. */
+    if (suspension_covers(node, operation_deferred, NULL))
+        node_propose(node, operation_wait_cancel, &(struct wait_cancel_args){1, END_TIMEOUT, false}, 0, 0);
+    else if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
         node->leader.deferred.in_flight++;
 }
 
@@ -52,7 +61,7 @@ void deferred_work_took(struct node *node, uint64_t ms)
  * applied quickly, and halves if it exceeded its budget. Other writes go between the bursts. */
 void deferred_work_propose(struct node *node)
 {
-    if (node->leader.deferred.in_flight || space_delays_work(node)) return;
+    if (node->leader.deferred.in_flight || must_wait(node, operation_deferred)) return;
     if (!current_work(node)->deferred) {
         node->leader.deferred.burst = 1;
         return;
@@ -72,7 +81,7 @@ uint64_t deferred_work_timer_in_ms(struct node *node)
     uint64_t at_ms = current_work(node)->timer_ms;
     bool in_flight = node->leader.deferred.timer_term == node->leader.term &&
                      node->leader.deferred.timer_index > node->apply.index;
-    if (at_ms == UINT64_MAX || in_flight || space_delays_work(node)) return UINT64_MAX;
+    if (at_ms == UINT64_MAX || in_flight || must_wait(node, operation_timer)) return UINT64_MAX;
     uint64_t now_ms = entry_time_now_ms(node);
     if (now_ms < node->time.entries.stamped_ms) now_ms = node->time.entries.stamped_ms;
     return at_ms > now_ms ? at_ms - now_ms : 0;

@@ -82,6 +82,7 @@ static void propose_expiry(struct node *node)
 uint64_t expiry_next_ms(struct node *node)
 {
     const struct expiry *expiry = &node->leader.expiry;
+    if (suspension_covers(node, operation_lease_expire, NULL)) return UINT64_MAX;
     switch (expiry->stage) {
     case EXPIRY_IDLE:
         return lease_clock_next_ms(node->leases);
@@ -98,6 +99,10 @@ uint64_t expiry_next_ms(struct node *node)
 void expiry_tick(struct node *node)
 {
     struct expiry *expiry = &node->leader.expiry;
+    if (suspension_covers(node, operation_lease_expire, NULL)) {
+        expiry_cancel(node);
+        return;
+    }
     if (expiry->stage == EXPIRY_READY && expiry_next_ms(node) <= node->now_ms) propose_expiry(node);
     if (expiry->stage == EXPIRY_IDLE && lease_clock_next_ms(node->leases) <= node->now_ms) {
         expiry->stage = EXPIRY_DRAINING;

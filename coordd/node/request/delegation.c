@@ -64,7 +64,8 @@ struct call *delegation_decode(struct node *node, uint64_t from, const struct wi
     const struct operation *operation = operation_by_code(wire->code);
     void *args =
         operation && operation->kind == OPERATION_RENEWAL ? arena_alloc(arena, operation->args->size) : NULL;
-    if (!args || !record_decode(operation->args, args, arena_copy(arena, wire->args), arena)) {
+    if (!args || suspension_covers(node, operation, NULL) ||
+        !record_decode(operation->args, args, arena_copy(arena, wire->args), arena)) {
         decline(node, from, wire->number, 0);
         return NULL;
     }

@@ -74,8 +74,10 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     bool too_large = item->args.size > COMMAND_ARGS_MAX;
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
-    if (too_large || space_refusal(node, operation, args)) {
-        struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};
+    bool is_full = too_large || space_refusal(node, operation, args);
+    if (is_full || suspension_covers(node, operation, args)) {
+        enum outcome outcome = is_full ? OUTCOME_STORAGE_FULL : OUTCOME_OPERATION_SUSPENDED;
+        struct wire_refuse refuse = {stream->session, item->number, outcome, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;
     }

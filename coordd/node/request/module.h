@@ -28,6 +28,7 @@
 #include "coordd/node/request/renewals.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/request/session.h"
+#include "coordd/node/request/suspension.h"
 #include "coordd/node/request/time_barrier.h"
 
 struct request_module {
@@ -57,6 +58,7 @@ struct request_module {
     struct denied_waits denied_waits;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;
+    struct suspension suspension;
 };
 
 #endif

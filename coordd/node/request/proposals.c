@@ -1,7 +1,7 @@
 /* See struct proposal in proposals.h for the protocol.
  *
  * Invariants:
- * 1. A proposal awaits admission (admission.h), or is either in `queued` or in `sent`. It is in `sent`
+ * 1. A proposal awaits admission (admission.h), or is in `queued`, `parked` or `sent`. It is in `sent`
  *    exactly when its term is not 0 and it is in by_number.
  * 2. Terms never decrease along `sent`.
  * 3. The numbers of the node's own commands are higher than the numbers of calls.
@@ -37,7 +37,7 @@
 #define LINKS_FULL_DETAIL                                                                                    \
     "the links between the nodes are too slow or too busy to replicate this write in time; retry later"
 
-enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 };
+enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, UNPARK_MS = 1000 };
 
 /* A follower has at most this much, and one more command, in flight to the leader. The rest stays queued.
  * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
@@ -147,6 +147,38 @@ static void fail_proposal(struct node *node, struct proposal *proposal, enum out
     CHECK(pending_end(node->pending, number, outcome, detail));
 }
 
+/* --- suspended commands --- */
+
+/* A release on behalf of a client that has gone must still happen when the suspension ends. The node's other commands are
+ * reports, which would be outdated by then. */
+static void suspend_proposal(struct node *node, struct proposal *proposal, const char *detail)
+{
+    struct proposals *proposals = &node->request.proposals;
+    if (proposal->call) {
+        fail_proposal(node, proposal, OUTCOME_OPERATION_SUSPENDED, detail);
+    } else if (!proposal->operation->may || proposals->parked_count >= PROPOSALS_MAX) {
+        drop(node, proposal);
+    } else {
+        if (proposal->term) queue_again(node, proposal, NULL);
+        CHAIN_REMOVE(&proposals->queued, proposal, link);
+        CHAIN_APPEND(&proposals->parked, proposal, link);
+        proposals->count--;
+        proposals->parked_count++;
+    }
+}
+
+static void unpark(struct node *node, size_t count)
+{
+    struct proposals *proposals = &node->request.proposals;
+    for (; count && proposals->parked.first; count--) {
+        struct proposal *proposal = proposals->parked.first;
+        CHAIN_REMOVE(&proposals->parked, proposal, link);
+        proposals->parked_count--;
+        add(node, proposal, true);
+    }
+    proposals->unpark_ms = node->now_ms + UNPARK_MS;
+}
+
 /* --- admission --- */
 
 static struct proposal *proposal_of(struct ticket *ticket)
@@ -213,16 +245,21 @@ static bool batch_is_full(const struct node *node)
            PROPOSED_BYTES_MAX;
 }
 
-/* Fails the next commands that have timed out, because they could overwrite what their clients have written
- * since. Returns whether a command can then be sent. Until its timeout, a command is sent even without a client,
+/* Removes the next commands that are suspended, or that have timed out and could overwrite what their clients
+ * have written since. Returns whether a command can then be sent. Until its timeout, a command is sent even without a client,
  * which may have released a lock and exited. */
 static bool has_next_to_send(struct node *node)
 {
     const struct proposals *proposals = &node->request.proposals;
     while (stream_takes_next(proposals)) {
-        const struct call *call = proposals->queued.first->call;
+        struct proposal *next = proposals->queued.first;
+        const struct call *call = next->call;
+        if (suspension_covers(node, next->operation, next->args)) {
+            suspend_proposal(node, next, "this node has just suspended an operation of this request");
+            continue;
+        }
         if (!call || node->now_ms < call->work.arrived_ms + CALL_TIMEOUT_MS || !call->abandoned) return true;
-        fail_proposal(node, proposals->queued.first, OUTCOME_NO_LEADER, "");
+        fail_proposal(node, next, OUTCOME_NO_LEADER, "");
     }
     return false;
 }
@@ -349,6 +386,7 @@ static void fail_old_sessions(struct node *node)
 
 void proposals_send(struct node *node)
 {
+    if (node->now_ms >= node->request.proposals.unpark_ms) unpark(node, FRAME_PROPOSALS);
     queue_admitted(node);
     if (batching_postpones(node)) return;
     if (!node_open_term(node)) return;
@@ -456,6 +494,7 @@ void proposals_withdraw_sent(struct node *node)
 
 void proposals_free(struct node *node)
 {
+    unpark(node, SIZE_MAX);
     queue_waiting(node);
     CHAIN_EACH (proposal, &node->request.proposals.queued, link) drop(node, proposal);
     CHAIN_EACH (proposal, &node->request.proposals.sent, link) drop(node, proposal);
@@ -480,7 +519,10 @@ void proposals_expected(struct node *node, const struct wire_expect *expect)
 void proposals_refused(struct node *node, const struct wire_refuse *refuse)
 {
     struct proposal *proposal = map_get(&node->request.proposals.by_number, refuse->number);
-    if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
+    if (!proposal || proposal->session != refuse->session) return;
     if (proposal->term != refuse->term) return;
-    fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+    if (refuse->outcome == OUTCOME_STORAGE_FULL)
+        fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+    else if (refuse->outcome == OUTCOME_OPERATION_SUSPENDED)
+        suspend_proposal(node, proposal, SUSPENDED_AT_LEADER_DETAIL);
 }

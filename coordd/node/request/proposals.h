@@ -45,6 +45,10 @@ struct proposals {
     size_t stream_bytes;            /* What the proposals in `sent` took on the link. */
     uint64_t activity_ms;           /* When the stream last made progress, was sent or was probed. */
     uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
+    /* The node's own commands that it or the leader has suspended. `count` does not include them. */
+    CHAIN(, proposal) parked;
+    size_t parked_count;
+    uint64_t unpark_ms; /* When the next of them are tried again. */
 };
 
 void proposals_open(struct node *node);

@@ -109,6 +109,14 @@ struct remote_query {
 static bool serve_query(struct node *node, struct question *question)
 {
     const struct remote_query *remote = CONTAINER_OF(question, struct remote_query, question);
+    if (suspension_covers(node, remote->operation, remote->args)) {
+        struct wire_answer wire = {.number = remote->number,
+                                   .outcome = OUTCOME_OPERATION_SUSPENDED,
+                                   .revision = node->apply.index,
+                                   .detail = SLICE(SUSPENDED_AT_LEADER_DETAIL)};
+        node_send(node, remote->from, WIRE_ANSWER, &wire);
+        return true;
+    }
     if (!heartbeats_ready(node->heartbeats)) return false;
     reads_add_remote(node, remote->from, remote->number, remote->operation, remote->args,
                      &question->received);

@@ -37,7 +37,9 @@
 /* Returns true if the call was rejected or postponed. */
 static bool is_withheld(struct node *node, struct call *call)
 {
-    struct verdict verdict = readiness_of_call(node, call);
+    const char *suspended = suspension_of_call(node, call);
+    struct verdict verdict = suspended ? (struct verdict){OUTCOME_OPERATION_SUSPENDED, suspended, false}
+                                       : readiness_of_call(node, call);
     if (verdict.postpones)
         postponed_add(node, call);
     else if (verdict.outcome != OUTCOME_OK)

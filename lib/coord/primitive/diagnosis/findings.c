@@ -40,6 +40,12 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_MEMBER_PAUSING] =
         {"member_pausing", "warning",
          "Check that machine for a CPU limit, swapping, a stalling disk or pauses of its virtual machine."},
+    /* A member rejects some operations, because `--suspend` lists them or because it has crashed twice in the
+     * same read. */
+    [FINDING_OPERATIONS_SUSPENDED] =
+        {"operations_suspended", "warning",
+         "Install a version that fixes the crash, and then remove --suspend. A read that the node suspended "
+         "by itself resumes after an hour or an upgrade."},
     /* Two members are running, but cannot connect to each other. */
     [FINDING_LINK_DOWN] = {"link_down", "warning",
                            "Check the firewall, the DNS records and the peer credentials of both members. "

@@ -1,0 +1,14 @@
+/* Decides which operations the node suspends (coordd/node/request/suspension.h). Only the main thread uses it. */
+#ifndef COORDD_PROCESS_SUSPENDING_H
+#define COORDD_PROCESS_SUSPENDING_H
+
+#include "coordd/config/config.h"
+
+struct node;
+
+/* Call this before the node's first turn. */
+void suspending_begin(struct node *node, const struct config *config);
+/* Applies the current value of --suspend. */
+void suspending_configure(struct node *node, const struct config *config);
+
+#endif
