@@ -117,6 +117,7 @@ build() {
     local build=$work/$architecture
     # The binary must not contain the paths of the machine that built it.
     local flags="\"-ffile-prefix-map=$top=.\" \"-ffile-prefix-map=$work=build\""
+    flags+=" -g1" # The stack of a crash record needs only functions and lines.
     if [ "$architecture" = arm64 ]; then
         local root=$work/arm64-libraries
         local -x PKG_CONFIG_SYSROOT_DIR=$root PKG_CONFIG_LIBDIR=$root/usr/lib/aarch64-linux-gnu/pkgconfig
@@ -215,6 +216,9 @@ for architecture in "${architectures[@]}"; do
     done
     package "$architecture"
     package_static "$architecture"
+    for kind in '' -static; do
+        quietly bash "$top/deploy/release/symbols.sh" "$work/$architecture" "coordd$kind" "$files/coordd-$version-linux-$architecture$kind.debug"
+    done
 done
 archive_static_files
 python3 "$top/deploy/static/packages.py" "$files" "$version" "$scratch/coordd-$version"-linux-*-static

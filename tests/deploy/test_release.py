@@ -47,7 +47,7 @@ def test_every_file_has_its_checksum():
     expected |= {f"coordd-server-{VERSION}.tgz", f"coordd-{VERSION}-static-inputs.tar"}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
         expected |= {package(architecture), *(stem(architecture) + kind + end for kind in ("", "-static")
-                                              for end in (".tar.gz", ".cdx.json", ".openvex.json"))}
+                                              for end in (".tar.gz", ".debug", ".cdx.json", ".openvex.json"))}
         machine = {"amd64": "x86_64", "arm64": "aarch64"}[architecture]
         expected.add(f"coordd_server-{VERSION}-py3-none-manylinux_2_17_{machine}.musllinux_1_1_{machine}.whl")
     assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}
@@ -67,6 +67,19 @@ def test_the_archive_holds_the_binary_of_the_package(architecture, tmp_path):
     assert MACHINES[architecture] in elf and ".symtab" not in elf and "RUNPATH" not in elf, elf
     assert set(re.findall(r"Shared library: \[(lib[^.]+)", elf)) - {"libm"} == {"libc", "libssl", "libcrypto", "libcrypt"}, elf
     assert not [path for path in (TOP, TREES) if binary.count(f"{path}/".encode())], "the binary names a path of this machine"
+
+
+@needs_release
+@each_architecture
+@pytest.mark.parametrize("kind", ["", "-static"])
+def test_the_symbols_belong_to_the_program_and_name_its_lines(architecture, kind, tmp_path):
+    top = stem(architecture) + kind
+    symbols = str(RELEASE / f"{top}.debug")
+    run("tar", "-xf", str(RELEASE / f"{top}.tar.gz"), cwd=tmp_path)
+    (build_id,) = re.findall(r"Build ID: \w+", run("readelf", "--notes", str(tmp_path / top / "coordd")))
+    assert build_id in run("readelf", "--notes", symbols)
+    (address,) = re.findall(r"^(\w+) T coord_apply$", run("nm", symbols), re.M)
+    assert re.search(r"coord_apply\n.*lib/coord/coord\.c:[1-9]", run("addr2line", "-f", "-i", "-e", symbols, address))
 
 
 @needs_release
