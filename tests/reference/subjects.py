@@ -6,7 +6,7 @@ ERRORS = {
     "Requests": "bad_* *_too_large senseless route_not_found method_not_allowed not_acceptable cross_site other_cluster "
                 "precondition_failed duplicate_in_flight *idempotency*",
     "Availability and capacity": "no_leader no_quorum outcome_unknown overloaded shutting_down starting node_unavailable "
-                                 "too_many_requests storage_* quota_*",
+                                 "operation_suspended too_many_requests storage_* quota_*",
     "Leases, fencing and waits": "lease_* fenced stale_token session_over wait_broken_off too_many_waiters",
     "Locks": "lock_* deadlock mode_conflict limit_mismatch partly_held permits_* waiter_not_found",
     "Elections": "election_* candidate_* leader_not_found nobody_leads not_leader",
@@ -22,7 +22,7 @@ ERRORS = {
 }
 SETTINGS = {
     "Node": "name data-dir listen config label socket-mode hosts ui",
-    "Cluster": "initial-cluster join peer-listen advertise-peer observer leader-priority repair max-level "
+    "Cluster": "initial-cluster join peer-listen advertise-peer observer leader-priority repair suspend max-level "
                "log-keep-mb heartbeat-ms election-*",
     "Security": "tls-* *admin-token-file *cluster-secret-file peer-*",
     "etcd API": "etcd-*",
