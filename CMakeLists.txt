@@ -98,6 +98,8 @@ if(daemon_sources)
   # lib names the rows, storage defines them: the linker goes round.
   target_include_directories(daemon PRIVATE ${CURL_INCLUDE_DIRS})
   target_link_libraries(daemon PUBLIC api PkgConfig::YAML ${CMAKE_DL_LIBS} $<LINK_GROUP:RESCAN,storage,lib>)
+  # Crash records need a hook in every new thread, and the stack unwinder (coordd/crash/README.md).
+  target_link_options(daemon INTERFACE LINKER:--wrap=pthread_create,--undefined=__wrap_pthread_create -static-libgcc)
   add_custom_target(commit BYPRODUCTS ${CMAKE_BINARY_DIR}/commit.c
     COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DOUT=${CMAKE_BINARY_DIR}/commit.c -DCOMMIT=${COORDD_COMMIT} -P ${CMAKE_SOURCE_DIR}/deploy/commit.cmake)
   target_sources(daemon PRIVATE ${CMAKE_BINARY_DIR}/commit.c)

@@ -2,6 +2,9 @@
 #include "api/api.h"
 #include "api/etcd/etcd_front_end.h"
 #include "api/metrics/figures.h"
+#include "coord/activity.h"
+#include "coordd/crash/applied_mark.h"
+#include "coordd/crash/crash.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
 #include "coordd/commands.h"
@@ -43,8 +46,9 @@ static atomic_bool node_ended;
 
 static void *run_node(void *node)
 {
-    while (node_turn(node)) {
-    }
+    pthread_setname_np(pthread_self(), "node");
+    while (node_turn(node)) activity_turn();
+    applied_mark_close(0);
     node_close(node); /* here: LMDB ties a transaction to its thread */
     api_free_thread_caches();
     atomic_store(&node_ended, true);
@@ -73,6 +77,8 @@ static void wait_for_the_end(const struct config *config, struct secret_set *adm
     for (;;) {
         siginfo_t signal;
         int got = sigtimedwait(signals, &signal, &(struct timespec){.tv_sec = 1});
+        activity_turn();
+        if (mailbox_view(watchdog->mailbox).ready) run_marker_set_reported();
         if (got == SIGTERM || got == SIGINT || (got == SIGHUP && terminal && is_hung_up(&signal))) return;
         if (got == SIGHUP) reload(config, admin, node, api);
         watchdog_check(watchdog);
@@ -137,12 +143,23 @@ static void check_peer_port(const struct config *config, struct peers *peers)
             {"peer", peers_address(peers)}, {"do", "give all nodes a --cluster-secret-file"});
 }
 
+/* Returns true if the previous process has crashed. */
+static bool begin_run(const char *data_dir, struct node *node)
+{
+    struct node_position at = node_position(node);
+    applied_mark_open(data_dir, applied_mark_read(data_dir, at.node, at.applied, at.last));
+    const char *crash = run_marker_create(data_dir);
+    if (!restart_damage()) node_set_crashed(node, crash);
+    return crash != NULL;
+}
+
 static int serve_node(const struct config *config, struct secret_set *admin, struct node *node,
                       struct mailbox *mailbox, const sigset_t *signals)
 {
     struct watchdog watchdog = {.mailbox = mailbox};
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
+    bool crashed = begin_run(config->data_dir, node);
     if (pthread_create(&watchdog.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);
@@ -151,7 +168,6 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     if (alone) wait_until_ready(mailbox);
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
-        if (run_marker_create(config->data_dir) && !restart_damage()) node_set_crashed(node);
         node_set_etcd_url(node, etcd_url(api));
         serving_announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader",
                          config, api);
@@ -163,8 +179,8 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
         wait_for_the_end(config, admin, node, signals, &watchdog, api);
         kill(getpid(), SIGTERM); /* It stays pending, so that a restart for damage (restart.h) stops too. */
         notify("STOPPING=1");
-        run_marker_remove();
     }
+    if (api || !crashed) run_marker_remove();
     stop_node(mailbox, &watchdog);
     if (api) api_stop(api, STOP_LIMIT_MS);
     LOG_FACT(INFO, "stopped");
@@ -196,6 +212,7 @@ static int serve(int argc, char **argv)
     for (const struct config_warning *warning = config.warnings.first; warning; warning = warning->link.next)
         LOG(WARN, "a setting is probably a mistake", {"why", warning->text});
     umask(077);
+    crash_watch("serve", config.data_dir, run_marker_set_crashed);
     limits_size_memory();
     sigset_t signals;
     serving_block_signals(&signals);
@@ -216,6 +233,7 @@ static int serve(int argc, char **argv)
                                      .initial_cluster = config.initial_cluster,
                                      .join = config.join,
                                      .observer = config.observer,
+                                     .on_applied = applied_mark_advance,
                                      .without_repair = !config.repair,
                                      .damage = restart_damage(),
                                      .level = config.max_level,

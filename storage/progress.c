@@ -1,5 +1,7 @@
 #include "storage/progress.h"
 
+#include "coord/activity.h"
+
 #include <stdatomic.h>
 
 static atomic_bool commit_stepped, other_stepped;
@@ -9,6 +11,7 @@ static _Thread_local atomic_bool *stepped = &other_stepped;
 /* The flag is read first, so that the threads do not compete for its cache line. */
 void progress_step(void)
 {
+    activity_step();
     if (!atomic_load_explicit(stepped, memory_order_relaxed)) atomic_store(stepped, true);
 }
 

@@ -92,8 +92,8 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
                                      &dispatcher->digests, &call->arena);
     accounting_identify(exchange, call->request.caller);
     if (info->trace.size) call->request.trace_id = trace_id_of(info->trace, &call->arena);
-    if (!dispatcher_view(dispatcher)->access_on && !dispatcher_view(dispatcher)->any_access_on) return;
     call->request.address = arena_copy(&call->arena, slice_text(connection->address_text));
+    if (!dispatcher_view(dispatcher)->access_on && !dispatcher_view(dispatcher)->any_access_on) return;
     call->request.path = arena_copy(&call->arena, info->path);
 }
 

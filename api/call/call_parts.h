@@ -56,7 +56,7 @@ struct call_request {
     enum patience patience;
     enum stream_form form;
     bool event_source;    /* STREAM: the client is a browser, which never reconnects after an error status. */
-    struct slice address; /* The client's address for the audit log; empty if access control is off. */
+    struct slice address; /* The client's address for the audit log and for crash records. */
     struct slice path;    /* The same for the path of the request. */
     struct slice trace_id;   /* from the traceparent header, or empty */
     struct slice secret;     /* a new token for the response; `args` has only its digest (FIELD_SECRET) */

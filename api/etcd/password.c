@@ -4,6 +4,7 @@
 #include "base/chain.h"
 #include "base/memory.h"
 #include "coord/access/etcd_users.h"
+#include "coord/activity.h"
 
 #include <crypt.h>
 #include <openssl/crypto.h>
@@ -154,6 +155,7 @@ static void *work(void *unused)
     pthread_setname_np(pthread_self(), "passwords");
     for (struct password_job *job; (job = take_next());) {
         int64_t began_us = cpu_time_us();
+        activity_turn();
         run(job);
         pthread_mutex_lock(&queue.lock);
         if (job->state == ABANDONED)

@@ -4,6 +4,7 @@
 #include "api/call/boottime.h"
 #include "base/check.h"
 #include "api/metrics/clients.h"
+#include "coord/activity.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -87,6 +88,7 @@ static size_t passes_to_read_all(const struct loop *loop)
 
 static void pass(struct loop *loop, int32_t wait_ms)
 {
+    activity_turn();
     wait_ms = secure_wait_ms(loop, wait_ms);
     /* This may write a response, so it must precede the h2o loop, which completes the write. */
     bool busy = dispatcher_begin_pass(&loop->dispatcher);

@@ -4,6 +4,7 @@
 #include "base/chain.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/activity.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -31,6 +32,7 @@ static struct {
 
 static void serve(struct zk_sasl *sasl)
 {
+    activity_turn();
     if (!sasl->abandoned) {
         pthread_mutex_unlock(&worker.mutex);
         sasl->step = zk_cyrus_step(&sasl->cyrus, buffer_slice(&sasl->token));

@@ -8,6 +8,7 @@
 #include "api/metrics/figures.h"
 #include "base/check.h"
 #include "base/memory_share.h"
+#include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
@@ -116,6 +117,16 @@ static void drop_excess_result(struct apply *apply, const struct command *comman
     }
 }
 
+static void report_applied(const struct node *node, uint64_t index)
+{
+    if (node->settings.on_applied) node->settings.on_applied(node->identity.node, index);
+}
+
+struct node_position node_position(const struct node *node)
+{
+    return (struct node_position){node->identity.node, node->apply.index, node->status.last_index};
+}
+
 void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool notify)
 {
     uint64_t time_ms = state_mark(state).time_ms;
@@ -128,7 +139,16 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
                   (unsigned long long)entry->index);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);
-        apply.unawaited = !notify || !pending_awaits(node->pending, command.origin, command.request);
+        const struct call *call =
+            notify ? pending_awaits(node->pending, command.origin, command.request) : NULL;
+        struct activity activity = {
+            .kind = ACTIVITY_ENTRY, .apply = &apply, .operation = command.operation, .args = command.args};
+        if (call) {
+            activity.caller = call->work.caller;
+            activity.address = call->request.address;
+        }
+        apply.unawaited = !call;
+        activity_begin(&activity);
         uint64_t began_us = notify ? steady_us() : 0;
         if (notify && !rule_holds(&apply, RULE_ENTRY_BYTES))
             apply_unbounded(node, &apply, &command);
@@ -136,6 +156,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
             coord_apply(&apply, &command);
         if (notify) {
             uint64_t ended_us = steady_us();
+            report_applied(node, entry->index);
             if (command.operation == operation_deferred)
                 deferred_work_took(node, ended_us / 1000 - began_us / 1000);
             proposals_measured(node, command.origin, command.request, ended_us - began_us);
@@ -149,6 +170,9 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
             if (node->settings.figures) figures_count(node->settings.figures, apply.events.first);
             entry_time_follow(node, time_ms);
         }
+        activity_end();
+    } else if (notify) {
+        report_applied(node, entry->index);
     }
     node->apply.bytes += entry->payload.size;
     state_set_mark(state, entry->index, entry->term, time_ms);
@@ -244,6 +268,7 @@ void applying_open(struct node *node)
 
 void applying_start_at(struct node *node, uint64_t index, uint64_t term)
 {
+    report_applied(node, index);
     node->apply.index = index;
     node->apply.kept_count = node->apply.kept_bytes = 0;
     node->apply.term = term;

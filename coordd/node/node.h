@@ -30,8 +30,10 @@ struct node_settings {
     /* The HOST:PORT of a member. The node joins its cluster, and on later starts uses it to find the
      * cluster. */
     const char *join;
-    bool observer;       /* The node asks to join as a member that does not vote. */
-    bool stays_alone;    /* The node is a sandbox, and rejects new members. */
+    bool observer;    /* The node asks to join as a member that does not vote. */
+    bool stays_alone; /* The node is a sandbox, and rejects new members. */
+    /* Called for each applied entry or snapshot, before a client can see its result. May be NULL. */
+    void (*on_applied)(uint64_t node, uint64_t index);
     bool without_repair; /* A damaged node refuses to start instead of repairing itself. */
     const char *damage;  /* What the previous process passed to damage_found, or NULL. */
     /* If node_open fails and only different settings can help, it sets this to true. May be NULL. */
@@ -53,6 +55,12 @@ bool node_is_alone(const struct node *node);
  * turn. */
 bool node_serves_at_once(const struct node *node);
 
+/* The ID of the node, its last applied entry and the end of its log. Call it before the first turn. */
+struct node_position {
+    uint64_t node, applied, last;
+};
+struct node_position node_position(const struct node *node);
+
 /* Sets the URL at which this node serves the etcd API, and announces it to the other members. Any thread may
  * call this. The string must outlive the node. */
 void node_set_etcd_url(struct node *node, const char *url);
@@ -62,8 +70,8 @@ void node_set_etcd_url(struct node *node, const char *url);
 void node_set_api_health(struct node *node, const char *reached_limit, uint64_t certificate_ends_ms);
 struct cluster_load;
 void node_set_api_load(struct node *node, const struct cluster_load *load);
-/* Reports that the previous process did not shut down cleanly. Any thread may call this. */
-void node_set_crashed(struct node *node);
+/* Reports how the previous process crashed. Call it before the first turn. The string must outlive the node. */
+void node_set_crashed(struct node *node, const char *description);
 /* Takes a copy of an encoded struct symptom_report. Any thread may call this and the next function. */
 void node_set_symptoms(struct node *node, struct slice report);
 /* Whether every member has a cluster secret in its files that this node's files have too. */

@@ -4,6 +4,7 @@
 #include "coordd/offline/survivor.h"
 
 #include "base/failure.h"
+#include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/history/unconfirmed.h"
 #include "coord/level.h"
@@ -70,19 +71,22 @@ static bool apply_entry(struct survivor *survivor, const struct raft_entry *entr
             return false;
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &survivor->arena, entry->index, entry->term, time_ms);
+        activity_begin(&(struct activity){
+            .kind = ACTIVITY_ENTRY, .apply = &apply, .operation = command.operation, .args = command.args});
         coord_apply(&apply, &command);
+        activity_end();
     }
     state_set_mark(state, entry->index, entry->term, time_ms);
     return true;
 }
 
-static bool apply_log(struct survivor *survivor)
+static bool apply_log(struct survivor *survivor, uint64_t before)
 {
     struct state *state = survivor->next.state;
     uint64_t applied = state_mark(state).applied, committed = survivor->contents->found.hard.commit;
     struct raft_entry entry;
     bool good = true;
-    for (uint64_t index = applied + 1; good; index++) {
+    for (uint64_t index = applied + 1; good && index != before; index++) {
         if (raftlog_read(survivor->contents->log, index, &survivor->arena, &entry)) break;
         good = apply_entry(survivor, &entry) && commit_if_due(survivor);
         arena_reset(&survivor->arena);
@@ -115,8 +119,8 @@ static bool has_no_data(const struct survivor *survivor, const struct datadir *d
     return true;
 }
 
-bool survivor_recover(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
-                      struct survivor_result *result, char error[OFFLINE_ERROR])
+bool survivor_recover(struct datadir *directory, struct datadir_contents *contents, uint64_t before,
+                      uint64_t now_ms, struct survivor_result *result, char error[OFFLINE_ERROR])
 {
     struct survivor survivor = {.contents = contents, .error = error};
     *result = (struct survivor_result){
@@ -124,7 +128,7 @@ bool survivor_recover(struct datadir *directory, struct datadir_contents *conten
         .self = find_self(&contents->found)};
     bool good = !has_no_data(&survivor, directory) &&
                 next_state_begin(&survivor.next, directory, result->cluster, error, OFFLINE_ERROR) &&
-                copy_rows(&survivor) && apply_log(&survivor);
+                copy_rows(&survivor) && apply_log(&survivor, before);
     if (good) {
         result->last = state_mark(survivor.next.state).applied;
         good = force_new_cluster(&survivor.next, contents, result->cluster, &result->self, now_ms, error,

@@ -11,8 +11,9 @@ struct survivor_result {
 };
 
 /* On entry, `contents` holds the opened data of `directory`. On success, it holds the initial data of the
- * new cluster, which is durable. On failure, nothing has changed. `now_ms` is Unix time in milliseconds. */
-bool survivor_recover(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
-                      struct survivor_result *result, char error[OFFLINE_ERROR]);
+ * new cluster, which is durable. On failure, nothing has changed. `now_ms` is Unix time in milliseconds.
+ * Unless `before` is 0, the entries from that index on are discarded; the state must not contain them. */
+bool survivor_recover(struct datadir *directory, struct datadir_contents *contents, uint64_t before,
+                      uint64_t now_ms, struct survivor_result *result, char error[OFFLINE_ERROR]);
 
 #endif

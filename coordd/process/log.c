@@ -13,6 +13,9 @@ static const char *const names[] = {"debug", "info", "warn", "error"}; /* by enu
 static _Atomic enum log_level least_level = LOG_INFO;
 static atomic_bool as_json;
 
+/* A crash is logged from a signal handler, so its line must need no allocation. */
+enum { LOG_STACK_BYTES = 4096 };
+
 /* A value that lies in here is a number: no text that a user gave can pass for one. */
 enum { NUMBERS = 32, NUMBER_SIZE = 24 };
 static _Thread_local char numbers[NUMBERS][NUMBER_SIZE];
@@ -93,7 +96,8 @@ static void add_json(struct json *json, const char *key, const char *value)
  * of a long line. Other errors are ignored, because there is nowhere to report them. */
 static void write_line(struct slice line)
 {
-    struct buffer escaped = {0};
+    uint8_t space[LOG_STACK_BYTES];
+    struct buffer escaped = BUFFER_ON(space);
     json_escape_controls(line, &escaped);
     for (struct slice rest = buffer_slice(&escaped); rest.size;) {
         ssize_t written = write(STDERR_FILENO, rest.data, rest.size);
@@ -107,7 +111,8 @@ static void write_line(struct slice line)
 void log_pairs(enum log_level level, const char *fact, const struct log_pair *pairs, unsigned count)
 {
     if (level < least_level) return;
-    struct buffer line = {0};
+    uint8_t space[LOG_STACK_BYTES], time_space[64];
+    struct buffer line = BUFFER_ON(space);
     struct json json = {&line, false};
     if (as_json) {
         json_open(&json, '{');
@@ -119,7 +124,7 @@ void log_pairs(enum log_level level, const char *fact, const struct log_pair *pa
         json_close(&json, '}');
     } else {
         buffer_add_text(&line, "time=");
-        struct buffer time = {0};
+        struct buffer time = BUFFER_ON(time_space);
         json_time(&(struct json){&time, false}, wallclock_ms());
         buffer_add(&line, time.data + 1, time.size - 2);
         buffer_free(&time);

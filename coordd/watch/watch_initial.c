@@ -9,6 +9,7 @@
  * breaks off begins anew. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/activity.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { PAGE = 32, STEPS_PER_TURN = 64 };
@@ -144,7 +145,10 @@ static const struct answer *query(struct watches *watches, const struct watcher 
     apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
                 view->time_ms + view->idle_ms);
     apply.caller = &watcher->topic->reader->caller;
+    activity_begin(
+        &(struct activity){.kind = ACTIVITY_READ, .apply = &apply, .operation = operation, .args = args});
     coord_query(&apply, operation, args);
+    activity_end();
     return apply.answers.first;
 }
 

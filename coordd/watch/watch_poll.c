@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/access/access_later.h"
+#include "coord/activity.h"
 #include "coord/history/unconfirmed.h"
 #include "coordd/watch/poll_search.h"
 #include "coordd/watch/watch_internal.h"
@@ -275,7 +276,13 @@ static void run(struct watches *watches, struct waiter *waiter)
     apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
                 view->time_ms + view->idle_ms);
     apply.caller = call->work.caller;
+    activity_begin(&(struct activity){.kind = ACTIVITY_READ,
+                                      .apply = &apply,
+                                      .operation = call->work.operation,
+                                      .args = call->work.args,
+                                      .address = call->request.address});
     coord_query(&apply, call->work.operation, call->work.args);
+    activity_end();
     if (!watches_keep(watches, call, &apply, &answer)) {
         let_go(watches, waiter);
         if ((call->work.operation->flags & OPERATION_AT_LEADER) && !call->request.stale)

@@ -31,4 +31,4 @@ list(TRANSFORM wrapped PREPEND LINKER:--wrap=)
 # -B selects the start files and the C library. --sysroot applies to the absolute paths in libm.a, which is a linker script.
 set(archives ${COORDD_STATIC_ROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
 target_link_options(coordd-static PRIVATE -static-pie -B${archives}/ -L${archives} --sysroot=${COORDD_STATIC_ROOT} ${wrapped}
-  LINKER:-Map=coordd-static.map)
+  $<TARGET_PROPERTY:daemon,INTERFACE_LINK_OPTIONS> LINKER:-Map=coordd-static.map)

@@ -10,6 +10,12 @@ void check_failed(const char *file, int line, const char *condition)
 }
 
 static void (*told)(const char *reason);
+static _Thread_local const char *volatile last_reason;
+
+const char *fatal_reason(void)
+{
+    return last_reason;
+}
 
 void fatal_tell(void (*tell)(const char *reason))
 {
@@ -29,5 +35,6 @@ void fatal(const char *format, ...)
         tell(reason);
     else
         fprintf(stderr, "coordd: fatal: %s\n", reason);
+    last_reason = reason;
     abort();
 }

@@ -12,6 +12,8 @@ _Noreturn void fatal(const char *format, ...) __attribute__((format(printf, 1, 2
 
 /* Makes fatal pass its message to this function, normally the program's logger, instead of printing it. */
 void fatal_tell(void (*tell)(const char *reason));
+/* Returns the message with which this thread is aborting, or NULL. */
+const char *fatal_reason(void);
 
 #define CHECK(condition)                                                                                     \
     do {                                                                                                     \

@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "coord/access/access_later.h"
+#include "coord/activity.h"
 #include "coord/budget.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
@@ -215,6 +216,7 @@ static uint64_t run_timer(struct apply *apply, uint64_t at_ms, uint8_t code, str
     }
     const struct primitive *primitive = primitive_by_code(code);
     CHECK(primitive && primitive->timer);
+    activity_set_primitive(primitive->name);
     primitive->timer(apply, at_ms, tag);
     /* Idempotency keys must expire as fast as batches create them, or they would delay all other timers. */
     return code == TXN_CODE && rule_holds(apply, RULE_RETRY_BLOCKS) ? 1 : TIMER_COST;

@@ -48,9 +48,16 @@ add_executable(coordd_odd ${programs} odd.c)
 target_link_options(coordd_odd PRIVATE -Wl,--wrap=state_mark,--wrap=digests_take)
 target_link_libraries(coordd_odd PRIVATE daemon)
 
+# A node with an injected crash or loop.
+add_executable(coordd_faulty ${programs} faulty.c)
+foreach(function coord_apply coord_query txn_read activity_set_primitive activity_turn progress_commit_begin timer_create)
+  target_link_options(coordd_faulty PRIVATE LINKER:--wrap=${function})
+endforeach()
+target_link_libraries(coordd_faulty PRIVATE daemon)
+
 list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released)
 list(JOIN released ":" released)
 list(APPEND cluster_environment "TEST_RELEASED=${released}"
-  "TEST_NEXT=$<TARGET_FILE:coordd_next>" "TEST_ODD=$<TARGET_FILE:coordd_odd>")
+  "TEST_NEXT=$<TARGET_FILE:coordd_next>" "TEST_ODD=$<TARGET_FILE:coordd_odd>" "TEST_FAULTY=$<TARGET_FILE:coordd_faulty>")
 
 add_pytests(cluster full nodes QUICK smoke FIXTURE released ENVIRONMENT ${cluster_environment})

@@ -9,9 +9,9 @@
 
 enum { PAUSE_MIN_MS = 1250 }; /* An idle node sleeps for up to a second. */
 
-void node_set_crashed(struct node *node)
+void node_set_crashed(struct node *node, const char *description)
 {
-    node->cluster.self_watch.crashed = true;
+    node->cluster.self_watch.crashed = description;
 }
 
 /* Returns false if the node cannot write now. */
@@ -35,9 +35,9 @@ void self_watch_turn(struct node *node)
         watch->pause_ms = larger(watch->pause_ms, node->now_ms - watch->turn_ms);
     watch->turn_ms = node->now_ms;
     /* A node in a crash loop may not live until the next tick. */
-    if (watch->crashed && record(node, INCIDENT_CRASH, slice_text(node->identity.name),
-                                 SLICE("restarted without a clean shutdown")))
-        watch->crashed = false;
+    if (watch->crashed &&
+        record(node, INCIDENT_CRASH, slice_text(node->identity.name), slice_text(watch->crashed)))
+        watch->crashed = NULL;
 }
 
 /* Of the two ends of a link, the one whose name sorts first records its interruptions. */

@@ -9,7 +9,7 @@ struct node;
 
 /* An incident waits here until the node can write. A struct of zeroes is ready for use. */
 struct self_watch {
-    _Atomic bool crashed; /* The main thread sets this. */
+    const char *crashed; /* How the previous process crashed, or NULL. */
     uint64_t turn_ms, pause_ms;
     struct link_quality links[RAFT_MEMBERS_MAX];
     bool reconnected[RAFT_MEMBERS_MAX];

@@ -288,10 +288,10 @@ bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome,
     return true;
 }
 
-bool pending_awaits(const struct pending *pending, uint64_t origin, uint64_t request)
+const struct call *pending_awaits(const struct pending *pending, uint64_t origin, uint64_t request)
 {
     const struct wait *wait = request ? map_get(&pending->by_number, request) : NULL;
-    return wait && wait->origin == origin;
+    return wait && wait->origin == origin ? wait->call : NULL;
 }
 
 void pending_reached(struct pending *pending, uint64_t origin, uint64_t request, uint64_t index)

@@ -70,8 +70,8 @@ void pending_receive(struct pending *pending, struct call_chain calls);
  * which it is sent, each time that it is sent. */
 void pending_add(struct pending *pending, struct call *call);
 void pending_sent(struct pending *pending, uint64_t number, uint64_t origin);
-/* Whether a call of this node waits for the response to that command. */
-bool pending_awaits(const struct pending *pending, uint64_t origin, uint64_t request);
+/* Returns the call of this node that waits for the response to that command, or NULL. */
+const struct call *pending_awaits(const struct pending *pending, uint64_t origin, uint64_t request);
 /* Reports that the applied entry `index` carries the command (origin, request). Call pending_answer for
  * each of the entry's responses next, and then pending_applied. */
 void pending_reached(struct pending *pending, uint64_t origin, uint64_t request, uint64_t index);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/backup.h"
@@ -118,10 +119,16 @@ static void query(struct node *node, const struct queued_read *read, struct appl
     apply_begin(apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
     if (read->term) apply->heartbeats = apply->writable_heartbeats = node->heartbeats;
     if (read->call) apply->caller = read->call->work.caller;
+    activity_begin(&(struct activity){.kind = ACTIVITY_READ,
+                                      .apply = apply,
+                                      .operation = read->operation,
+                                      .args = read->args,
+                                      .address = read->call ? read->call->request.address : SLICE("")});
     if (read->call && read->call->request.read_only)
         txn_read(apply, read->call->work.args, read->call->work.guard);
     else
         coord_query(apply, read->operation, read->args);
+    activity_end();
 }
 
 bool reads_preview(struct node *node, struct call *call, struct apply *apply)

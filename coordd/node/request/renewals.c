@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/activity.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
@@ -74,9 +75,15 @@ bool renewals_await_batch(const struct node *node, uint64_t by_ms)
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
     apply->caller = call->work.caller;
+    activity_begin(&(struct activity){.kind = ACTIVITY_RENEWAL,
+                                      .apply = apply,
+                                      .operation = call->work.operation,
+                                      .args = call->work.args,
+                                      .address = call->request.address});
     if (!authorize_applies(node, apply->caller) ||
         access_admits(apply, call->work.operation, call->work.args))
         call->work.operation->renews(apply, call->work.args);
+    activity_end();
 }
 
 void renewals_find_leases(struct node *node, struct lease_question *request, const struct call *call)
@@ -140,7 +147,13 @@ static const struct answer *respond(const struct node *node, const struct call *
 {
     uint64_t applied_ms = state_mark(node->contents.state).time_ms;
     if (time_ms) apply->time_ms = time_ms > applied_ms ? time_ms : applied_ms;
+    activity_begin(&(struct activity){.kind = ACTIVITY_RENEWAL,
+                                      .apply = apply,
+                                      .operation = call->work.operation,
+                                      .args = call->work.args,
+                                      .address = call->request.address});
     call->work.operation->renewed(apply, call->work.args, apply->renewals, apply->renewal_count);
+    activity_end();
     CHECK(apply->answers.first);
     return apply->answers.first;
 }

@@ -1,6 +1,7 @@
 #include "coord/background/timer_line.h"
 
 #include "base/hash.h"
+#include "coord/activity.h"
 #include "coord/budget.h"
 #include "coord/thresholds.h"
 #include "coord/wall_time.h"
@@ -141,6 +142,7 @@ static bool run_first(struct apply *apply, uint64_t line)
     CHECK(primitive && primitive->timer);
     rows_delete(apply->rows, key);
     apply->steps++;
+    activity_set_primitive(primitive->name);
     primitive->timer(apply, clock == KEY_TIMER ? first.entry_ms : first.wall_ms, slice_skip(work, 1));
     return true;
 }

@@ -1,6 +1,7 @@
 #include "coord/background/work_turns.h"
 
 #include "base/hash.h"
+#include "coord/activity.h"
 #include "coord/budget.h"
 #include "coord/thresholds.h"
 
@@ -103,6 +104,7 @@ static void run_piece(struct apply *apply, const struct piece *piece)
     const struct primitive *primitive = primitive_by_code(work.data[0]);
     CHECK(primitive);
     rows_delete(apply->rows, arena_copy(apply->arena, piece->key));
+    activity_set_primitive(primitive->name);
     primitive->deferred(apply, slice_skip(work, 1));
     apply->steps += piece->shares ? 1 : thresholds.deferred_steps;
 }

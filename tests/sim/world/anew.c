@@ -276,7 +276,7 @@ static void recover(struct sim_node *sim)
     struct datadir *directory = datadir_take(sim->data_dir, error, sizeof error);
     CHECK(datadir_node(directory, error, sizeof error));
     if (!datadir_open(directory, &settings, &arena, &contents, error, sizeof error) ||
-        !survivor_recover(directory, &contents, time_ms(), &told, error))
+        !survivor_recover(directory, &contents, 0, time_ms(), &told, error))
         sim_fail("%s cannot be recovered: %s", sim->name, error);
     close_all(directory, &contents);
     arena_free(&arena);

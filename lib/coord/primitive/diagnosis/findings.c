@@ -145,10 +145,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_HISTORY_SHORT] =
         {"history_short", "warning",
          "Raise max_bytes or lower keep with PUT /v1/cluster/history, or enlarge the smallest disk."},
-    /* A member crashed, was killed or lost power in the last 10 minutes, and has started again. */
+    /* A member crashed, was killed or lost power in the last 10 minutes, and has started again. After a
+     * crash or an endless loop, the detail shows the crash record. */
     [FINDING_MEMBER_CRASHED] = {"member_crashed", "info",
-                                "If this was not intended, read the end of the node's previous log, and "
-                                "check for an out-of-memory kill."},
+                                "Report a crash with `coordd doctor --bundle FILE`. If no cause is shown, "
+                                "read the node's previous log, and check for an out-of-memory kill."},
     /* All recent requests of one client have failed, or several TLS handshakes failed in the last minute. */
     [FINDING_CLIENT_FAILING] =
         {"client_failing", "info",

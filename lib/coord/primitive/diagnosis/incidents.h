@@ -25,9 +25,9 @@ enum {
 /* The incidents of one kind and one subject. */
 struct incident_series {
     enum incident_kind kind;
-    char subject[128];                 /* A member, MEMBER/MEMBER for a link, or "" for the cluster. */
-    char latest[256];                  /* The description of the latest incident. */
-    uint64_t times_ms[INCIDENT_TIMES]; /* The latest comes first; 0 if unused. */
+    char subject[128];                   /* A member, MEMBER/MEMBER for a link, or "" for the cluster. */
+    char latest[JOURNAL_TEXT_MAX + 128]; /* The description of the latest incident. */
+    uint64_t times_ms[INCIDENT_TIMES];   /* The latest comes first; 0 if unused. */
 };
 
 /* A struct of zeroes is ready for use. */
