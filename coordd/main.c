@@ -84,6 +84,7 @@ static void wait_for_the_end(const struct config *config, struct secret_set *adm
         if (got == SIGHUP) reload(config, admin, node, api);
         watchdog_check(watchdog);
         limits_tick(api);
+        suspending_tick(node);
         slow_log_tick(api);
         reload_changed_files(admin, node, api);
         self_check(admin, node, api);

@@ -1,15 +1,69 @@
 #include "coordd/process/suspending.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "coordd/config/suspend_list.h"
+#include "coordd/crash/crash_record.h"
 #include "coordd/node/request/suspension.h"
+#include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 
+#include <stdlib.h>
+
+enum { SUSPENSION_MS = 3600 * 1000 };
+
 static struct suspension_causes causes;
+static uint64_t
+    resume_ms[CRASH_RECORDS_MAX]; /* The boottime_ms at which each item of causes.crashed resumes. */
+
+/* Returns the read in which this version has crashed, or NULL. */
+static const struct operation *read_of(const struct crash_record *record)
+{
+    if (strcmp(record->during, "read") != 0 || !crash_record_is_of_this_program(record)) return NULL;
+    const struct operation *operation = operation_by_name(slice_text(record->operation));
+    return operation && suspend_list_may_imply(operation) ? operation : NULL;
+}
+
+/* Earlier crashes count however old they are, so a read that has resumed is suspended again after one more crash. */
+static uint64_t remaining_ms(const struct crash_records *records, const struct operation *read)
+{
+    uint64_t count = 0, last_ms = 0, now_ms = wallclock_ms();
+    for (size_t i = 0; i < records->count; i++) {
+        if (read_of(&records->items[i]) != read) continue;
+        count++;
+        last_ms = records->items[i].time_ms;
+    }
+    uint64_t age_ms = now_ms - lesser(last_ms, now_ms); /* The clock may have been set back. */
+    return count >= 2 && age_ms < SUSPENSION_MS ? SUSPENSION_MS - age_ms : 0;
+}
 
 void suspending_begin(struct node *node, const struct config *config)
 {
+    struct crash_records *records = crash_records_read(config->data_dir);
+    for (size_t i = 0; i < records->count; i++) {
+        const struct operation *read = read_of(&records->items[i]);
+        uint64_t left_ms = read ? remaining_ms(records, read) : 0;
+        if (!left_ms || operation_set_has(&causes.crashed, read)) continue;
+        resume_ms[causes.crashed.count] = boottime_ms() + left_ms;
+        operation_set_add(&causes.crashed, read);
+        LOG(WARN, "suspended a read in which this node has crashed twice", {"operation", read->name},
+            {"for_s", log_number(left_ms / 1000)});
+    }
+    free(records);
     suspending_configure(node, config);
+}
+
+void suspending_tick(struct node *node)
+{
+    struct operation_set *crashed = &causes.crashed;
+    for (size_t i = crashed->count; i--;) {
+        if (boottime_ms() < resume_ms[i]) continue;
+        LOG(INFO, "resumed a read an hour after its last crash", {"operation", crashed->items[i]->name});
+        crashed->count--;
+        crashed->items[i] = crashed->items[crashed->count];
+        resume_ms[i] = resume_ms[crashed->count];
+        suspension_replace(node, &causes);
+    }
 }
 
 void suspending_configure(struct node *node, const struct config *config)

@@ -6,9 +6,11 @@
 
 struct node;
 
-/* Call this before the node's first turn. */
+/* Applies --suspend and the crash records of the data directory. Call this before the node's first turn. */
 void suspending_begin(struct node *node, const struct config *config);
 /* Applies the current value of --suspend. */
 void suspending_configure(struct node *node, const struct config *config);
+/* Resumes the reads whose hour has passed. Call this about once a second. */
+void suspending_tick(struct node *node);
 
 #endif
