@@ -29,9 +29,9 @@ static const char help[] =
     "  POST /v1/sandbox/advance?by=DURATION    Move the clock, and run everything that becomes due\n"
     "  POST /v1/sandbox/outage?for=DURATION    Reject requests with 503; for=0 ends the outage\n\n"
     "  --listen HOST:PORT    Address of the HTTP API (default: $COORDD_LISTEN, or 127.0.0.1:7400)\n\n"
-    "The other flags of `coordd serve` are accepted too, except those for a data directory, a file of\n"
-    "settings or a cluster. Other COORDD_* variables are ignored. Any Host header is accepted unless\n"
-    "--hosts is set.\n";
+    "The other flags of `coordd serve` are accepted too, except --suspend and those for a data directory,\n"
+    "a file of settings or a cluster. Other COORDD_* variables are ignored. Any Host header is accepted\n"
+    "unless --hosts is set.\n";
 
 /* Returns the first flag that would tie the sandbox to real data or to other nodes, or NULL. */
 static const char *find_forbidden_flag(int argc, char **argv)
@@ -66,6 +66,10 @@ static bool read_config(struct config *config, int argc, char **argv, char *erro
     }
     ignore_variables();
     if (!config_read(config, argc, argv, error, error_size)) return false;
+    if (config->suspend) {
+        snprintf(error, error_size, "a sandbox does not accept --suspend; use coordd serve");
+        return false;
+    }
     if (!*config->hosts) config->hosts = "*"; /* CI reaches a service container by its name. */
     return config_can_serve(config, error, error_size);
 }

@@ -36,6 +36,12 @@ def test_an_invalid_value_prevents_the_start(tmp_path: Path, value: str) -> None
     assert "--suspend" in node.log_text() and value.rpartition(",")[2] in node.log_text()
 
 
+def test_a_sandbox_rejects_the_setting(tmp_path: Path) -> None:
+    node = Node(tmp_path, "--suspend", "kv.put")
+    node.command, node.data = "sandbox", None
+    assert node.launch().wait_exit() == 2 and "does not accept --suspend" in node.log_text()
+
+
 def test_every_form_of_a_request_is_rejected_and_changes_nothing(tmp_path: Path) -> None:
     add, put = {"op": "counter.add", "name": "a"}, {"op": "kv.put", "key": "a", "value": "1"}
     with Node(tmp_path, "--suspend", "counter.add, latch.*", "--suspend", "queue.enqueue,lock.hold,backup.get") as node:
