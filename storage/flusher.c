@@ -32,6 +32,7 @@ static void wait_for(sem_t *semaphore)
 static void *run(void *argument)
 {
     struct flusher *flusher = argument;
+    pthread_setname_np(pthread_self(), "flusher");
     for (;;) {
         wait_for(&flusher->requested);
         if (!flusher->flush) return NULL;

@@ -20,6 +20,7 @@ static _Thread_local int64_t resumed_us;
 static void *run(void *argument)
 {
     struct worker *worker = argument;
+    pthread_setname_np(pthread_self(), "worker");
     resumed_us = monotonic_us();
     worker->work(worker->context);
     atomic_store(&worker->done, true);

@@ -121,5 +121,5 @@ void crash_record_publish(struct crash_record *record, const char *data_dir)
                 field->name, field->text_size ? value : log_number(*(const uint64_t *)value)};
     }
     log_pairs(LOG_ERROR, "crashed", pairs, count);
-    line_store(data_dir, FILE_NAME, O_APPEND | O_DSYNC, buffer_slice(&line));
+    line_store(data_dir, FILE_NAME, O_APPEND, buffer_slice(&line));
 }

@@ -21,19 +21,26 @@ struct watched_thread {
 
 static bool watching;
 
+/* Some threads start with all signals blocked. A fault would then end the process without calling its handler. */
+static void unblock_own_signals(void)
+{
+    static const int numbers[] = {THREADS_TICK, SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS};
+    sigset_t own;
+    sigemptyset(&own);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) sigaddset(&own, numbers[i]);
+    pthread_sigmask(SIG_UNBLOCK, &own, NULL);
+}
+
 /* If the system rejects the stack or the timer, the thread runs without it. A sanitizer has its own stack. */
 static void equip(struct watched_thread *thread)
 {
     stack_t old, stack = {.ss_sp = thread->stack, .ss_size = sizeof thread->stack};
     struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = THREADS_TICK};
-    sigset_t tick;
     thread->has_stack = !sigaltstack(NULL, &old) && (old.ss_flags & SS_DISABLE) && !sigaltstack(&stack, NULL);
     event.sigev_notify_thread_id = gettid();
     thread->has_timer = !timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &thread->timer);
     if (thread->has_timer) timer_settime(thread->timer, 0, &(struct itimerspec){{1, 0}, {1, 0}}, NULL);
-    sigemptyset(&tick);
-    sigaddset(&tick, THREADS_TICK);
-    pthread_sigmask(SIG_UNBLOCK, &tick, NULL);
+    unblock_own_signals();
 }
 
 static void *run_watched(void *argument)

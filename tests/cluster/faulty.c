@@ -1,6 +1,6 @@
 /* Injects a bug into the product's objects at link time. TEST_FAULT=KIND:PLACE selects it.
  *
- * KIND is assert, segfault, overflow, loop, or slow, which ends after one and a half times the limit for loops.
+ * KIND is assert, segfault, overflow, loop, hang, or slow, which ends after one and a half times the limit for loops.
  * PLACE is an operation, timer/PRIMITIVE, or thread/NAME. An operation fails after it has changed the state. A thread
  * fails once the file `fault` exists; the name `writer` selects the thread that commits the state. */
 #include "base/check.h"
@@ -79,6 +79,7 @@ __attribute__((noinline)) static void injected_fault(void)
     CHECK(!slice_is(kind, "assert"));
     if (slice_is(kind, "segfault")) *target = 1;
     if (slice_is(kind, "overflow")) injected_recursion();
+    while (slice_is(kind, "hang")) pause();
     hurry();
     for (long end_ms = processor_ms() + SLOW_MS; processor_ms() < end_ms || slice_is(kind, "loop");)
         for (volatile int i = 0; i < 1000000; i++)

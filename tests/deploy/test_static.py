@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -20,6 +21,7 @@ import pytest
 from tests.deploy.conftest import TREES, run
 from tests.support.authority import Authority
 from tests.support.bare_system import RELEASE, System, needs_release, stem
+from tests.support.crashes import logged_record, records
 from tests.support.node import TOP, Client, Node, binary, until
 from tests.support.private_network import private_network
 
@@ -133,6 +135,14 @@ def test_it_serves_and_runs_client_commands(root, tmp_path):
         assert "The coordd manual" in node.request("GET", "/guide/")[2]
     with Node(tmp_path, data="/data") as node:
         assert node.request("POST", "/v1/locks/first/acquire?ttl=1h&owner=bob")[0] == 423
+
+
+def test_it_records_a_crash(root, tmp_path):
+    node = Node(tmp_path, data="/data").start()
+    node.signal(signal.SIGABRT)
+    assert node.wait_exit()
+    stack = records(root / "data")[0]["stack"]
+    assert len(stack.split()) > 2 and logged_record(node)["stack"] == stack
 
 
 def test_it_resolves_names_whatever_nsswitch_demands(root, tmp_path):
