@@ -23,6 +23,7 @@ x-settings: &settings
   COORDD_PEER_LISTEN: "0.0.0.0:7401"
   COORDD_INITIAL_CLUSTER: n1=n1:7401,n2=n2:7401,n3=n3:7401
   COORDD_CLUSTER_SECRET_FILE: /etc/coordd/cluster-secret
+  COORDD_SUSPEND: "${COORDD_SUSPEND:-}"
 
 x-helper: &helper
   image: coordd

@@ -5,7 +5,8 @@
 #   download FILE [BACKUP]  save a scheduled backup (default: the newest) as FILE
 #   stop                    stop all nodes, and keep their volumes mounted
 #   restore FILE            replace the data of the stopped cluster with a backup or a snapshot of etcd
-#   recover POD             rebuild the stopped cluster from the data of one pod
+#   inspect                 print how far each stopped pod has applied the log
+#   recover POD [OPTION]... rebuild the stopped cluster from one pod, with the options of coordd recover
 #   start                   start the nodes, and wait until they are ready
 #   secrets DIR [HOST]...   create CAs, certificates and secrets in DIR, or renew the certificates there
 #   rotate accept|switch|finish DIR
@@ -16,7 +17,7 @@ shopt -s inherit_errexit 2>/dev/null || true # bash 3 lacks it.
 umask 077
 
 usage() {
-    sed -n '2,12s/^# //p' "$0" >&2
+    sed -n '2,13s/^# //p' "$0" >&2
     exit 2
 }
 
@@ -114,15 +115,25 @@ restore() { # FILE
     set_state stopped
 }
 
-recover() { # POD
-    local pod before status
+inspect() {
+    local pod status=0
+    require_stopped
+    for pod in "${pods[@]}"; do offline "$pod" coordd recover --data-dir /data --inspect || status=1; done
+    return "$status"
+}
+
+recover() { # POD OPTION...
+    local pod before status flags=-c
+    # These options succeed without a recovery, after which the other pods would lose their data.
+    [[ " $* " != *" --inspect "* && " $* " != *" --help "* ]] || usage
+    [[ $* != *--evidence* ]] || flags=-ic
     [[ " ${pods[*]} " = *" $1 "* ]] || fail "$1 is not one of the pods ${pods[*]}"
     require_stopped
     before=$(state)
     set_state unfinished
     # The pod prints the status, because kubectl also exits with 1 if it loses the connection after the data has changed.
-    status=$(offline "$1" sh -c 'coordd recover --data-dir /data >&2; echo $?')
-    [ "$status" != 1 ] || set_state "$before"
+    status=$(kube exec "$1" "$flags" maintenance -- sh -c 'coordd recover --data-dir /data "$@" >&2; echo $?' sh "${@:2}")
+    [[ $status != [12] ]] || set_state "$before"
     [ "$status" = 0 ] || fail "$1 was not recovered"
     for pod in "${pods[@]}"; do [ "$pod" = "$1" ] || set_aside "$pod"; done
     set_state stopped
@@ -220,7 +231,7 @@ case $command:$#:${1:-} in
 backups:0:) with_backups 'ls -ltr -- *.backup' ;;
 download:[12]:*) download "$1" "${2:-}" ;;
 secrets:[1-9]*) secrets "$@" ;;
-stop:0: | start:0: | restore:1:* | recover:1:* | rotate:2:accept | rotate:2:switch | rotate:2:finish)
+stop:0: | start:0: | restore:1:* | inspect:0: | recover:[1-9]* | rotate:2:accept | rotate:2:switch | rotate:2:finish)
     find_pods
     "$command" "$@"
     ;;

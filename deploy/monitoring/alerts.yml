@@ -29,7 +29,7 @@ groups:
       - alert: CoorddProblem
         expr: >-
           max by (job, code, severity) (
-          coordd_problems{code!~"no_leader|member_down|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held"}
+          coordd_problems{code!~"no_leader|member_down|member_crashed|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held"}
           and on (job, instance) coordd_ready == 1) > 0
         for: 5m
         annotations:
@@ -73,6 +73,14 @@ groups:
           summary: "{{ $labels.instance }} does not respond"
           description: The cluster keeps serving while a majority is up. Start the node with its usual command line, even if its data directory is empty.
           runbook: /guide/reference/problems.html#member_down
+
+      - alert: CoorddNodeCrashed
+        expr: max by (job) (coordd_problems{code=~"member_crashed|member_crashing"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} has crashed or was killed
+          description: Run `coordd doctor` to see the node and its crash record.
+          runbook: /guide/reference/problems.html#member_crashed
 
       - alert: CoorddNodeNotReady
         expr: coordd_ready == 0

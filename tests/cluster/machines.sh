@@ -18,7 +18,7 @@ scp() { # -q FILE... root@ADDRESS:PATH
 
 stop_service() {
     [ -f pid ] || return 0
-    kill "$(cat pid)"
+    flock -n log true || kill "$(cat pid)" || true # The node may have crashed.
     flock log true # The node holds this lock until it exits.
     rm pid
 }

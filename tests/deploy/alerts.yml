@@ -28,6 +28,25 @@ tests:
       - {eval_time: 20m, alertname: CoorddRequestsRefused, exp_alerts: []}
       - {eval_time: 20m, alertname: CoorddCertificateExpires, exp_alerts: []}
 
+  - name: a node has crashed, and then keeps crashing
+    interval: 30s
+    input_series:
+      - {series: 'coordd_ready{job="coordd", instance="n1:7400"}', values: 1x40}
+      - {series: 'coordd_problems{job="coordd", instance="n1:7400", code="member_crashed", severity="info"}', values: 0x3 1x15 0x20}
+      - {series: 'coordd_problems{job="coordd", instance="n1:7400", code="member_crashing", severity="warning"}', values: 0x19 1x20}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CoorddNodeCrashed, exp_alerts: []}
+      - eval_time: 2m
+        alertname: CoorddNodeCrashed
+        exp_alerts: &crashed
+          - exp_labels: {severity: warning, job: coordd}
+            exp_annotations:
+              summary: A node of coordd has crashed or was killed
+              description: Run `coordd doctor` to see the node and its crash record.
+              runbook: /guide/reference/problems.html#member_crashed
+      - {eval_time: 9m, alertname: CoorddProblem, exp_alerts: []}
+      - {eval_time: 12m, alertname: CoorddNodeCrashed, exp_alerts: *crashed}
+
   - name: one node is down, the others serve
     interval: 30s
     input_series:

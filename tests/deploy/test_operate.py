@@ -60,6 +60,8 @@ def test_an_interrupted_recovery_cannot_start_two_clusters(tmp_path: Path, step:
 
 def test_the_old_cluster_starts_after_a_rejected_recovery() -> None:
     assert "holds no data" in operate("recover", "coordd-0", fails=True)
+    assert "usage" in operate("recover", "coordd-0", "--help", fails=True)
+    assert "needs the index" in operate("recover", "coordd-0", "--before", fails=True)
     operate("start")
 
 
