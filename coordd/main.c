@@ -161,8 +161,8 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     struct watchdog watchdog = {.mailbox = mailbox};
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
-    suspending_begin(node, config);
     bool crashed = begin_run(config->data_dir, node);
+    suspending_begin(node, config);
     if (pthread_create(&watchdog.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);
