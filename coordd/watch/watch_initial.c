@@ -9,6 +9,7 @@
  * breaks off begins anew. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/activity.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { PAGE = 32, STEPS_PER_TURN = 64 };
@@ -144,7 +145,10 @@ static const struct answer *query(struct watches *watches, const struct watcher 
     apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
                 view->time_ms + view->idle_ms);
     apply.caller = &watcher->topic->reader->caller;
+    activity_begin(
+        &(struct activity){.kind = ACTIVITY_READ, .apply = &apply, .operation = operation, .args = args});
     coord_query(&apply, operation, args);
+    activity_end();
     return apply.answers.first;
 }
 
@@ -335,6 +339,20 @@ static bool show_alone(struct watches *watches, struct watcher *watcher)
 static bool is_wanted(const struct initial *initial, struct slice parent)
 {
     return slice_starts_with(parent, initial->scope.path) || slice_starts_with(initial->scope.path, parent);
+}
+
+bool initial_is_suspended(const struct watches *watches, const struct watch_scope *scope)
+{
+    struct list_of_objects list;
+    size_t position;
+    if (!watches->view.suspended || !watches->view.suspended->count) return false;
+    if (!scope->prefix)
+        return list_of(scope, scope->path, &list, &position) && watches_suspend(watches, list.get);
+    for (position = 0; list_at(position, scope, &list); position++)
+        if (is_wanted(&(struct initial){.scope = *scope}, list.parent) &&
+            (watches_suspend(watches, list.list) || watches_suspend(watches, list.get)))
+            return true;
+    return false;
 }
 
 /* The next piece of what this watcher is to be shown. */

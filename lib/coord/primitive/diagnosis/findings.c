@@ -40,6 +40,12 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_MEMBER_PAUSING] =
         {"member_pausing", "warning",
          "Check that machine for a CPU limit, swapping, a stalling disk or pauses of its virtual machine."},
+    /* A member rejects some operations, because `--suspend` lists them or because it has crashed twice in the
+     * same read. */
+    [FINDING_OPERATIONS_SUSPENDED] =
+        {"operations_suspended", "warning",
+         "Install a version that fixes the crash, and then remove --suspend. A read that the node suspended "
+         "by itself resumes after an hour or an upgrade."},
     /* Two members are running, but cannot connect to each other. */
     [FINDING_LINK_DOWN] = {"link_down", "warning",
                            "Check the firewall, the DNS records and the peer credentials of both members. "
@@ -155,10 +161,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_HISTORY_SHORT] =
         {"history_short", "warning",
          "Raise max_bytes or lower keep with PUT /v1/cluster/history, or enlarge the smallest disk."},
-    /* A member crashed, was killed or lost power in the last 10 minutes, and has started again. */
+    /* A member crashed, was killed or lost power in the last 10 minutes, and has started again. After a
+     * crash or an endless loop, the detail shows the crash record. */
     [FINDING_MEMBER_CRASHED] = {"member_crashed", "info",
-                                "If this was not intended, read the end of the node's previous log, and "
-                                "check for an out-of-memory kill."},
+                                "Report a crash with `coordd doctor --bundle FILE`. If no cause is shown, "
+                                "read the node's previous log, and check for an out-of-memory kill."},
     /* All recent requests of one client have failed, or several TLS handshakes failed in the last minute. */
     [FINDING_CLIENT_FAILING] =
         {"client_failing", "info",
