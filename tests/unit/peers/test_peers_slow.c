@@ -8,7 +8,7 @@
 
 enum dns { DNS_WORKS, DNS_FAILS, DNS_IS_STALE, DNS_HANGS };
 static _Atomic enum dns dns;
-static uint8_t bulk[PEERS_FRAME_MAX];
+static uint8_t bulk[PEERS_QUEUE_MAX / 4];
 
 FAKE(int, getaddrinfo, const char *host, const char *port, const struct addrinfo *hints,
      struct addrinfo **found)
