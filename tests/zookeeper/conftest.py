@@ -57,7 +57,7 @@ def cluster(tmp_path: Path) -> Iterator[ZooKeeperCluster]:
 
 @pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ZooKeeperCluster]:
-    with ZooKeeperCluster(tmp_path_factory.mktemp("cluster"), 3, *STEADY) as running:
+    with ZooKeeperCluster(tmp_path_factory.mktemp("cluster"), 3, *STEADY, "--zookeeper-request-mb", "4") as running:
         yield running
 
 

@@ -3,7 +3,7 @@
 import random
 
 from tests.zookeeper import wire
-from tests.zookeeper.wire import ALL, OPEN, Mode, Request, Watches
+from tests.zookeeper.wire import ALL, OPEN, Mode, Op, Request, Watches
 
 ALICE, BOB = "alice:one", "bob:two"
 IDENTITIES = [("world", "anyone"), ("digest", wire.digest_id(ALICE)), ("digest", wire.digest_id(BOB)), ("auth", ""),
@@ -11,11 +11,20 @@ IDENTITIES = [("world", "anyone"), ("digest", wire.digest_id(ALICE)), ("digest",
 INVALID_IDENTITIES = [("world", "alice"), ("digest", "alice"), ("ip", "127.0.0"), ("unknown", "alice")]
 NAMES = ["a", "a", "a", "a-b", "ü"]
 DAY_MS = 86_400_000
+LARGE_SIZES = [16_384, 60_000, 300_000, 1_040_000]
+
+
+class LargeData(bytes):
+    def __repr__(self) -> str:
+        return f"<{len(self)} bytes>"
 
 
 class RandomRequests(random.Random):
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, request_mb: int) -> None:
         super().__init__(seed)
+        self.habits = random.Random(f"habits {seed}")  # Pings and sizes do not change which requests a seed draws.
+        self.ping_shares = [self.habits.choice([0, 0.1, 0.6]) for _ in range(3)]
+        self.request_mb = request_mb
         self.root = f"/seed-{seed}"
         self.created = [f"{self.root}/a"]
 
@@ -36,6 +45,26 @@ class RandomRequests(random.Random):
 
     def data(self) -> bytes | None:
         return self.choice([None, b"", self.randbytes(5), b"text"])
+
+    def enlarged(self, request: Request, parts: int = 1) -> Request:
+        """Gives a write large data. The whole request stays within the servers' limit."""
+        if request.op == Op.MULTI:
+            inner = [Request(part[0], part[-1]) for part in request.fields[:-1]]
+            return wire.multi(*(self.enlarged(each, len(inner)) for each in inner))
+        if request.op not in (Op.CREATE, Op.CREATE2, Op.SET_DATA):
+            return request
+        size = self.habits.choice(LARGE_SIZES) * self.habits.randint(1, self.request_mb) // parts - self.habits.randrange(200)
+        return Request(request.op, (request.fields[0], LargeData(self.habits.randbytes(size)), *request.fields[2:]))
+
+    def with_habits(self, client: int, requests: list[Request]) -> list[Request]:
+        """Adds the client's pings before, between and after the requests, and enlarges a few of them."""
+        def pings() -> list[Request]:
+            return [wire.PING for _ in range(2) if self.habits.random() < self.ping_shares[client]]
+
+        result = pings()
+        for request in requests:
+            result += [self.enlarged(request) if self.habits.random() < 0.05 else request, *pings()]
+        return result
 
     def version(self) -> int:
         return self.choice([-1, -1, -1, -1, 0, 0, 1, 2, -2])
