@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.access import ADMIN, make_token
+from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import until
@@ -180,6 +182,13 @@ def test_words_cover_the_connections_of_all_threads(own_node: Callable[..., ZooK
         assert abs(int(monitored["zk_open_file_descriptor_count"]) - len(os.listdir(f"/proc/{node.pid}/fd"))) < len(clients)
         assert int(monitored["zk_max_file_descriptor_count"]) == resource.prlimit(node.pid, resource.RLIMIT_NOFILE)[0]
     until(lambda: node.word("cons") == "\n", "the connections have ended", pause_s=0.05)
+
+
+def test_protected_metrics_hide_the_clients(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
+    node = own_node(*admin_token_flags(tmp_path, ADMIN))
+    make_token(node, "monitor", ("/metrics", "read"))
+    until(lambda: "not executed" in node.word("stat"), "the metrics are protected", pause_s=0.05)
+    assert "not executed" in node.word("cons") and "not executed" in node.word("wchs")
 
 
 def test_a_session_moves_between_a_plain_and_a_tls_address(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
