@@ -5,6 +5,8 @@
 #include "api/openapi/openapi.h"
 #include "api/zookeeper/sasl.h"
 #include "api/zookeeper/zookeeper_front_end.h"
+#include "base/failure.h"
+#include "base/memory_share.h"
 #include "coordd/config/config_check.h"
 #include "coordd/process/log.h"
 
@@ -15,6 +17,11 @@ static void report_zookeeper_client(const char *address, const char *why)
 
 bool front_ends_open(const struct config *config, char *error, size_t error_size)
 {
+    enum { LARGE_REQUESTS_MIB = 512 }; /* The client's node has several decoded copies of a large multi. */
+    if (config->zookeeper_request_mb > 1 && memory_limit() >> 20 < LARGE_REQUESTS_MIB)
+        return FAILURE(error, error_size,
+                       "--zookeeper-request-mb above 1 needs %d MiB of memory, but this node has %llu MiB",
+                       LARGE_REQUESTS_MIB, (unsigned long long)(memory_limit() >> 20));
     struct slice strip = slice_text(config->zookeeper_principal_strip);
     struct zk_sasl_settings sasl = {.users_file = config->zookeeper_users_file,
                                     .keytab = config->zookeeper_keytab,

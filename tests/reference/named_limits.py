@@ -9,7 +9,7 @@ NAMED_LIMITS = {
         ("api/http/origin_check.h", "HEAD_BYTES_MAX", "bytes", "Size of the URL and the headers together"),
         ("api/http/origin_check.h", "URL_KEY_BYTES_MAX", "bytes", "Additional size of a URL for keys, guards or watches"),
         ("lib/base/json_read.h", "JSON_DEPTH_MAX", "", "Nesting depth of a JSON body"),
-        ("lib/coord/coord.h", "COMMAND_ARGS_MAX", "bytes", "Size of one request after it is encoded for the Raft log"),
+        ("lib/coord/coord.h", "COMMAND_ARGS_MAX", "bytes", "Size of one HTTP or etcd request, encoded for the Raft log"),
         ("api/http/http_batch.c", "RESPONSES_BYTES", "bytes",
          "Total size of the responses of a batch, above which large ones fail"),
         ("api/call/caller.c", "REASON_MAX", "bytes", "Size of the `Coord-Reason` header"),

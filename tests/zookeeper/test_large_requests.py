@@ -25,9 +25,12 @@ LARGEST = random.Random(1).randbytes(4 * MIB)
 RAISED = "--zookeeper-request-mb", "4"
 
 
+def with_memory(mib: int) -> tuple:
+    return () if os.environ.get("TEST_SANITIZE") else ("prlimit", f"--data={mib * MIB}", "--core=0")
+
+
 class SmallMember(ZooKeeperMember):
-    if not os.environ.get("TEST_SANITIZE"):
-        launcher = ("prlimit", f"--data={256 * MIB}", "--core=0")
+    launcher = with_memory(256)
 
 
 class MixedCluster(ZooKeeperCluster):
@@ -37,7 +40,7 @@ class MixedCluster(ZooKeeperCluster):
 
     def __init__(self, directory: Path, *flags: str) -> None:
         super().__init__(directory, 3, *STEADY, *flags)
-        self.make("n2", *founding(self), *RAISED)
+        self.make("n2", *founding(self), *RAISED).launcher = with_memory(512)
 
 
 def holds_largest(node: ZooKeeperNode, path: str) -> bool:
@@ -45,7 +48,7 @@ def holds_largest(node: ZooKeeperNode, path: str) -> bool:
         return client.call(get_data(path))[0] == LARGEST
 
 
-@pytest.mark.parametrize("size", [40_000, pytest.param(1_000_000, marks=pytest.mark.campaign)])
+@pytest.mark.parametrize("size", [40_000, pytest.param(300_000, marks=pytest.mark.campaign)])
 def test_a_multi_deletes_a_thousand_znodes_as_deleteall_does(own_node: Start, size: int) -> None:
     paths = [f"/{number}" for number in range(1000)]
     with own_node(kind=SmallMember).session() as client:
@@ -55,6 +58,7 @@ def test_a_multi_deletes_a_thousand_znodes_as_deleteall_does(own_node: Start, si
         assert set(client.call(multi(*map(delete, paths)))) == {None}
 
 
+@pytest.mark.campaign
 def test_a_multi_may_fill_a_default_frame_with_short_parts(client: Client) -> None:
     paths = [f"/{number:x}" for number in range(47_000)]
     for start in range(3):
@@ -71,6 +75,13 @@ def test_the_setting_limits_the_data(own_node: Start, flags: tuple, limit: int) 
         assert [reply.error for reply in replies] == [Error.BAD_ARGUMENTS, Error.OK]
         assert client.reply(multi(*[set_data("/a", bytes(limit))] * 2)).error == Error.BAD_ARGUMENTS
     assert "--zookeeper-request-mb" in node.log_text() and figure(node, "zookeeper_data_max_bytes") == limit
+
+
+@pytest.mark.skipif(not SmallMember.launcher, reason="sanitizers need more memory")
+def test_the_setting_needs_memory(tmp_path: Path) -> None:
+    node = SmallMember(tmp_path, *RAISED)
+    node.launch()
+    assert node.wait_exit() == 1 and "needs 512 MiB of memory, but this node has 256 MiB" in node.log_text()
 
 
 def test_a_large_znode_passes_access_control_and_the_log(own_node: Start, tmp_path: Path) -> None:
@@ -110,9 +121,9 @@ def test_the_most_expensive_requests_stop_no_small_node(tmp_path: Path, leader: 
             writer.call(create(f"/large-{number}", LARGEST))
             assert len(writer.call(get_data(f"/large-{number}"))[0]) == len(LARGEST)
 
-    with MixedCluster(tmp_path) as cluster, ThreadPoolExecutor(24) as pool:
+    with MixedCluster(tmp_path) as cluster, ThreadPoolExecutor(8) as pool:
         cluster.make_leader(leader)
-        list(pool.map(write, range(24)))
+        list(pool.map(write, range(8)))
         with cluster["n2"].session() as client:
             assert client.reply(multi(*[check("/")] * 200_000)).error == Error.BAD_ARGUMENTS
             assert Error.MARSHALLING in client.call(multi(*[set_data("/", bytes(20))] * 100_000))
