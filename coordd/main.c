@@ -84,6 +84,7 @@ static void wait_for_the_end(const struct config *config, struct secret_set *adm
         if (got == SIGHUP) reload(config, admin, node, api);
         watchdog_check(watchdog);
         limits_tick(api);
+        suspending_tick(node);
         slow_log_tick(api);
         reload_changed_files(admin, node, api);
         self_check(admin, node, api);
@@ -160,8 +161,8 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
     struct watchdog watchdog = {.mailbox = mailbox};
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
-    bool crashed = begin_run(config->data_dir, node);
     suspending_begin(node, config);
+    bool crashed = begin_run(config->data_dir, node);
     if (pthread_create(&watchdog.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);
