@@ -44,7 +44,8 @@ void capture_operation(struct crash_record *record)
         record->index = activity->apply->index;
         record->term = activity->apply->term;
     }
-    if (activity->primitive) snprintf(record->primitive, sizeof record->primitive, "%s", activity->primitive);
+    if (thread_activity.primitive)
+        snprintf(record->primitive, sizeof record->primitive, "%s", thread_activity.primitive);
     struct operation_item item = {activity->operation, (void *)activity->args};
     if (item.operation == operation_guarded) item = *operation_part(item.operation, item.args, 0);
     snprintf(record->operation, sizeof record->operation, "%s", item.operation->name);

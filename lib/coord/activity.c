@@ -5,6 +5,7 @@ _Thread_local volatile struct thread_activity thread_activity;
 void activity_begin(struct activity *activity)
 {
     activity->outer = thread_activity.current;
+    thread_activity.primitive = NULL;
     thread_activity.changed = true;
     thread_activity.current = activity;
 }
@@ -16,7 +17,7 @@ void activity_end(void)
 
 void activity_set_primitive(const char *name)
 {
-    if (thread_activity.current) thread_activity.current->primitive = name;
+    thread_activity.primitive = name;
 }
 
 void activity_turn(void)

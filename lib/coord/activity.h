@@ -14,13 +14,13 @@ struct activity {
     const void *args;
     const struct caller *caller; /* Optional, for a command that does not carry its caller. */
     struct slice address;        /* The address of the client, if it is connected to this node. */
-    const char *primitive;
     struct activity *outer;
 };
 
 /* The signal handler clears the flags. */
 struct thread_activity {
     struct activity *current;
+    const char *primitive;
     bool turned, changed, stepped;
 };
 extern _Thread_local volatile struct thread_activity thread_activity;
