@@ -138,7 +138,7 @@ def shared_api_names_no_protocol(top):
 
 
 def h2o_internals_in_one_file(top):
-    home, private = "api/server/h2o_private.h", re.compile(r"(->|\.)_[a-z]|\bh2o_tls_head\b")
+    home, private = "api/server/h2o_private.h", re.compile(r"(?<!_sigev_un)(->|\.)_[a-z]|\bh2o_tls_head\b")  # sigev is glibc's.
     return [f"{name}:{number}: only {home} may use private members of h2o"
             for name in sources(top) if name.startswith(("api/", "coordd/")) and name != home
             for number, line in enumerate(code_of(top, name).splitlines(), 1) if private.search(line)]
