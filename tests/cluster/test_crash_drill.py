@@ -3,6 +3,7 @@
 import itertools
 import re
 import shlex
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -26,6 +27,7 @@ class Drill:
         self.acknowledged: list[str] = []
         self.finished = Event()
         self.grant: dict[str, Any] = {}
+        self.held_until = 0.0
         (machines.directory / "deploy").mkdir()
         (machines.directory / "deploy/kubernetes").symlink_to(TOP / "deploy/kubernetes")
         machines.run(f". {shlex.quote(str(Path(__file__).with_name('crash_drill.sh')))}")
@@ -65,10 +67,11 @@ class Drill:
         for number, fault in zip(MEMBERS, faults, strict=True):
             self.install(number, fault)
         self.restart_crashed()
+        self.held_until = time.monotonic() + 600
+        self.grant = self.request(1, "POST", "/v1/locks/held/acquire?ttl=10m&owner=drill&on_conflict=takeover")
         for number in MEMBERS:
             self.request(number, "GET", "/readyz")
             self.pool.submit(self.write, number)
-        self.grant = self.request(1, "POST", "/v1/locks/held/acquire?ttl=10m")
         until(lambda: len(self.acknowledged) > 20, "the clients write")
 
     def lose_quorum(self) -> None:
@@ -90,11 +93,12 @@ class Drill:
         self.finished.set()
         self.pool.shutdown()
         for number in MEMBERS:
-            assert self.request(number, "GET", "/v1/locks/held")["holders"][0]["token"] == self.grant["token"]
+            (holder,) = self.request(number, "GET", "/v1/locks/held")["holders"]
+            assert holder["token"] == self.grant["token"] and time.monotonic() + holder["expires_in_ms"] / 1000 >= self.held_until
         for key, number in zip(self.acknowledged, itertools.cycle(MEMBERS)):
             assert self.request(number, "GET", f"/v1/kv/{key}") == "x", key
         assert self.request(1, "POST", f"/v1/locks/held/renew?token={self.grant['token']}")["token"] == self.grant["token"]
-        token = self.request(1, "POST", "/v1/locks/next/acquire?ttl=1m")["token"]
+        token = self.request(1, "POST", "/v1/locks/next/acquire?ttl=1m&owner=drill&on_conflict=takeover")["token"]
         assert token > self.grant["token"] + len(self.acknowledged)
         assert self.count_running() == 3
         print(len(self.acknowledged), "acknowledged writes")
