@@ -98,7 +98,7 @@ require_stopped() {
 
 set_aside() { # POD. A node ignores names that start with a dot.
     offline "$1" sh -ec 'mkdir "$0"; rm -f /data/ballast
-        find /data -mindepth 1 -maxdepth 1 ! -name ".*" ! -name lost+found -exec mv -t "$0" {} +; sync -f /data' "$aside"
+        find /data -mindepth 1 -maxdepth 1 \( ! -name ".*" -o -name .applied \) ! -name lost+found -exec mv -t "$0" {} +; sync -f /data' "$aside"
     echo "$1: the previous data is in $aside"
 }
 
