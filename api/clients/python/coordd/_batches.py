@@ -6,11 +6,13 @@ import math
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ._config import Endpoint
 from ._pin import Pin
 from ._time import now
+
+if TYPE_CHECKING:
+    from ._routing import Route
 
 DIRECT_CALLS = 4  # This many concurrent calls of a lane are sent singly.
 CONCURRENT_BATCHES = 4
@@ -22,13 +24,13 @@ GROUP_PAUSE = 60.0  # How long enqueues are not combined after a node has reject
 class Call:
     """The step of a flow that offers an attempt for a batch. If `outcome` is None afterwards, the attempt was not executed."""
 
-    __slots__ = ("encode", "lane", "limit", "item", "waiter", "taken", "withdrawn", "done", "outcome", "sent", "node", "direct",
+    __slots__ = ("encode", "lane", "limit", "item", "waiter", "taken", "withdrawn", "done", "outcome", "sent", "route", "direct",
                  "queue", "task", "key", "pin", "cluster")
     item: bytes
     task: bytes  # The arguments without the queue, if `queue` is set.
     waiter: object  # What the driver needs to wake the caller.
     sent: float
-    node: Endpoint
+    route: "Route"
     pin: Pin | None
     cluster: str  # The cluster that has responded.
 

@@ -7,14 +7,16 @@ import ssl
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
+from ._choice import Node
 from ._signals import reraise_signal, suppress
 from ._time import Duration, seconds
 
 FilePath = str | os.PathLike[str]
 
 
-class Endpoint:
+class Endpoint(Node):
     def __init__(self, url: str) -> None:
+        super().__init__()
         self.url = url
         self.socket_path = url.removeprefix("unix:") if url.startswith("unix:") else ""
         parts = urlsplit("http://localhost" if self.socket_path else url if "://" in url else "http://" + url)

@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 from . import _flows as flows
 from ._discovery_stream import DiscoveryStream
 from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
+from ._renewer import Renewer
 from ._retry import Flow, Nodes
 from ._standby import Slot, standby
 from ._standby_launch import would_disturb
@@ -53,7 +54,7 @@ class Engine:
         self.renewal_loop = renewal_loop or loop  # It runs `_tick` and everything that `_tick` starts.
         self.streams = Streams(nodes, loop)
         self.discovery = DiscoveryStream(nodes, self.streams)
-        self._renewal_streams = Streams(nodes, self.renewal_loop)
+        self._renewal_streams = Renewer(nodes, self.renewal_loop)
         self._reserving: set[asyncio.Task[Any]] = set()
         self.tenures: set[Tenure] = set()
         self._renewals: set[asyncio.Task[Any]] = set()
@@ -78,6 +79,7 @@ class Engine:
             max_stall = min(max_stall, tenure.session.max_stall)
         tenure.ran_at, tenure.max_stall, tenure.home, tenure.block = now(), max_stall, home, block
         self.tenures.add(tenure)
+        self.nodes.router.choice.hold(True)
         if self._no_standby or Nodes.redirect:
             tenure.no_standby = self._no_standby or "the test fixture has no standby"
         elif self._settings_reference or self._publish_settings(tenure):
@@ -98,8 +100,8 @@ class Engine:
             return False
         settings = self.nodes.config.for_standby()
         standby.start(first.ttl)
-        if slot := standby.add((settings, self.nodes.position), math.inf):
-            self.nodes.on_move = functools.partial(_publish_position, slot, settings)
+        if slot := standby.add((settings, self.nodes.router.position), math.inf):
+            self.nodes.router.on_move = functools.partial(_publish_position, slot, settings)
             self._settings_reference = standby.reference(slot)
             self._settings.append(slot)
         return slot is not None
@@ -179,10 +181,12 @@ class Engine:
         if lag > LAG_LIMIT:
             for tenure in tenures:
                 tenure.lag = max(tenure.lag, lag)
-        time = now()
+        self._renewal_streams.maintain(bool(tenures))
+        time, cluster = now(), self.nodes.cluster if self.nodes.count > 1 else ""
         for tenure in tenures:
             tenure.ask_for_progress(time)
-            if self.nodes.sandbox:
+            # The renewal ends a grant from a cluster that the client has left, so that its holder follows the client.
+            if self.nodes.sandbox or cluster and tenure.pin.cluster not in ("", cluster):
                 tenure.renew_at = min(tenure.renew_at, time)
             if tenure.renew_at <= time and not tenure.may_renew(time):
                 tenure.renew_at = time + tenure.ttl / 50
@@ -226,7 +230,7 @@ class Engine:
     async def _renew(self, group: list[Tenure]) -> None:
         try:
             with _hurry(group):
-                await self._renewal_streams.run(flows.renew(self.nodes, group))
+                await self._renewal_streams.renew(group)
         except Exception as error:
             log.exception("a renewal failed unexpectedly")
             for tenure in group:

@@ -12,7 +12,8 @@ from typing import Any, Literal
 from ._batches import DIRECT_CALLS
 from ._grants import BaseGrant, Fence, Tenure
 from ._pin import OTHER_CLUSTER, Pin, joint
-from ._retry import MANY_WAITS, RESPONSE_LIMIT, Flow, Nodes, Reply
+from ._retry import MANY_WAITS, Flow, Nodes, Reply
+from ._routing import RESPONSE_LIMIT, Route
 from ._signals import suppress
 from ._threads import log
 from ._time import Duration, now, seconds
@@ -70,11 +71,16 @@ def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Du
         raise
 
 
+def confirmation_limit(tenure: Tenure) -> float:
+    """Returns how long a node may take for a renewal that is not sent to a second node meanwhile."""
+    return min(max(tenure.ttl / 2, 0.1), RESPONSE_LIMIT)
+
+
 def confirm(nodes: Nodes, tenure: Tenure) -> Flow[bool]:
     """Renews a grant that may be as old as the wait for it. Returns False if it has already ended."""
     try:
         while now() >= tenure.renew_at:
-            reply = yield from nodes.send(tenure.renewals()[0], limit=min(max(tenure.ttl / 6, 0.1), RESPONSE_LIMIT))
+            reply = yield from nodes.send(tenure.renewals()[0], limit=confirmation_limit(tenure))
             tenure.count_from(reply.sent, reply.value)
             if now() < tenure.stop_at:
                 break
@@ -85,35 +91,48 @@ def confirm(nodes: Nodes, tenure: Tenure) -> Flow[bool]:
     return True
 
 
-def renewal_limit(tenures: Sequence[Tenure]) -> float:
+def renewal_interval(tenures: Sequence[Tenure]) -> float:
+    """Returns the time after which a renewal is also sent to the next node."""
     return min(min(tenure.ttl for tenure in tenures) / 6, RESPONSE_LIMIT)
 
 
-def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
-    """Makes one attempt to renew a single grant, or a batch of grants that own their leases."""
-    first, limit = tenures[0], renewal_limit(tenures)
+def renewal_pause(tenures: Sequence[Tenure]) -> float:
+    return random.uniform(0.1, 0.3) * renewal_interval(tenures)
+
+
+def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
+    """Makes one attempt to renew a single grant, or a batch of grants that own their leases. Returns whether it has decided.
+
+    The outcome is ignored if another attempt has decided first."""
+    first, limit = tenures[0], 3 * renewal_interval(tenures)
+    ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
+    replies = []
     try:
-        if len(tenures) == 1:
-            replies = []
-            for request in first.renewals():
-                replies.append((yield from nodes.send(request, 0, limit)))
-            for reply in replies:
-                first.renewed(replies[0].sent, reply.value)
-            return
-        ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
-        reply = yield from nodes.send(Request("lease.renew_many", {"ids": ids}, pin=pin), 0, limit)
+        for request in first.renewals() if len(tenures) == 1 else [Request("lease.renew_many", {"ids": ids}, pin=pin)]:
+            replies.append((yield from nodes.send_once(request, route, limit)))
+            if route.excused:
+                return False
     except Error as error:
+        if route.excused:
+            return False
+        if len(tenures) == 1 and isinstance(error, Refused) and error.status in ENDED:
+            first.lose(str(error), error.code)
+            return True
+        # A proxy limits the size of requests, or only single renewals can show which grants are from another cluster.
+        split = len(tenures) > 1 and isinstance(error, Refused) and (error.status == 413 or error.code == OTHER_CLUSTER)
         for tenure in tenures:
-            if len(tenures) == 1 and isinstance(error, Refused) and error.status in ENDED:
-                tenure.lose(str(error), error.code)
-            # A proxy limits the size of requests, or only single renewals can show which grants are from another cluster.
-            if isinstance(error, Refused) and (error.status == 413 or error.code == OTHER_CLUSTER):
-                tenure.owns_lease = False
+            tenure.owns_lease &= not split
             tenure.last_error = str(error) if isinstance(error, Refused) else str(error).partition(": ")[2]
-        pause = random.uniform(0.1, 0.3) * limit
-        for tenure in tenures:
-            tenure.renew_at = now() + pause
-        return
+        return split
+    if len(tenures) == 1:
+        for reply in replies:
+            first.renewed(replies[0].sent, reply.value)
+    else:
+        _apply_batch(tenures, replies[0], pin)
+    return True
+
+
+def _apply_batch(tenures: Sequence[Tenure], reply: Reply, pin: Pin) -> None:
     renewed = {each["lease"]: each for each in reply.value["renewed"]}
     for tenure in tenures:
         if tenure.lease not in renewed:
@@ -352,7 +371,7 @@ def rejoin(nodes: Nodes, previous: Tenure) -> Flow[Tenure | None]:
     if previous.code in ("member_gone", "member_unknown", "group_not_found"):
         return None
     try:
-        reply = yield from nodes.send(previous.renewals()[0], limit=renewal_limit([previous]))
+        reply = yield from nodes.send(previous.renewals()[0], limit=confirmation_limit(previous))
     except Refused as error:
         if error.status in (404, 410) or error.code == OTHER_CLUSTER:
             return None
@@ -388,7 +407,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     tenure.owns_lease = False  # An interrupted request may change the token, which only a renewal with the token reveals.
     tenure.publish()
     # On a lease that outlived the lock, this request would acquire the lock again instead of changing it.
-    yield from renew(nodes, [tenure])
+    yield from renew(nodes, [tenure], nodes.route("release"))
     while True:
         left = max(end - now(), 0)
         request = Request("lock.acquire", arguments | {"wait": min(left, WAIT_MAX)}, pin=tenure.pin)

@@ -1,6 +1,5 @@
 """Resolves host names in dedicated threads, so that only the first request ever waits for a lookup."""
 
-import copy
 import math
 import os
 import random
@@ -46,7 +45,7 @@ class Host:
             nodes = {node.address: node for node in self.nodes if node.address in addresses}
             for address in addresses:
                 if address not in nodes:
-                    node = nodes[address] = copy.copy(self.endpoint)
+                    node = nodes[address] = Endpoint(self.endpoint.url)
                     node.address, node.url = address, f"{node.url} ({address})"
             self.nodes = list(nodes.values()) or self.nodes
         except (OSError, ValueError) as error:

@@ -1,4 +1,4 @@
-"""Decides which node gets a request, what its response means, and when to give up. This module does no I/O.
+"""Decides what a response means, when to repeat a request, and when to give up. This module does no I/O.
 
 A flow is a generator that yields steps. A driver (_sockets.py or _streams.py) performs each step and sends back its outcome.
 """
@@ -7,29 +7,27 @@ import json
 import math
 import random
 import ssl
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
 from . import _enqueue_groups as enqueue_groups
 from ._batches import GROUP_PAUSE, Call, Lane
+from ._choice import Kind
 from ._config import Config, Endpoint
-from ._names import Host
-from ._pin import Pin, joint
+from ._pin import OTHER_CLUSTER, Pin, joint
+from ._routing import CHECK_INTERVAL, PROBE_INTERVAL, RESPONSE_LIMIT, Route, Router
 from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Json, Request, Response, encode_batch, probe, with_lowest_priority
 from .errors import Closed, Held, Refused, Unavailable, Unknown
 
-RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
-PROBE_INTERVAL = 3.0
 REPLAY_LIMIT = 0.25  # How long the first repetition of an earlier wait may take when no wait is left.
 SANDBOX_REPLAY_LIMIT = 0.05  # It delays each test that stops a worker.
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 CONNECTIONS = {False: 32, True: 16}  # For requests that do not wait, by whether they are urgent.
 IDLE_CONNECTIONS = sum(CONNECTIONS.values())
-ADDRESS_AGE, ADDRESS_AGE_AFTER_FAILURE = 30.0, 1.0  # After this time, a host name is resolved again.
 MANY_WAITS = 256  # Further waits and watches do not get the last connections of a node.
 NO_ROUTE = (403, 404, 405, 413)  # The responses of an older node, or of a proxy that does not forward a kind of request.
 # These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
@@ -38,10 +36,14 @@ OBJECT_STATES = {"queue_full", "group_full", "nobody_eligible", "rate_limited", 
 
 @dataclass(slots=True)
 class Exchange:
-    endpoint: Endpoint
+    route: Route
     data: bytes
     wait: float  # How long the node may keep the request waiting. The driver probes the node meanwhile.
     limit: float  # How long the node may take to accept a connection, to respond to a probe, and to respond after the wait.
+
+    def needs_probe(self, left: float) -> bool:
+        """Whether a probe of the wait's node is due, and can end before the time that is `left`."""
+        return left > self.limit and now() - self.route.sent > PROBE_INTERVAL - CHECK_INTERVAL
 
 
 @dataclass(slots=True)
@@ -78,14 +80,21 @@ Flow = Generator[Exchange | Turn | Call | float, Any, T]  # A float is a pause i
 
 def responds(wait: Exchange, since: float) -> Flow[bool]:
     """Probes the node of a wait, unless another request has had a result. The driver runs one such flow at a time."""
-    node = wait.endpoint
+    node = wait.route.node
     if since - node.last_response < PROBE_INTERVAL:
         return True
     if node.probe_failed < since:
-        if isinstance((yield Exchange(node, probe(node), 0, wait.limit)), Response):
+        route = Route(node, "wait", excused=True, redirected=wait.route.redirected)
+        if isinstance((yield Exchange(route, probe(node), 0, wait.limit)), Response):
             return True
         node.probe_failed = now()
     return False
+
+
+def probe_node(node: Endpoint, optional: bool = False) -> Flow[bool]:
+    """Sends a probe that the router has begun. The node closes an `optional` connection when it needs the capacity."""
+    data = with_lowest_priority(probe(node)) if optional else probe(node)
+    return isinstance((yield Exchange(Route(node, "probe"), data, 0, RESPONSE_LIMIT)), Response)
 
 
 def problem_of(response: Response) -> Json:
@@ -110,6 +119,7 @@ class Setback:
     pause: float = 0.0
     stay: bool = False  # The node is healthy, so the next attempt goes there, too.
     full: bool = False  # The node has no room for the request, or the request still waits at another node.
+    rerouted: bool = False  # The client has chosen a different node or cluster, which gets an attempt however late it is.
 
 
 def interpret(outcome: Response | Failure, returns_text: bool = False, has_fallback: bool = False) -> Any:
@@ -181,19 +191,14 @@ def exhausted(request: Request, causes: dict[str, str]) -> Unknown | Unavailable
 
 
 class Nodes:
-    """The nodes of a client, one for each address of each endpoint. All requests go to one node until that node fails."""
+    """Sends the requests of a client to the nodes that its router chooses."""
 
     redirect: ClassVar[Endpoint | None] = None  # A test fixture sends the requests of all clients here.
     redirections: ClassVar[int] = 0  # How often `redirect` has changed.
 
-    def __init__(self, config: Config) -> None:
-        self.config = config
-        self._hosts = [Host(endpoint, config.spread) for endpoint in config.endpoints]
-        self._names = [host for host in self._hosts if not host.endpoint.address]
-        self._place = self._hosts[0], config.endpoints[0]
+    def __init__(self, config: Config, router: Router | None = None) -> None:
+        self.config, self.router = config, router or Router(config)
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.
-        self.on_move: Callable[[int], object] | None = None  # It receives the new position.
-        self._renews_at: Endpoint | None = None
         self.closings = 0
         self.sandbox = False  # Whether the latest success came from a sandbox.
         self.waits: set[Request] = set()
@@ -204,52 +209,45 @@ class Nodes:
 
     @property
     def current(self) -> Endpoint:
-        host, node = self._place
-        return Nodes.redirect or (node if node in host.nodes else host.nodes[0])
+        return Nodes.redirect or self.router.choice.current
 
     @property
     def for_renewals(self) -> Endpoint:
-        return Nodes.redirect or self._renews_at or self.current
-
-    @property
-    def position(self) -> int:
-        """The index of the current endpoint in the configuration."""
-        return self._hosts.index(self._place[0])
-
-    def move_to(self, position: int) -> None:
-        self._place = self._hosts[position], self._hosts[position].nodes[0]
+        return self.route("renewal").node
 
     @property
     def count(self) -> int:
-        return sum(len(host.nodes) for host in self._hosts)
+        return len(self.router.choice.nodes)
+
+    @property
+    def cluster(self) -> str:
+        return "" if Nodes.redirect else self.router.choice.cluster
 
     def token(self) -> str:
         return "" if Nodes.redirect else self.config.token()
 
-    def _refresh(self, max_age: float) -> None:
-        if not Nodes.redirect:
-            for host in self._names:
-                host.refresh(max_age)
+    def route(self, kind: Kind) -> Route:
+        redirect = Nodes.redirect
+        return Route(redirect, kind, redirected=True) if redirect else Route(self.router.choice.choose(kind), kind)
 
     def resolve(self, limit: float) -> Flow[None]:
         """Waits for a lookup only if the current endpoint has never had an address."""
-        self._refresh(ADDRESS_AGE)
         start = now()
-        while not self.current.address and self._place[0].resolving and (waited := now() - start) < limit:
+        while self.router.names and not Nodes.redirect and self.router.refresh() and (waited := now() - start) < limit:
             yield min(0.001 + waited / 4, 0.05)
 
-    def leave(self, endpoint: Endpoint, only_full: bool = False) -> None:
-        """If a node only has no room for a wait, the renewals keep their connections to it."""
-        if endpoint is self.for_renewals and not Nodes.redirect:
-            self._renews_at = endpoint if only_full else None
-        self._refresh(ADDRESS_AGE_AFTER_FAILURE)
-        if endpoint is self.current:
-            places = [(host, node) for host in self._hosts for node in host.nodes]
-            for position, (_, node) in enumerate(places):
-                if node is endpoint:
-                    self._place = places[(position + 1) % len(places)]
-            if self.on_move:
-                self.on_move(self.position)
+    def note_setback(self, route: Route, setback: Setback) -> None:
+        if setback.full and not setback.doubtful:
+            self.router.note_shortage()
+        if not setback.stay:
+            self.router.leave(route)
+
+    def misdirected(self, error: Refused, request: Request, route: Route, cluster: str) -> Setback | None:
+        """Returns a setback if the node is foreign, or if a request without a pin has made the client replace `cluster`."""
+        if error.code == OTHER_CLUSTER and (
+                self.router.choice.foreign(route.node) or not request.cluster and cluster != self.cluster):
+            return Setback("it belongs to a different cluster", False, stay=True, rerouted=True)
+        return None
 
     def backoff(self, failures: int) -> float:
         """The pause is short until every node has been tried, and then grows to at most one second."""
@@ -260,7 +258,7 @@ class Nodes:
         self.waits.add(request)
         return with_lowest_priority(data) if len(self.waits) > MANY_WAITS else data
 
-    def _attempt(self, request: Request, endpoint: Endpoint, wait: float, limit: float,
+    def _attempt(self, request: Request, route: Route, wait: float, limit: float,
                  failures: int) -> Flow[tuple[Any, Response | Failure]]:
         # A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used
         # the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
@@ -270,9 +268,10 @@ class Nodes:
             known = asked in request.doubtful_waits
             if not known:
                 request.doubtful_waits.append(asked)  # It stays in the list if the caller is cancelled during the exchange.
-            data = request.encode(endpoint, self.token(), asked)
+            cluster = self.cluster
+            data = request.encode(route.node, self.token(), asked, cluster)
             try:
-                outcome = yield Exchange(endpoint, self.count_wait(request, data) if wait else data, wait, limit)
+                outcome = yield Exchange(route, self.count_wait(request, data) if wait else data, wait, limit)
             finally:
                 self.waits.discard(request)
             if isinstance(outcome, Response) and outcome.status < 300:
@@ -284,6 +283,8 @@ class Nodes:
                 result = interpret(outcome, request.returns_text, request.operation == "queue.claim_any")
                 return result, outcome
             except Refused as error:
+                if setback := self.misdirected(error, request, route, cluster):
+                    return setback, outcome
                 if error.code != "idempotency_key_reused" or not earlier:
                     raise
             finally:
@@ -292,6 +293,17 @@ class Nodes:
             asked = earlier.pop()
             if not wait:  # These arguments may start a new wait. The timeout closes the connection, which cancels it.
                 limit = min(limit, (SANDBOX_REPLAY_LIMIT if self.sandbox else REPLAY_LIMIT) * (failures + 1))
+
+    def send_once(self, request: Request, route: Route, limit: float) -> Flow[Reply]:
+        """Makes one attempt at a renewal, without queueing for a connection."""
+        sent = now()
+        if not route.redirected and "," not in request.cluster:
+            self.router.choice.assume(request.cluster, sent)
+        result, _ = yield from self._attempt(request, route, 0, limit, 0)
+        if isinstance(result, Setback):
+            self.note_setback(route, result)
+            raise exhausted(request, {route.node.url: result.cause})
+        return Reply(result, sent, request.pin)
 
     def _decided(self, request: Request) -> None:
         if not (request.urgent or request.wait):
@@ -323,26 +335,26 @@ class Nodes:
     def _send_batch(self, lane: Lane, calls: list[Call]) -> Flow[bool]:
         limit = min([call.limit for call in calls])
         yield from self.resolve(limit)
-        node, sent, cluster = self.current, now(), ""
+        route, sent, cluster = self.route("call"), now(), ""
         result: list[Json] | Setback | None = Setback("the batch was interrupted", True)
         groups = enqueue_groups.form(calls) if sent >= lane.ungrouped_until else [[call] for call in calls]
         try:
-            items, pin = [enqueue_groups.encode(group) for group in groups], joint([call.pin for call in calls])
-            outcome = yield Exchange(node, encode_batch(node, self.token(), items, pin), 0, limit)
+            items, own = [enqueue_groups.encode(group) for group in groups], Pin(self.cluster)
+            pin = joint([call.pin if call.pin and call.pin.cluster else own for call in calls])
+            outcome = yield Exchange(route, encode_batch(route.node, self.token(), items, pin), 0, limit)
             cluster = outcome.cluster if isinstance(outcome, Response) else ""
             result = interpret_batch(outcome, len(groups))
             if isinstance(result, list):
                 self.sandbox = outcome.from_sandbox
         finally:
             for call in calls:
-                call.node, call.sent, call.outcome, call.cluster = node, sent, result, cluster
+                call.route, call.sent, call.outcome, call.cluster = route, sent, result, cluster
             if isinstance(result, list) and not all(list(map(enqueue_groups.distribute, groups, result))):
                 lane.ungrouped_until = now() + GROUP_PAUSE
         if result is None:
             lane.pause()
         elif isinstance(result, Setback):
-            if not result.stay:
-                self.leave(node)
+            self.note_setback(route, result)
         elif any(call.outcome["status"] < 429 for call in calls):  # A node without a leader fails each call separately.
             self._last_progress = now()
             return True
@@ -357,10 +369,9 @@ class Nodes:
             setback = setback_of(part["status"], part.get("body", part), part.get("retry_after", 0))
         if setback.doubtful:
             request.doubtful_waits.append(0)
-        if not setback.stay:
-            self.leave(call.node)
-        if now() + setback.pause >= give_up:
-            raise exhausted(request, {call.node.url: setback.cause})
+        self.note_setback(call.route, setback)
+        if now() + setback.pause >= give_up and not call.route.excused:
+            raise exhausted(request, {call.route.node.url: setback.cause})
         yield setback.pause
 
     def send(self, request: Request, patience: float | None = None, limit: float | None = None,
@@ -417,13 +428,13 @@ class Nodes:
                     causes.setdefault(self.current.url, "timed out behind other requests that got no response")
                     break
                 give_up += excused
-            if self._names:
+            if self.router.names:
                 yield from self.resolve(limit)
             if self.closings > closings:
                 raise Closed
-            endpoint = self.for_renewals if request.urgent else self.current
+            route = self.route("release" if request.urgent else "wait" if wait else "call")
             try:
-                result, outcome = yield from self._attempt(request, endpoint, wait, limit, failures)
+                result, outcome = yield from self._attempt(request, route, wait, limit, failures)
             except (Held, Refused) as error:
                 self._decided(request)
                 # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
@@ -437,11 +448,10 @@ class Nodes:
             if self.closings > closings:
                 raise Closed
             failures += 1
-            causes[endpoint.url] = result.cause
+            causes[route.node.url] = result.cause
             if isinstance(outcome, Failure) and outcome.tls_rejected:
-                rejected.add(endpoint)
-            if not result.stay:
-                self.leave(endpoint, result.full and wait > 0)
+                rejected.add(route.node)
+            self.note_setback(route, result)
             if result.doubtful and request.key:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
             if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
@@ -449,7 +459,8 @@ class Nodes:
             pause = max(result.pause, self.backoff(failures))
             if result.full and result.doubtful and request.wait - wait >= 1:
                 pause = max(pause, search_pause(self.count, min(wait_end, give_up, key_end) - now()))
-            if now() + pause >= min(give_up, key_end) or len(rejected) == self.count:
+            rerouted = (result.rerouted or route.excused) and failures <= self.count
+            if now() + pause >= min(math.inf if rerouted else give_up, key_end) or len(rejected) == self.count:
                 break
             yield pause + stagger(now() - sent, min(wait_end, give_up, key_end) - now() - pause)
             sent = now()

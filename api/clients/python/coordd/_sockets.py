@@ -1,17 +1,20 @@
 """Runs flows on blocking sockets, in the caller's thread."""
 
+import functools
+import os
 import select
 import socket
 import ssl
 import threading
 import time
 from collections import defaultdict
+from collections.abc import Callable
 from typing import Any
 
 from . import _threads as threads
 from ._batches import Call, Lane
 from ._config import Endpoint
-from ._retry import CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, Exchange, Failure, Flow, Nodes, T, Turn, responds
+from ._retry import CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, T, Turn, probe_node, responds
 from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Response
@@ -23,6 +26,21 @@ def _readable(sock: socket.socket) -> bool:
     poll = select.poll()  # select() cannot handle descriptors above 1,023.
     poll.register(sock, select.POLLIN)
     return bool(poll.poll(0))
+
+
+def _finish_connecting(sock: socket.socket) -> None:
+    """Unlike `connect`, this can be repeated after the socket's timeout."""
+    limit = sock.gettimeout() or 0
+    if hasattr(select, "poll"):
+        poll = select.poll()
+        poll.register(sock, select.POLLOUT)
+        ready = bool(poll.poll(limit * 1000))
+    else:
+        ready = any(select.select([], [sock], [sock], limit))
+    if not ready:
+        raise TimeoutError
+    if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+        raise OSError(code, os.strerror(code))
 
 
 class _Turns:
@@ -60,7 +78,7 @@ class Sockets:
     """A pool of connections that any thread may use. Each connection carries one request at a time."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self._nodes, self._config = nodes, nodes.config
+        self._nodes, self._router, self._config = nodes, nodes.router, nodes.config
         self._lanes: dict[object, Lane] = defaultdict(lambda: Lane(lambda done: done.release()))
         self._idle: dict[Endpoint, list[tuple[socket.socket, float]]] = defaultdict(list)
         self._turns = {urgent: _Turns(count) for urgent, count in CONNECTIONS.items()}
@@ -78,7 +96,7 @@ class Sockets:
                     if (lane := self._lanes[step.lane]).accepts(step):
                         self._join(lane, step)
                 elif isinstance(step, Exchange):
-                    outcome = self._exchange(step)
+                    outcome = self._attempt(step)
                     if turn:
                         turn.leave(flow)
                         turn = None
@@ -114,15 +132,26 @@ class Sockets:
             reraise_signal()
             self.run(sender)
 
+    def _start_probes(self) -> None:
+        for node in () if Nodes.redirect else self._router.probes():
+            with suppress(RuntimeError):  # The process has too many threads, or is exiting.
+                threads.start("coordd-probe", functools.partial(self._probe, node, self._nodes.closings))
+
+    def _probe(self, node: Endpoint, closings: int) -> None:
+        self.run(probe_node(node))
+        if still_open := closings == self._nodes.closings:
+            self._start_probes()
+        self.close(only_unused=still_open)
+
     def end_waits(self) -> None:
         waiting, self._waiting = self._waiting, set()
         for sock in waiting.copy():
             with suppress(OSError):
                 sock.shutdown(socket.SHUT_RDWR)
 
-    def close(self, keep: Endpoint | None = None) -> None:
+    def close(self, only_unused: bool = False) -> None:
         for endpoint in list(self._idle):
-            while endpoint is not keep and (sock := self._reuse(endpoint)):
+            while not (only_unused and self._router.in_use(endpoint)) and (sock := self._reuse(endpoint)):
                 sock.close()
 
     def _reuse(self, endpoint: Endpoint) -> socket.socket | None:
@@ -135,8 +164,27 @@ class Sockets:
                 return sock
             sock.close()
 
-    def _connect(self, endpoint: Endpoint, limit: float) -> socket.socket:
-        self.close(keep=endpoint)  # The client has left the other nodes, whose addresses may never return.
+    def _await(self, step: Exchange, sock: socket.socket, deadline: float, action: Callable[[], T], begun: bool = False) -> T:
+        """Repeats a blocking action until the deadline, or until the client gives up on the node.
+
+        A response that has `begun` is not abandoned."""
+        while (left := deadline - now()) > 0:
+            sock.settimeout(min(left, self._router.until_check(step.route)))
+            try:
+                return action()
+            except TimeoutError as error:
+                reraise_signal()
+                if error.errno:  # The kernel has given up the connection.
+                    raise
+            if not begun and self._router.abandons(step.route, self._start_probes):
+                break
+            if step.needs_probe(deadline - now()) and not self._responds(step):
+                break
+        raise TimeoutError
+
+    def _connect(self, step: Exchange) -> socket.socket:
+        endpoint = step.route.node
+        self.close(only_unused=True)  # The client has left the other nodes, whose addresses may never return.
         # socket.create_connection would swallow some exceptions of signal handlers.
         family = socket.AF_UNIX if endpoint.socket_path else socket.AF_INET6 if ":" in endpoint.address else socket.AF_INET
         target: Any = endpoint.socket_path or endpoint.target()
@@ -144,19 +192,42 @@ class Sockets:
             target = socket.getaddrinfo(*target)[0][4]
         sock = socket.socket(family)
         try:
-            sock.settimeout(limit)
-            sock.connect(target)
-            if not endpoint.socket_path:
-                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            return self._config.tls_context().wrap_socket(sock, server_hostname=endpoint.host) if endpoint.tls else sock
+            if endpoint.socket_path:
+                sock.settimeout(step.limit)
+                sock.connect(target)
+                return sock
+            sock.setblocking(False)
+            with suppress(BlockingIOError):
+                sock.connect(target)
+            self._await(step, sock, now() + step.limit, lambda: _finish_connecting(sock))
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if endpoint.tls:
+                context = self._config.tls_context()
+                sock = secure = context.wrap_socket(sock, server_hostname=endpoint.host, do_handshake_on_connect=False)
+                self._await(step, sock, now() + step.limit, secure.do_handshake)
+            return sock
         except BaseException:
             sock.close()
             raise
 
-    def _exchange(self, step: Exchange) -> Response | Failure:
-        waiting = self._waiting
+    def _attempt(self, step: Exchange) -> Response | Failure:
+        route, waiting = step.route, self._waiting
+        self._start_probes()
+        route.sent = now()
         try:
-            sock = self._reuse(step.endpoint) or self._connect(step.endpoint, step.limit)
+            outcome = self._exchange(step, waiting)
+        except BaseException:
+            self._router.cancelled(route)
+            self._start_probes()
+            raise
+        route.excused |= waiting is not self._waiting and step.wait > 0
+        self._router.record(route, outcome.error if isinstance(outcome, Failure) else outcome)
+        return outcome
+
+    def _exchange(self, step: Exchange, waiting: set[socket.socket]) -> Response | Failure:
+        node = step.route.node
+        try:
+            sock = self._reuse(node) or self._connect(step)
         except OSError as error:
             reraise_signal()
             return Failure(error, sent=False)
@@ -166,22 +237,14 @@ class Sockets:
                 waiting.add(sock)
                 if waiting is not self._waiting:
                     return Failure(ConnectionAbortedError(), sent=False)
-            deadline = now() + step.wait + step.limit
-            sock.settimeout(step.limit)
+            deadline, unsent = now() + step.limit, memoryview(step.data)
             with suppress(ConnectionError, ssl.SSLEOFError):  # A proxy may have responded with 413 before it closed.
-                sock.sendall(step.data)
+                while unsent:
+                    unsent = unsent[self._await(step, sock, deadline, functools.partial(sock.send, unsent)):]
             while not response.complete:
-                if (left := deadline - now()) <= 0:
-                    raise TimeoutError
-                sock.settimeout(min(left, PROBE_INTERVAL))
-                try:
-                    response.feed(sock.recv(65536))
-                except TimeoutError:
-                    reraise_signal()
-                    if deadline - now() > step.limit and not self._responds(step):
-                        raise
-            step.endpoint.last_response = now()
-            keep = response.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
+                response.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536), response.status > 0))
+            node.last_response = now()
+            keep = response.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             reraise_signal()
@@ -189,11 +252,11 @@ class Sockets:
         finally:
             waiting.discard(sock)
             if keep:
-                self._idle[step.endpoint].append((sock, now()))
+                self._idle[node].append((sock, now()))
             else:
                 sock.close()
 
     def _responds(self, step: Exchange) -> bool:
         start = now()
-        with self._probing[step.endpoint]:
+        with self._probing[step.route.node]:
             return self.run(responds(step, start))

@@ -75,7 +75,7 @@ class Renewals:
             if client not in self._engines:
                 self._engines[client] = Engine(Nodes(Config(**settings)), asyncio.get_running_loop())
             if not self._engines[client].tenures:  # While the engine is renewing, it knows better which node works.
-                self._engines[client].nodes.move_to(position)
+                self._engines[client].nodes.router.move_to(position)
             self._copies[slot] = copy, self._engines[client]
             arrivals.setdefault(self._engines[client], []).append(copy)
 

@@ -2,14 +2,17 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, AsyncIterator, Coroutine
+from contextlib import asynccontextmanager
+from typing import Any
 
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
 from ._pin import OTHER_CLUSTER
-from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes,
-                     Setback, T, Turn, interpret, responds, stagger)
+from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T, Turn, interpret,
+                     probe_node, responds, stagger)
+from ._routing import RESPONSE_LIMIT, Route
 from ._signals import reraise_signal, suppress
 from ._threads import log
 from ._time import now
@@ -27,12 +30,13 @@ class Streams:
     """A pool of connections for one event loop. Each connection carries one request at a time."""
 
     def __init__(self, nodes: Nodes, loop: asyncio.AbstractEventLoop) -> None:
-        self._nodes, self._config, self._loop = nodes, nodes.config, loop
+        self._nodes, self._router, self._config, self._loop = nodes, nodes.router, nodes.config, loop
         self._lanes: dict[object, Lane] = defaultdict(lambda: Lane(_complete))
         self._idle: dict[Endpoint, list[tuple[Connection, float]]] = defaultdict(list)
         self._turns = {urgent: asyncio.Semaphore(count) for urgent, count in CONNECTIONS.items()}
         self._waiting: set[Connection] = set()
         self._senders: set[asyncio.Task[None]] = set()
+        self._detached: set[asyncio.Task[Any]] = set()
         self._probing: dict[Endpoint, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._ended = False
         self._buffer = memoryview(bytearray(65536))
@@ -48,7 +52,7 @@ class Streams:
                     if (lane := self._lanes[step.lane]).accepts(step):
                         await self._join(lane, step)
                 elif isinstance(step, Exchange):
-                    outcome = await self._exchange(step)
+                    outcome = await self._attempt(step)
                     if turn:
                         turn.release()
                         turn = None
@@ -82,6 +86,41 @@ class Streams:
         self._senders.add(task := self._loop.create_task(self.run(flow)))
         task.add_done_callback(ended)
 
+    def _detach(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts work that outlives its caller, but not the client."""
+        self._detached.add(task := self._loop.create_task(work))
+        task.add_done_callback(self._detached.discard)
+        return task
+
+    def _start_probes(self) -> None:
+        if not (self._ended or Nodes.redirect):
+            for node in self._router.probes():
+                self._detach(self._probe(node))
+
+    async def _probe(self, node: Endpoint) -> None:
+        await self.run(probe_node(node, optional=not self._router.in_use(node)))
+        self._start_probes()
+        self._prune()
+
+    @asynccontextmanager
+    async def _limited(self, route: Route, limit: float) -> AsyncIterator[None]:
+        """Raises TimeoutError after `limit`, or when the router abandons the attempt."""
+        timer: asyncio.TimerHandle
+
+        def check() -> None:
+            nonlocal timer
+            if not self._router.abandons(route, self._start_probes):
+                timer = self._loop.call_later(self._router.until_check(route), check)
+            elif not timeout.expired():
+                timeout.reschedule(0)
+
+        async with asyncio.timeout(limit) as timeout:
+            timer = self._loop.call_later(self._router.until_check(route), check)
+            try:
+                yield
+            finally:
+                timer.cancel()
+
     async def _take(self, step: Turn) -> asyncio.Semaphore | None:
         turns = self._turns[step.urgent]
         if not turns.locked():  # This common case needs no timer.
@@ -96,11 +135,11 @@ class Streams:
     async def reserve(self, endpoint: Endpoint) -> None:
         """Opens a connection ahead of its use, while the process has file descriptors and the node accepts connections."""
         with suppress(OSError):
-            connection = self._reuse(endpoint) or await self._connect(endpoint, RESPONSE_LIMIT)
+            connection = self._reuse(endpoint) or await self._connect(Route(endpoint, "renewal"), RESPONSE_LIMIT)
             self._idle[endpoint].append((connection, now()))
 
-    def has_reserve(self, endpoint: Endpoint) -> bool:
-        return any(now() - since < IDLE_LIMIT and connection.reusable for connection, since in self._idle[endpoint])
+    def has_reserve(self, endpoint: Endpoint, idle_limit: float = IDLE_LIMIT) -> bool:
+        return any(now() - since < idle_limit and connection.reusable for connection, since in self._idle[endpoint])
 
     def end_waits(self) -> None:
         self._ended = True
@@ -112,9 +151,19 @@ class Streams:
         if self._ended:
             connection.end(ConnectionAbortedError())
 
-    def close(self, keep: Endpoint | None = None) -> None:
-        for endpoint in self._idle:
-            while endpoint is not keep and (connection := self._reuse(endpoint)):
+    def close(self) -> None:
+        self._ended = True
+        for task in self._detached:
+            task.cancel()
+        self._prune()
+
+    def _needs(self, node: Endpoint) -> bool:
+        return node is Nodes.redirect or self._router.in_use(node)
+
+    def _prune(self) -> None:
+        """Closes the idle connections to the nodes that the client has left, whose addresses may never return."""
+        for node in self._idle:
+            while (self._ended or not self._needs(node)) and (connection := self._reuse(node)):
                 connection.abort()
 
     def _reuse(self, endpoint: Endpoint) -> Connection | None:
@@ -125,10 +174,11 @@ class Streams:
             connection.abort()
         return None
 
-    async def _connect(self, endpoint: Endpoint, limit: float) -> Connection:
-        self.close(keep=endpoint)  # The client has left the other nodes, whose addresses may never return.
+    async def _connect(self, route: Route, limit: float) -> Connection:
+        self._prune()
+        endpoint = route.node
         loop, connection = asyncio.get_running_loop(), Connection() if endpoint.tls else PlainConnection(self._buffer)
-        async with asyncio.timeout(limit):
+        async with self._limited(route, limit):
             if endpoint.socket_path:
                 await loop.create_unix_connection(lambda: connection, endpoint.socket_path)
             else:
@@ -137,9 +187,25 @@ class Streams:
                                              server_hostname=endpoint.host if context else None)
         return connection
 
-    async def _exchange(self, step: Exchange) -> Response | Failure:
+    async def _attempt(self, step: Exchange) -> Response | Failure:
+        route = step.route
+        self._start_probes()
+        route.sent = now()
         try:
-            connection = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
+            outcome = await self._exchange(step)
+        except asyncio.CancelledError:
+            route.excused |= self._ended
+            self._router.cancelled(route)
+            self._start_probes()
+            raise
+        route.excused |= self._ended and step.wait > 0
+        self._router.record(route, outcome.error if isinstance(outcome, Failure) else outcome)
+        return outcome
+
+    async def _exchange(self, step: Exchange) -> Response | Failure:
+        node = step.route.node
+        try:
+            connection = self._reuse(node) or await self._connect(step.route, step.limit)
         except OSError as error:
             reraise_signal()
             return Failure(error, sent=False)
@@ -148,15 +214,15 @@ class Streams:
         loop, deadline = connection.loop, now() + step.wait + step.limit
         # Most responses arrive long before the alarm, so they need no supervisor.
         supervisors: list[asyncio.Task[None]] = []
-        connection.alarm.set(min(step.wait + step.limit, PROBE_INTERVAL),
-                             lambda: supervisors.append(loop.create_task(self._supervise(step, connection, deadline))))
+        connection.alarm.set(min(step.wait + step.limit, self._router.until_check(step.route)),
+                             lambda: supervisors.append(loop.create_task(self._supervise(step, connection, response, deadline))))
         if step.wait:
             self._add_wait(connection)
         try:
             while not response.complete:
                 response.feed(await connection.read())
-            step.endpoint.last_response = now()
-            keep = response.reusable and connection.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
+            node.last_response = now()
+            keep = response.reusable and connection.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             reraise_signal()
@@ -167,21 +233,51 @@ class Streams:
             for supervisor in supervisors:
                 supervisor.cancel()
             if keep and not self._ended:
-                self._idle[step.endpoint].append((connection, step.endpoint.last_response))
+                self._idle[node].append((connection, node.last_response))
             else:
                 connection.abort()
 
-    async def _supervise(self, step: Exchange, connection: Connection, deadline: float) -> None:
-        """Makes the read of a slow response fail at the deadline, or when the node no longer responds to probes."""
+    async def _supervise(self, step: Exchange, connection: Connection, response: Response, deadline: float) -> None:
+        """Makes the read of a slow response fail at the deadline, or when the client gives up on the node."""
         with suppress(Exception):
-            while (left := deadline - now()) > 0 and (left <= step.limit or await self._responds(step)):
-                await asyncio.sleep(min(deadline - now(), PROBE_INTERVAL))
+            while (left := deadline - now()) > 0:
+                if not response.status and self._router.abandons(step.route, self._start_probes):
+                    break
+                if step.needs_probe(left) and not await self._responds(step):
+                    break
+                await asyncio.sleep(min(deadline - now(), self._router.until_check(step.route)))
         connection.end(TimeoutError())
 
     async def _responds(self, step: Exchange) -> bool:
         start = now()
-        async with self._probing[step.endpoint]:
+        async with self._probing[step.route.node]:
             return await self.run(responds(step, start))
+
+    async def _open_stream(self, route: Route, data: bytes, response: Response) -> Connection:
+        """Returns when the head of the response has arrived. The caller must pass the connection to `_close_stream`."""
+        route.sent, connection = now(), None
+        try:
+            connection = await self._connect(route, RESPONSE_LIMIT)
+            self._add_wait(connection)
+            connection.transport.write(data)
+            async with self._limited(route, RESPONSE_LIMIT):
+                while response.status < 200:
+                    response.feed(await connection.read())
+            self._router.record(route, response)
+            return connection
+        except BaseException as error:
+            self._close_stream(connection)
+            route.excused |= self._ended
+            if isinstance(error, OSError):
+                self._router.record(route, error)
+            else:
+                self._router.cancelled(route)
+            raise
+
+    def _close_stream(self, connection: Connection | None) -> None:
+        if connection:
+            self._waiting.discard(connection)
+            connection.abort()
 
     async def watch(self, nodes: Nodes, position: Reader) -> AsyncGenerator[Batch, None]:
         """Reconnects until the caller stops reading, the client is closed, or a node rejects the request.
@@ -193,16 +289,13 @@ class Streams:
             if not started and (started := position.fixed or failures >= nodes.count):
                 yield STARTED
             await self.run(nodes.resolve(RESPONSE_LIMIT))
-            endpoint, request, response, connection = nodes.current, position.request(), Response(), None
-            data = nodes.count_wait(request, request.encode(endpoint, nodes.token(), 0))
+            route, cluster = nodes.route("wait"), nodes.cluster
+            request, response, connection = position.request(), Response(), None
+            data = nodes.count_wait(request, request.encode(route.node, nodes.token(), 0, cluster))
             setback, opened = Setback("the stream ended", False), now()
             try:
-                connection = await self._connect(endpoint, RESPONSE_LIMIT)
-                self._add_wait(connection)
-                connection.transport.write(data)
-                while not (response.complete or position.stream_ended):
-                    async with asyncio.timeout((position.silence_limit or SILENCE_LIMIT) if response.status else RESPONSE_LIMIT):
-                        response.feed(await connection.read())
+                connection = await self._open_stream(route, data, response)
+                while True:
                     if response.status == 200 and response.from_node:
                         if request.pin:
                             request.pin.learn(response.cluster)
@@ -215,6 +308,13 @@ class Streams:
                                 yield STARTED
                             if batch:
                                 yield batch
+                        self._start_probes()
+                        if self._router.choice.foreign(route.node):
+                            break
+                    if response.complete or position.stream_ended:
+                        break
+                    async with asyncio.timeout(position.silence_limit or SILENCE_LIMIT):
+                        response.feed(await connection.read())
                 if response.status != 200 or not response.from_node:
                     setback = interpret(response) or setback
             except Refused as error:
@@ -222,21 +322,19 @@ class Streams:
                     if not started:
                         yield STARTED
                     raise
-                position.history_gone()
+                if not nodes.misdirected(error, request, route, cluster):
+                    position.history_gone()
                 setback.stay = True
             except (OSError, ValueError) as error:
                 reraise_signal()
                 setback.cause = str(error) or "timed out"
             finally:
                 nodes.waits.discard(request)
-                if connection:
-                    self._waiting.discard(connection)
-                    connection.abort()
-            if not setback.stay:
-                nodes.leave(endpoint, setback.full)
+                self._close_stream(connection)
+            nodes.note_setback(route, setback)
             unsteady = 1 if not failures and now() - opened >= 1 else unsteady + 1
             failures += 1
             if failures == 3 * nodes.count:
-                log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)
+                log.warning("a watch cannot reach any node and keeps trying: %s: %s", route.node.url, setback.cause)
             backoff = nodes.backoff(unsteady) * min(1 + unsteady // 8, 4)
             await asyncio.sleep(max(position.pause_after(setback), backoff) + stagger(now() - opened))

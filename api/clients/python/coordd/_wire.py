@@ -110,6 +110,10 @@ class Request:
         if fence is not None:
             _check_header("Coord-Fence", fence)
 
+    @property
+    def cluster(self) -> str:
+        return self.pin.cluster if self.pin else ""
+
     def offer(self, limit: float) -> Call | None:
         """A batch carries first attempts that do not wait, at writes and at plain reads of one object."""
         if self.wait or self.doubtful_waits or self._items:
@@ -152,7 +156,8 @@ class Request:
             return b""
         return data if len(data) <= BATCH_ITEM_BYTES and BATCH_FIELDS.isdisjoint(self.arguments) else b""
 
-    def encode(self, endpoint: Endpoint, token: str, wait: float) -> bytes:
+    def encode(self, endpoint: Endpoint, token: str, wait: float, cluster: str = "") -> bytes:
+        """`cluster` is that of the client. The request's own pin takes precedence."""
         arguments: Json = dict(self.arguments)
         if self.can_shorten_wait:
             arguments["wait"] = wait
@@ -168,8 +173,7 @@ class Request:
             headers += f"Idempotency-Key: {self.key}\r\n"
         if self._fence:
             headers += f"Coord-Fence: {self._fence}\r\n"
-        if self.pin:
-            headers += self.pin.header()
+        headers += Pin(self.cluster or cluster).header()
         if self._items:
             body, content_type = b"[%b]" % b",".join(self._items), "application/json"
         elif self._raw_body:
@@ -207,7 +211,7 @@ def with_lowest_priority(request: bytes) -> bytes:
 
 
 def probe(endpoint: Endpoint) -> bytes:
-    """A request that shows whether a node is still running while another request waits there."""
+    """A request that shows whether a node is running, and which cluster it belongs to."""
     return _head(endpoint, "", "GET", "/livez", "")
 
 

@@ -120,7 +120,7 @@ def claim_time(nodes: Nodes, tenures: list[Tenure], start: float) -> Flow[float 
     if not timeout or received - start <= timeout / 20:
         return start
     try:
-        reply = yield from nodes.send(shortest.renewals()[0], limit=flows.renewal_limit([shortest]))
+        reply = yield from nodes.send(shortest.renewals()[0], limit=flows.confirmation_limit(shortest))
     except Refused:
         return None
     tenures[0].count_from(reply.sent, reply.value)

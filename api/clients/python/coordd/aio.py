@@ -22,7 +22,8 @@ from ._engine import Engine
 from ._flows import Mode, OnConflict
 from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Tenure
 from ._members import Membership
-from ._retry import RESPONSE_LIMIT, Flow, Nodes, T
+from ._retry import Flow, Nodes, T
+from ._routing import RESPONSE_LIMIT
 from ._signals import reraise_signal, tracked_exit
 from ._threads import LoopEvent, log, running_loop
 from ._time import Duration, stall_limit

@@ -26,9 +26,11 @@ class Cluster(Client):
 
     def __init__(self, endpoints: tuple[str, ...], namespace: str, timeout: float, ceiling: float, **credentials: Any) -> None:
         super().__init__(endpoints, timeout=timeout, **credentials)
-        self._nodes = TimedNodes(self._nodes.config, ceiling)
-        self._sockets = Sockets(self._nodes)
         self.namespace, self.background = namespace, _shared_client(endpoints, **credentials)
+        # The broker and the backend belong to the same cluster, and only one of them has to discover a silent node.
+        self.router = self.background._nodes.router
+        self._nodes = TimedNodes(self._nodes.config, self.router, ceiling)
+        self._sockets = Sockets(self._nodes)
 
     def key(self, *path: str) -> str:
         return "/".join((self.namespace, *path))

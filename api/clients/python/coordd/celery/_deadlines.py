@@ -8,7 +8,8 @@ from contextvars import ContextVar
 from celery._state import get_current_worker_task
 
 from .._config import Config
-from .._retry import RESPONSE_LIMIT, Flow, Nodes, Reply
+from .._retry import Flow, Nodes, Reply
+from .._routing import RESPONSE_LIMIT, Router
 from .._wire import Request
 from ..errors import Unknown
 
@@ -50,8 +51,8 @@ def _size(request: Request) -> int:
 class TimedNodes(Nodes):
     """Uses the caller's deadline, or else the client's timeout. A task waits for the cluster, so that its work is not lost."""
 
-    def __init__(self, config: Config, ceiling: float) -> None:
-        super().__init__(config)
+    def __init__(self, config: Config, router: Router, ceiling: float) -> None:
+        super().__init__(config, router)
         self._ceiling = ceiling
 
     def _times(self, start: float) -> tuple[float, float]:

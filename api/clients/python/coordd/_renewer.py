@@ -1,0 +1,93 @@
+"""Sends renewals over dedicated connections, and asks further nodes while a renewal is slow."""
+
+import asyncio
+import math
+
+from . import _flows as flows
+from ._config import Endpoint
+from ._grants import Tenure
+from ._retry import Nodes, probe_node
+from ._routing import Route
+from ._streams import Streams
+from ._time import now
+
+SPARE_DELAY = 1.0  # Shorter grants are not worth a handshake.
+SPARE_PAUSE = 5.0
+SPARE_IDLE_LIMIT = 50.0
+
+
+class Renewer(Streams):
+    def __init__(self, nodes: Nodes, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(nodes, loop)
+        self._spare_due = math.inf  # It is infinite while the client holds no grant.
+
+    def _needs(self, node: Endpoint) -> bool:
+        return super()._needs(node) or node is self._router.choice.spare and self._wants_spare()
+
+    def _wants_spare(self) -> bool:
+        return self._router.choice.spare.tls and self._spare_due < math.inf and now() >= self._router.shortage_until
+
+    def maintain(self, holding: bool) -> None:
+        """With TLS, keeps a connection to a second node, so that no renewal waits for a handshake after a failure."""
+        choice, time = self._router.choice, now()
+        choice.hold(holding)
+        if Nodes.redirect:
+            return
+        if not holding:
+            self._spare_due = math.inf
+        elif self._spare_due == math.inf:
+            self._spare_due = time + SPARE_DELAY
+        if not holding or time < self._router.shortage_until:
+            self._prune()
+        elif time >= self._spare_due and self._wants_spare() and (spare := choice.spare) is not choice.choose("renewal"):
+            if not self.has_reserve(spare, SPARE_IDLE_LIMIT) and choice.begin_probe(spare, time):
+                self._spare_due = time + SPARE_PAUSE
+                self._detach(self._open_spare(spare))
+        if holding:
+            self._start_probes()
+
+    async def _open_spare(self, node: Endpoint) -> None:
+        if await self.run(probe_node(node, optional=True)) and not self.has_reserve(node):
+            self._router.note_shortage()
+
+    def _next_node(self, routes: list[Route], busy: list[Endpoint]) -> Endpoint:
+        """If all nodes are busy, one of them gets a second attempt, because its address may be that of a load balancer."""
+        choice = self._router.choice
+        first = node = choice.spare if len(routes) == 1 else choice.after(routes[-1].node)
+        if len(routes) == 1 and choice.choose("renewal") not in busy:  # Another round has already moved the renewals.
+            return choice.choose("renewal")
+        for _ in choice.nodes:
+            if node not in busy:
+                return node
+            node = choice.after(node)
+        return first
+
+    async def renew(self, tenures: list[Tenure]) -> None:
+        """Returns when a node has decided the renewal, or when no attempt is left. Slower attempts keep their connections."""
+        interval = flows.renewal_interval(tenures)
+        routes: list[Route] = []
+        flying: dict[asyncio.Task[bool], Route] = {}
+        await self.run(self._nodes.resolve(interval))
+        due = now()
+        while not routes or flying and any(tenure.valid() for tenure in tenures):
+            if now() >= due:
+                route = self._nodes.route("renewal")
+                if routes and not route.redirected:
+                    route.node = self._next_node(routes, [each.node for each in flying.values()])
+                routes.append(route)
+                flying[self._detach(self.run(flows.renew(self._nodes, tenures, route)))] = route
+                due = now() + interval
+            done, _ = await asyncio.wait(flying, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
+            for task in done:
+                route = flying.pop(task)
+                if task.result():
+                    for slow in flying.values():
+                        slow.excused = True
+                    if routes[0].excused and routes[0].node is not route.node:
+                        self._router.overtook(route, routes[0])
+                    return
+                if route is routes[-1]:
+                    due = now() + flows.renewal_pause(tenures)
+        again = now() + flows.renewal_pause(tenures)
+        for tenure in tenures:
+            tenure.renew_at = again

@@ -1,0 +1,147 @@
+"""Connects the choice of a node to the clock, the lookups, the outcomes of attempts and the log. This module does no I/O."""
+
+import errno
+import math
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ._choice import PATIENCE, Choice, Kind
+from ._config import Config, Endpoint
+from ._names import Host
+from ._threads import log
+from ._time import now
+from ._wire import Response
+
+RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
+PROBE_INTERVAL = 3.0
+CHECK_INTERVAL = 0.05
+ADDRESS_AGE, ADDRESS_AGE_AFTER_FAILURE = 30.0, 1.0  # After this time, a host name is resolved again.
+SHORTAGE_PAUSE = 60.0
+
+
+@dataclass(slots=True)
+class Route:
+    """Where one attempt goes."""
+
+    node: Endpoint
+    kind: Kind
+    sent: float = 0.0
+    excused: bool = False  # The client no longer depends on the attempt, so its failure does not count against the node.
+    redirected: bool = False  # It goes to the node of a test fixture, about which the client keeps no knowledge.
+
+
+class Router:
+    """What a client knows about its nodes, of which there is one for each address of each endpoint.
+
+    All threads share it without a lock, because a signal handler that interrupted the lock's holder would block the renewals."""
+
+    def __init__(self, config: Config) -> None:
+        self._hosts = [Host(endpoint, config.spread) for endpoint in config.endpoints]
+        self.names = [host for host in self._hosts if not host.endpoint.address]
+        self.choice = Choice(config.endpoints)
+        self.on_move: Callable[[int], object] | None = None  # It receives the new position.
+        self.on_reset: set[Callable[[], object]] = set()  # They are called when the client adopts a different cluster.
+        self.shortage_until = -math.inf  # Until then, the client keeps no optional connection.
+        self._announced_node, self._announced_cluster = self.choice.current, ""
+        self._announced_foreign: set[Endpoint] = set()
+        self._process = os.getpid()
+
+    def _position_of(self, node: Endpoint) -> int:
+        return next((index for index, host in enumerate(self._hosts) if node is host.endpoint or node in host.nodes), 0)
+
+    @property
+    def position(self) -> int:
+        """The index of the renewals' endpoint in the configuration."""
+        return self._position_of(self.choice.choose("renewal"))
+
+    def move_to(self, position: int) -> None:
+        self.refresh()
+        self.choice.hold(False)
+        self.choice.current = self._hosts[position].nodes[0]
+
+    def refresh(self, max_age: float = ADDRESS_AGE) -> bool:
+        """Starts the lookups that are due and applies finished ones. Returns whether the current node awaits its address."""
+        for host in self.names:
+            host.refresh(max_age)
+        resolving = [host.endpoint for host in self.names if host.resolving]
+        if (nodes := [node for host in self._hosts for node in host.nodes]) != self.choice.nodes:
+            self.choice.set_nodes(nodes)
+        return self.choice.current in resolving
+
+    def in_use(self, node: Endpoint) -> bool:
+        return node is self.choice.current or node is self.choice.choose("renewal")
+
+    def probes(self) -> list[Endpoint]:
+        """Returns the nodes that the caller must now probe in the background."""
+        if len(self.choice.nodes) == 1:
+            return []
+        time, process = now(), os.getpid()
+        for node in self.choice.nodes:
+            if node.probing and (process != self._process or time - node.probed_at > 3 * RESPONSE_LIMIT):
+                node.probing = False  # A fork or a signal has lost the probe.
+        self._process = process
+        return self.choice.tick(time)
+
+    def until_check(self, route: Route) -> float:
+        """Returns the time after which `abandons` is due for an attempt without a response."""
+        if len(self.choice.nodes) == 1 or route.kind in ("renewal", "probe") or route.kind == "wait" and (
+                route.node.health == "up" or route.node.heard_at > route.sent):
+            return PROBE_INTERVAL
+        return max(route.sent + PATIENCE - now(), CHECK_INTERVAL)
+
+    def abandons(self, route: Route, start_probes: Callable[[], object]) -> bool:
+        if route.redirected or route.excused or route.kind == "probe":
+            return False
+        self.choice.pending(route.node, route.kind, route.sent, now())
+        start_probes()
+        route.excused = self.choice.abandons(route.node, route.kind, route.sent)
+        return route.excused
+
+    def cancelled(self, route: Route) -> None:
+        if route.kind == "probe":
+            route.node.probing = False
+        elif not (route.redirected or route.excused):
+            self.choice.cancelled(route.node, route.kind, route.sent, now())
+
+    def record(self, route: Route, outcome: Response | OSError) -> None:
+        if route.redirected:
+            return
+        if isinstance(outcome, Response) and (outcome.status < 500 if route.kind == "probe" else outcome.from_node):
+            # A node that cannot serve may be left over from an earlier cluster, so it does not give the client its first one.
+            cluster = outcome.cluster if self.choice.cluster or outcome.status < 500 else ""
+            self.choice.responded(route.node, route.kind, route.sent, now(), cluster, outcome.header("coord-node"))
+        elif not route.excused:
+            self.choice.failed(route.node, route.kind, route.sent)
+        if isinstance(outcome, OSError) and outcome.errno in (errno.EMFILE, errno.ENFILE):
+            self.note_shortage()
+        self._announce()
+
+    def leave(self, route: Route) -> None:
+        if not (route.redirected or route.excused):
+            self.choice.leave(route.node, route.kind)
+            self.refresh(ADDRESS_AGE_AFTER_FAILURE)
+            self._announce()
+
+    def overtook(self, winner: Route, slow: Route) -> None:
+        self.choice.overtook(winner.node, slow.node)
+        self._announce()
+
+    def note_shortage(self) -> None:
+        self.shortage_until = now() + SHORTAGE_PAUSE
+
+    def _announce(self) -> None:
+        choice = self.choice
+        if (node := choice.choose("renewal")) is not self._announced_node:
+            self._announced_node = node
+            if self.on_move:
+                self.on_move(self.position)
+        previous, self._announced_cluster = self._announced_cluster, choice.cluster
+        if previous and previous != choice.cluster:
+            log.warning("the endpoints now lead to a different cluster (%s, not %s)", choice.cluster, previous)
+            for listener in self.on_reset.copy():
+                listener()
+        foreign = set(filter(choice.foreign, choice.nodes))
+        known, self._announced_foreign = self._announced_foreign, foreign
+        for node in foreign - known:
+            log.warning("%s belongs to a different cluster (%s, not %s) and is skipped", node.url, node.cluster, choice.cluster)

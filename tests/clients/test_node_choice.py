@@ -1,0 +1,189 @@
+"""Each library acts on its choice of a node. choice_vectors.txt checks the choice itself."""
+
+import socket
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.clients.driver import LONG, eventually
+from tests.clients.relay import HANG, PASS, WITHHOLD, Relay, Tunnel, first, response, shut
+from tests.support.authority import Authority
+from tests.support.cluster import free_ports
+from tests.support.node import Node
+
+
+@pytest.fixture(scope="module")
+def stray(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    with Node(tmp_path_factory.mktemp("stray")) as node:
+        yield node
+
+
+def relays(t: Any) -> list[Any]:
+    return [t.relay(node=name) for name in ("n1", "n2", "n3")]
+
+
+def connect(t: Any, *nodes: Any, **options: Any) -> Any:
+    return t.client([node.url for node in nodes], **options)
+
+
+def kill(*nodes: Any) -> None:
+    for node in nodes:
+        shut(node.listener, *node.connections)
+
+
+def expect_report(t: Any, url: str) -> None:
+    def reported() -> bool:
+        return any(url.removeprefix("http://") in line and "different cluster" in line
+                   for line in t.driver.log.read_text().splitlines())
+
+    eventually(reported, f"{t.name} reports the foreign endpoint")
+
+
+@pytest.mark.timing
+def test_a_new_client_passes_a_silent_node_within_a_second(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        t.c.do("enqueue", queue=f"{t.name}-warm", payload=1)
+        silent, healthy = t.relay(lambda _: WITHHOLD), t.relay(node="n2")
+        connect(t, silent, healthy).do("enqueue", queue=t.name, payload=1)
+        assert healthy.matching("/tasks")[0].at - silent.requests[0].at < 1, t.name
+        assert silent.matching("/tasks")[0].executed and t.api("GET", "queues/{}")["ready"] == 1, t.name
+
+    def without_a_connection(t: Any, scheme: str, do: str, event: str, **options: Any) -> None:
+        """With HTTP, the full backlog drops the client's SYN. With HTTPS, the handshake gets no response."""
+        listener = t.stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
+        if scheme == "http":
+            t.stack.enter_context(socket.create_connection(listener.getsockname()))
+        command = t.client([f"{scheme}://127.0.0.1:{listener.getsockname()[1]}", *t.urls]).send(do, **options)
+        start = time.monotonic()
+        assert command.next(event)["at"] - start < 3, (t.name, scheme, do)
+
+    everyone(lambda t: without_a_connection(t, "http", "lock", "granted", name=t.name, ttl=LONG),
+             lambda t: without_a_connection(t, "https", "put", "done", key=t.name, value=""),
+             lambda t: without_a_connection(t, "http", "watch", "batch", path="/kv/absent", initial=True))
+
+
+@pytest.mark.timing
+def test_a_distant_first_node_keeps_its_client(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        distant, near = t.relay(lambda _: 0.65), t.relay(node="n2")
+        client = connect(t, distant, near)
+        eventually(lambda: client.do("put", key=t.name, value="") and len(distant.matching("/kv/")) > 1, f"{t.name} returns")
+        for _ in range(2):
+            client.do("get", key="later")
+        assert not near.matching("later"), t.name
+
+
+@pytest.mark.timing
+def test_a_slow_renewal_counts_from_its_own_sending(everyone: Any) -> None:
+    ttl = 9
+
+    def slow_nodes(t: Any, count: int) -> None:
+        nodes = relays(t)[:count]
+        held = connect(t, *nodes).hold(name=t.name, ttl=ttl)
+        for node in nodes:
+            node.rule = lambda _: HANG
+        nodes[0].rule = lambda request: ttl / 4 if nodes[0].matching("renew")[:1] == [request] else HANG
+        lost = held.next("lost")["at"]
+        slow, second, *_ = sorted(request.at for node in nodes for request in node.matching("renew"))
+        assert second - slow < ttl / 4 and all(node.matching("renew") for node in nodes), t.name
+        assert abs(lost - slow - ttl * 3 / 4) < ttl / 12, t.name
+
+    everyone(lambda t: slow_nodes(t, 1), lambda t: slow_nodes(t, 3))
+
+
+@pytest.mark.timing
+def test_a_renewal_depends_on_no_handshake_and_no_wait(everyone: Any, tmp_path: Path) -> None:
+    def handshake(t: Any) -> None:
+        dying, second = (t.stack.enter_context(Tunnel(secure)) for _ in range(2))
+        client = t.client([each.url.replace("http", "https") for each in (dying, second)], ca=authority.ca)
+        held = client.hold(name=t.name, ttl=6)
+        t.api("POST", "locks/{}/acquire?ttl=3s")
+        t.api("POST", "locks/{}/acquire?ttl=6s&wait=1m")  # The grant has been renewed once by now.
+        shut(second.listener)
+        kill(dying)
+        t.api("POST", "locks/{}/acquire?wait=1m")  # A whole TTL has passed.
+        held.tell("check").result()
+
+    def wait(t: Any) -> None:
+        nodes = t.relay(first(response(503, "no_leader", True), "awaited")), t.relay(node="n2")
+        client = connect(t, *nodes)
+        client.hold(name=t.name, ttl=12)
+        client.hold(name=f"{t.name}-awaited", ttl=LONG)
+        eventually(lambda: any(each.matching("renew") for each in nodes), f"{t.name} renews")
+        assert nodes[1].matching("awaited") and not nodes[1].matching("renew"), t.name
+
+    authority, (plain, secure) = Authority(tmp_path, "ca"), free_ports(2)
+    cert, key = map(str, authority.certificate("n1", names="IP:127.0.0.1"))
+    with Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},https://127.0.0.1:{secure}", "--tls-cert", cert,
+              "--tls-key", key):
+        everyone(handshake, wait)
+
+
+def test_a_client_belongs_to_one_cluster(everyone: Any, stray: Node) -> None:
+    url = f"http://127.0.0.1:{stray.port}"
+
+    def skips_the_stray_even_in_an_outage(t: Any) -> None:
+        nodes, foreign = relays(t), t.stack.enter_context(Relay(stray.port))
+        client = connect(t, nodes[0], foreign, *nodes[1:])
+        held = client.hold(name=t.name, ttl=LONG)
+        kill(nodes[0])
+        client.do("put", key=t.name, value="", fence=held.id)
+        expect_report(t, foreign.url)
+        client.do("get", key=t.name)
+        restored = threading.Event()
+        for node in nodes:
+            node.rule = lambda _: PASS if restored.is_set() else response(502, "bad_gateway", headers="")
+        writing = client.send("put", key=f"{t.name}-outage", value="")
+        eventually(lambda: len(nodes[2].matching("outage")) > 2 or foreign.matching("outage"), f"{t.name} retries")
+        restored.set()
+        writing.result()
+        assert not foreign.matching("outage"), t.name
+        held.finish().result()
+
+    def writes_nothing_at_an_unknown_stray(t: Any) -> None:
+        client = t.client([(dying := t.relay()).url, url, *t.urls[1:]])
+        client.do("get", key=t.name)
+        kill(dying)
+        client.do("burst", queue=t.name, count=20)
+        assert t.api("GET", "queues/{}")["ready"] == 20, t.name
+
+    def leader(t: Any) -> None:
+        term = t.client([url, *t.urls]).hold("lead", name=t.name, ttl=LONG)
+        term.next("lost")
+        term.next("granted")
+        assert t.api("GET", "elections/{}")["leader"], t.name
+        expect_report(t, url)
+
+    def member(t: Any) -> None:
+        t.api("PUT", "groups/{}", {})
+        t.client([url, *t.urls]).hold("member", group=t.name, member="m", ttl=LONG)
+        eventually(lambda: t.api("GET", "groups/{}")["alive"], f"{t.name} joins the cluster")
+
+    def worker(t: Any) -> None:
+        t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1}})
+        t.client([url, *t.urls]).send("work", queue=t.name, ttl=LONG).next("task")
+
+    def watch(t: Any) -> None:
+        t.api("PUT", "kv/{}", "1")
+        watching = t.client([url, *t.urls]).send("watch", path=f"/kv/{t.name}", initial=True)
+        assert not watching.next("batch")["events"] and watching.next("batch")["events"], t.name
+
+    def adopts_a_replacement(t: Any) -> None:
+        nodes = relays(t)
+        client = connect(t, *nodes)
+        held = client.hold(name=t.name, ttl=LONG)
+        kill(*nodes[1:])
+        nodes[0].port = stray.port
+        nodes[0].disconnect()
+        client.do("put", key=t.name, value="")
+        assert stray.request("GET", f"/v1/kv/{t.name}")[0] == 200, t.name
+        held.error("lost")
+
+    everyone(skips_the_stray_even_in_an_outage, writes_nothing_at_an_unknown_stray, leader, member, worker, watch,
+             adopts_a_replacement)
