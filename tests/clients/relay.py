@@ -54,7 +54,7 @@ def shut(*sockets):
 class Relay:
     """`rule(request)` returns one of the actions above, the bytes of a response, or the seconds by which to delay the response.
 
-    The rule may block to delay the request."""
+    The rule may block to delay the request. `requests` omits the probes that a client sends in the background."""
 
     def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0)):
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
@@ -82,7 +82,8 @@ class Relay:
                     headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
                     request = Request(*start.split()[:2], headers, reader.read(int(headers.get("content-length", 0))),
                                       time.monotonic())
-                    self.requests.append(request)
+                    if request.target != "/livez":
+                        self.requests.append(request)
                     latest.update(request=request, action=(action := self.rule(request)))
                     if isinstance(action, bytes):
                         client.sendall(action)
