@@ -59,6 +59,31 @@ def test_an_outage_does_not_repeat_a_running_task(python, site, tmp_path):
                 worker.kill()
 
 
+def test_a_worker_serves_a_replaced_cluster_and_leaves_no_old_result_there(python, site, tmp_path):
+    def enqueue(name, *args):
+        payload = {"task": name, "args": args, "kwargs": {}, "priority": 0, "run_after": None}
+        node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})
+
+    (site / "signals").touch()
+    with Node(tmp_path / "node", "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node:
+        enqueue("shop.noise_after", "finish", 100_000)
+        variables = environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", DJANGO_SETTINGS_MODULE="settings",
+                                PYTHONPATH=str(LIBRARY))
+        with subprocess.Popen([python, "-B", "-m", "django", "coordd_worker"], cwd=site, env=variables) as worker:
+            try:
+                until((site / "signals").read_text, "the task runs", pause_s=0.05)
+                node.kill9()
+                shutil.rmtree(node.data)
+                node.start()
+                enqueue("shop.echo", "new")
+                (site / "finish").touch()
+                result = until(lambda: node.request("GET", "/v1/queues/django.default/tasks/1")[2]["result"], "the task is done",
+                               pause_s=0.1)
+                assert result == {"value": "new"} and not node.request("GET", "/v1/kv?prefix=django.")[2]["keys"]
+            finally:
+                worker.kill()
+
+
 @pytest.mark.parametrize("source, selection", [("wheel", "test_"), ("git", "test_life_cycle")])
 def test_the_cases_pass(python, site, tmp_path, source, selection):
     library = pip.install_library(source, tmp_path)

@@ -30,6 +30,13 @@ def noise(size):
 
 
 @task
+def noise_after(file, size):
+    while not Path(file).exists():
+        time.sleep(0.02)
+    return noise.func(size)
+
+
+@task
 def evaluate(name):
     return {"exit": sys.exit, "object": object, "nan": lambda: float("nan"), "long": lambda: {}["ü" * 50_000]}[name]()
 

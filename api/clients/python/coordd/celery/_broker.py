@@ -16,7 +16,7 @@ from . import _attachments as attachments
 from ._cluster import DEFAULT_PORT, Cluster, connect
 from ._deadlines import has_deadline, within
 from ._deliveries import Deliveries, Delivery, Disconnected
-from ._exchanges import Exchange, Subscription
+from ._exchanges import Bindings, Exchange, Subscription
 from ._inbox import Inbox
 from ._main_loop import MainLoop
 from ._messages import MALFORMED
@@ -33,13 +33,10 @@ class Channel(virtual.Channel):
     def __init__(self, connection: "Transport", **options: Any) -> None:
         super().__init__(connection, **options)
         self.cluster, self._options, self._inbox = connection.cluster, connection.options, connection.inbox
-        self._temporary, self._subscriptions = connection.temporary, connection.subscriptions
+        self._temporary, self._subscriptions, self._bindings = connection.temporary, connection.subscriptions, connection.bindings
         self._receivers: dict[str, tuple[Callable[[Any], object], bool]] = {}  # The callback and no_ack of each queue.
         self._prefetch = 0
         self.deliveries = Deliveries(self.cluster, self._options, self._inbox, self._on_delivery)
-
-    def _exchange(self, name: str) -> Exchange:
-        return Exchange(self.cluster, name)
 
     def _new_queue(self, queue: str, auto_delete: bool = False, durable: bool = True, **_: Any) -> None:
         if auto_delete and not durable:
@@ -53,9 +50,9 @@ class Channel(virtual.Channel):
         if kind == "fanout" or queue in self._temporary and (kind == "topic" or not declared["durable"]):
             subscriptions = self._subscriptions.setdefault(queue, {})
             if (exchange, routing_key) not in subscriptions:
-                subscriptions[exchange, routing_key] = self._exchange(exchange).subscribe(kind, routing_key)
+                subscriptions[exchange, routing_key] = Exchange(self.cluster, exchange).subscribe(kind, routing_key)
         else:
-            self._exchange(exchange).bind(queue, kind, routing_key)
+            self._bindings.add(exchange, queue, kind, routing_key)
         self.state.binding_declare(queue, exchange, routing_key, arguments)
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "", arguments: Any = None,
@@ -64,7 +61,7 @@ class Channel(virtual.Channel):
         if subscription := self._subscriptions.get(queue, {}).pop((exchange, routing_key), None):
             subscription.stop.set()
         else:
-            self._exchange(exchange).unbind(queue, routing_key)
+            self._bindings.remove(exchange, queue, routing_key)
         self.state.binding_delete(queue, exchange, routing_key)
 
     def queue_delete(self, queue: str, if_unused: bool = False, if_empty: bool = False, **_: Any) -> None:
@@ -104,7 +101,7 @@ class Channel(virtual.Channel):
         priority = self._options.task_priority(self._get_message_priority(message))
         publication = properties.pop(UNFINISHED, None)
         if not isinstance(publication, Publication):
-            publication = Publication(self.cluster, message, exchange or "", routing_key, priority)
+            publication = Publication(self.cluster, self._bindings, message, exchange or "", routing_key, priority)
         if (loop := MainLoop.current()) and exchange in loop.outboxes:
             loop.publish(exchange, routing_key, publication)
             return
@@ -122,6 +119,8 @@ class Channel(virtual.Channel):
     def basic_consume(self, queue: str, no_ack: bool, callback: Callable[[Any], object] | None, consumer_tag: str | None,
                       **_: Any) -> str:
         consumer_tag = consumer_tag or ""
+        self.cluster.router.on_reset.add(self._on_reset)
+        self._bindings.restore()
         self._tag_to_queue[consumer_tag], self._receivers[queue] = queue, (callback or (lambda _: None), no_ack)
         for subscription in self._subscriptions.get(queue, {}).values():
             subscription.start(self._posted(partial(self._on_broadcast, queue)), self.deliveries.post_error)
@@ -134,6 +133,11 @@ class Channel(virtual.Channel):
         for subscription in self._subscriptions.get(queue, {}).values():
             subscription.stop.set()
         self._update_consumer()
+
+    def _on_reset(self) -> None:
+        """After a connection error, Celery declares its queues, subscriptions and bindings again."""
+        if self._receivers:
+            self.deliveries.post_error(coordd.Error("the cluster has been replaced"))
 
     def _posted(self, function: Callable[[Any], None]) -> Callable[[Any], None]:
         return lambda argument: self._inbox.post(lambda: None if self.closed else function(argument))
@@ -181,6 +185,7 @@ class Channel(virtual.Channel):
     def close(self) -> None:
         for consumer_tag in list(self._tag_to_queue):
             self.basic_cancel(consumer_tag)
+        self.cluster.router.on_reset.discard(self._on_reset)
         self.deliveries.close()
         super().close()
 
@@ -193,6 +198,7 @@ class Transport(virtual.Transport):
     connection_errors = (*virtual.Transport.connection_errors, coordd.Unavailable, coordd.Unknown, Disconnected)
     client: Connection
     inbox: Inbox
+    bindings: Bindings
     temporary: set[str]
     subscriptions: dict[str, dict[tuple[str, str], Subscription]]  # By queue, and then by exchange and binding key.
     _hub: Hub | None = None
@@ -213,7 +219,7 @@ class Transport(virtual.Transport):
     def establish_connection(self) -> Self:
         with within(None if has_deadline() else self.options.connect_timeout):
             self.cluster.call("kv.list", {"prefix": self.cluster.key("bindings", ""), "limit": 1})
-        self.inbox, self.temporary, self.subscriptions = Inbox(), set(), {}
+        self.inbox, self.temporary, self.subscriptions, self.bindings = Inbox(), set(), {}, Bindings(self.cluster)
         return super().establish_connection()
 
     def close_connection(self, connection: Any) -> None:

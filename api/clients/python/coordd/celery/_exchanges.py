@@ -54,6 +54,36 @@ class Exchange:
         return Subscription(self, kind, binding_key, self.bind(SUBSCRIBERS, "fanout", ""))
 
 
+class Bindings:
+    """The bindings to task queues that one connection has declared. kombu declares each only once, but a new cluster has none."""
+
+    def __init__(self, client: Cluster) -> None:
+        self._client, self._declared_in = client, client.router.choice.cluster
+        self._kinds: dict[tuple[str, str, str], str] = {}
+
+    def add(self, exchange: str, queue: str, kind: str, binding_key: str) -> None:
+        Exchange(self._client, exchange).bind(queue, kind, binding_key)
+        self._kinds[exchange, queue, binding_key] = kind
+
+    def remove(self, exchange: str, queue: str, binding_key: str) -> None:
+        self._kinds.pop((exchange, queue, binding_key), None)
+        Exchange(self._client, exchange).unbind(queue, binding_key)
+
+    def restore(self) -> None:
+        """Declares them again if the client has adopted a different cluster."""
+        if (cluster := self._client.router.choice.cluster) == self._declared_in:
+            return
+        for (exchange, queue, binding_key), kind in self._kinds.copy().items():
+            self.add(exchange, queue, kind, binding_key)
+        self._declared_in = cluster
+
+    def route(self, exchange: Exchange, routing_key: str) -> set[str]:
+        """The first read may be the request that reveals a different cluster."""
+        declared_in, queues = self._declared_in, exchange.route(routing_key)
+        self.restore()
+        return queues if declared_in == self._declared_in else exchange.route(routing_key)
+
+
 @dataclass
 class Subscription:
     """It delivers the messages after `revision`, so a reply is not lost if it arrives before `start`."""
@@ -84,7 +114,7 @@ class Subscription:
                 if stop.is_set():
                     return
                 if batch.reset:
-                    logging.getLogger("coordd").warning("the watch of %s fell behind, and may have missed messages", root)
+                    logging.getLogger("coordd").warning("the watch of %s started over, and may have missed messages", root)
                 self.revision = batch.revision
                 for event in batch.events:
                     if event.value and matches(self.kind, self.binding_key, event.path.removeprefix(root)):

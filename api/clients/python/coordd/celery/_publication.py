@@ -15,7 +15,7 @@ from . import _large as large
 from . import _messages as messages
 from . import _revocations as revocations
 from ._cluster import DURATION_MAX, Cluster
-from ._exchanges import MESSAGE_TTL, SUBSCRIBERS, Exchange
+from ._exchanges import MESSAGE_TTL, SUBSCRIBERS, Bindings, Exchange
 
 Json = dict[str, Any]
 
@@ -38,8 +38,9 @@ class _Copy:
 class Publication:
     """It remembers its progress, so calling `send` again after an error creates no second task."""
 
-    def __init__(self, cluster: Cluster, message: Json, exchange: str, routing_key: str, priority: int) -> None:
-        self._cluster, self._routing_key, self._priority = cluster, routing_key, priority
+    def __init__(self, cluster: Cluster, bindings: Bindings, message: Json, exchange: str, routing_key: str,
+                 priority: int) -> None:
+        self._cluster, self._bindings, self._routing_key, self._priority = cluster, bindings, routing_key, priority
         self._exchange = Exchange(cluster, exchange) if exchange else None
         self._payload = messages.encode(message)
         self.size = len(json.dumps(self._payload))
@@ -50,7 +51,11 @@ class Publication:
 
     def send(self) -> None:
         revocations.store(self._cluster, self._revoked)
-        for queue in self._exchange.route(self._routing_key) if self._exchange else [self._routing_key]:
+        queues = self._bindings.route(self._exchange, self._routing_key) if self._exchange else {self._routing_key}
+        if self._celery_id and not queues:
+            logging.getLogger("coordd").warning("task %r was discarded, because no queue is bound to its routing key %r",
+                                                self._celery_id, self._routing_key)
+        for queue in queues:
             copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue))
             if copy.sent:
                 continue

@@ -112,7 +112,7 @@ class TaskBackend(BaseTaskBackend):
     def _describe_claim(self, claim: Task, worker: str) -> Any:
         """A first attempt has no history, so it needs no request."""
         if claim.attempt > 1:
-            return self.client.call("queue.get_task", {"queue": claim.queue, "id": claim.id})
+            return outcomes.call_for(self.client, claim, "queue.get_task", queue=claim.queue, id=claim.id)
         since = datetime.now().astimezone().isoformat()
         return claim.data | {"queue": claim.queue, "state": "claimed", "history": [], "worker": worker, "since": since}
 

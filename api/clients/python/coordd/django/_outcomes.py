@@ -7,10 +7,16 @@ import zlib
 from typing import Any
 
 from .. import Client, Permanent, Task
+from .. import _flows as flows
 
 INLINE_BYTES, KEY_BYTES = 60_000, 1_500_000  # A task's result may have 64 KiB, and a key's value 1.5 MiB.
 TRACEBACK_BYTES = 15_000  # A task's error may have 16 KiB.
 KEY_TTL_MARGIN, KEY_TTL_MAX = 600, 366 * 86400
+
+
+def call_for(client: Client, claim: Task, operation: str, **arguments: Any) -> Any:
+    """Raises Lost if the cluster has been replaced, because the claim's ID and token may then belong to a different task."""
+    return client._run(flows.use(client._nodes, claim._tenure, operation, arguments))
 
 
 def store_value(client: Client, claim: Task, value: Any) -> dict[str, Any]:
@@ -20,9 +26,10 @@ def store_value(client: Client, claim: Task, value: Any) -> dict[str, Any]:
         return {"value": value}
     if len(data := zlib.compress(data)) > KEY_BYTES:
         raise ValueError(f"the return value has {len(data)} bytes after compression, and the limit is {KEY_BYTES}")
-    queue: Any = client.call("queue.get", {"queue": claim.queue})
+    queue = call_for(client, claim, "queue.get", queue=claim.queue)
     retention = queue["config"]["retain_done_ms"] / 1000
-    client.put(f"{claim.queue}/{claim.id}/{claim.token}", data, ttl=min(retention + KEY_TTL_MARGIN, KEY_TTL_MAX))
+    call_for(client, claim, "kv.put", key=f"{claim.queue}/{claim.id}/{claim.token}", value=data,
+             ttl=min(retention + KEY_TTL_MARGIN, KEY_TTL_MAX))
     return {"token": claim.token}
 
 
