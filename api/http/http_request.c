@@ -278,6 +278,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     const struct origin_check *hosts = guest ? guest->origin_check : http_thread.shared->origin_check;
     struct problem problem = {0};
     begin_request(connection, req);
+    connection->optional = page && page->open && head.lowest_priority;
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
     /* The console and the manual contain no data, so links from other sites may open them. */
     if (page && (page->console || page->manual)) head.origin = head.site = (struct slice){0};

@@ -107,6 +107,7 @@ struct connection {
     bool in_flight;                  /* A request is in progress, so a spare connection need not make way. */
     bool local;                      /* The client connected over a Unix socket. */
     bool plaintext_on_tls;           /* The client sends plaintext to a TLS port. */
+    bool optional;                   /* Its last request was a health check of the lowest priority. */
     bool closing;                    /* connection_shut was called. */
     size_t own_bytes;                /* the memory that it needs without a request */
     size_t bytes;                    /* the request and the response, as reported to pool_resize */
