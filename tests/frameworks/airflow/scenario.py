@@ -1,8 +1,10 @@
-"""Runs billing.py through a rolling restart and an outage. Only test_airflow.py starts this file, in its namespaces."""
+"""Runs billing.py through a silent node, restarts and an outage. Only test_airflow.py starts this file, in its namespaces."""
 
 import contextlib
 import os
+import re
 import shutil
+import signal
 import socket
 import sqlite3
 import subprocess
@@ -11,11 +13,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tests.support.cluster import STEADY, Cluster
-from tests.support.node import describe_process, launched, until
+from tests.support.node import TOP, describe_process, launched, until
 
 OUTAGE_S = 60
 LIMIT_S = 900
 TASKS = ["n1", "n2", "n3", "short", "long", "last"]
+DOCUMENTED = re.findall(r"`(\w+) = ([^`]+)` in its `\[celery\]` section", (TOP / "api/clients/python/celery.md").read_text())
 SETTINGS = {
     "CORE__EXECUTOR": "CeleryExecutor",
     "CORE__LOAD_EXAMPLES": "False",
@@ -25,15 +28,13 @@ SETTINGS = {
     "API_AUTH__JWT_SECRET": "0123456789" * 7,
     "CELERY__WORKER_CONCURRENCY": "3",  # A repeated task would find a free process.
     "CELERY__SYNC_PARALLELISM": "2",
-    # The scheduler exits if it cannot read the results, whatever the backend is.
-    "CELERY__EXTRA_CELERY_CONFIG": '{"result_backend_always_retry": true}',
+    **{f"CELERY__{name.upper()}": value for name, value in DOCUMENTED},
     # Telemetry is off.
     "METRICS__OTEL_ON": "False",
     "METRICS__STATSD_ON": "False",
     "TRACES__OTEL_ON": "False",
     "SENTRY__SENTRY_ON": "False",
     # These limits include Airflow's imports, which are slow on a busy machine.
-    "CELERY__OPERATION_TIMEOUT": "60",
     "CORE__DAGBAG_IMPORT_TIMEOUT": "300",
     "WORKERS__EXECUTION_API_TIMEOUT": "120",
 }
@@ -96,8 +97,11 @@ class Airflow:
 def test_each_task_runs_once(tmp_path: Path) -> None:
     assert [name for _, name in socket.if_nameindex()] == ["lo"]
     with Cluster(tmp_path, 3, *STEADY) as cluster:
+        cluster.make_leader("n3")
+        cluster["n1"].process.send_signal(signal.SIGSTOP)
         airflow = Airflow(tmp_path / "home", ";".join(f"coordd://127.0.0.1:{port}" for port in cluster.ports.values()))
-        airflow.expect(lambda: "n1" in airflow.runs(), "the first task runs")
+        airflow.expect(lambda: "n1" in airflow.runs(), "the first task runs while the first node is silent")
+        cluster["n1"].process.send_signal(signal.SIGCONT)
         for node, successors in ("n1", {"n2"}), ("n2", {"n3"}), ("n3", {"short", "long"}):
             cluster.stop(node)
             airflow.finish(node)
