@@ -16,7 +16,7 @@ def test_the_go_tests_pass(tmp_path):
     go("test", "-c", "-vet=off", "-o", tmp_path / "tests", ".", cwd=LIBRARY)
     with Node(tmp_path / "node") as node:
         done = subprocess.run([tmp_path / "tests", "-test.v", "-test.timeout=4m"], capture_output=True, text=True, timeout=300,
-                              errors="replace",
+                              errors="replace", cwd=LIBRARY,
                               env=environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", COORD_BINARY=binary()))
     assert done.returncode == 0 and "--- SKIP" not in done.stdout, done.stdout + done.stderr
 

@@ -86,6 +86,7 @@ func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit 
 	if call.item, call.task = r.batchItem(call.queue); call.item == nil || ctx.Err() != nil {
 		return nil
 	}
+	node, queued := c.router.choose(forCall), now()
 	l.mu.Lock()
 	l.queue = append(l.queue, call)
 	if l.batches == 0 || l.batches < concurrentBatches && len(l.queue)%batchCalls == 0 {
@@ -103,11 +104,12 @@ func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit 
 		if call.failed, call.err = interpret(r, call.result); call.failed != nil && call.failed.doubtful {
 			r.doubtfulWaits = append(r.doubtfulWaits, 0)
 		}
-		if call.failed != nil && !call.failed.stay {
-			c.leave(call.node)
+		if call.failed != nil && !call.failed.stay && call.result.validated {
+			c.router.leave(call.node, forCall)
 		}
 		return call
 	case <-ctx.Done():
+		c.router.update(func(c *choice) { c.cancelled(node, forCall, queued, now()) })
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if call.withdrawn = true; call.taken {
@@ -159,23 +161,25 @@ func (c *Client) sendBatches(l *lane) {
 
 // sendBatch makes one attempt and stores the outcomes. A batch is rejected if the node or a proxy does not accept batches.
 func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (served, rejected bool) {
-	node, sent, limit := c.current.Load(), now(), never
+	f, limit := c.router.begin(c.background, c.router.choose(forCall), forCall), never
+	defer c.router.end(f)
 	for _, call := range calls {
 		limit = min(limit, call.limit)
 	}
 	r := &request{operation: batchOperation, arguments: api.Args{"requests": batchBody(groups)}}
-	r.pin = jointPin(calls, func(call *batchedCall) *pin { return call.pin })
-	encoded, err := r.encode(node, c.credentials.token(), 0)
+	r.pin = jointPin(calls, func(call *batchedCall) *pin { return call.pin.or(&f.cluster) })
+	encoded, err := r.encode(f, c.credentials.token(), 0)
 	if err != nil || c.background.Err() != nil {
 		return false, false
 	}
 	encoded.Header.Set("Content-Type", "application/json")
-	whole := node.exchange(c.background, encoded, 0, limit, false)
+	whole := f.exchange(encoded, 0, limit, false)
 	for _, call := range calls {
-		call.node, call.sent = node, sent
+		call.node, call.sent = f.node, f.sent
 	}
 	if whole.err == nil && whole.status == 200 && whole.header["Coord-Node"] != nil {
 		if whole.err = l.distribute(whole, groups); whole.err == nil {
+			c.router.update(func(c *choice) { f.recordResponse(c, calls[0].result.status, whole.header) })
 			// A node without a leader fails each call separately.
 			if served = slices.ContainsFunc(calls, func(call *batchedCall) bool { return call.result.status < 429 }); served {
 				c.pools.lastDecision.Store(int64(now()))
@@ -183,12 +187,10 @@ func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (s
 			return served, false
 		}
 	}
-	failed, _ := interpret(r, whole)
-	if rejected = failed == nil || notForwarded(whole.status); !rejected && !failed.stay {
-		c.leave(node)
-	}
+	failed, _ := c.router.conclude(f, r, whole)
+	rejected = failed == nil || notForwarded(whole.status)
 	for _, call := range calls {
-		if call.result = whole; rejected {
+		if call.result = whole; rejected || failed.cause == foreignNode {
 			call.node = nil
 		}
 	}

@@ -27,9 +27,8 @@ type Client struct {
 	pools       pools
 	lanes       lanes
 	discovery   discoveryStream
-	current     atomic.Pointer[endpoint] // All requests go to this node until it fails.
-	renewsAt    atomic.Pointer[endpoint] // If it is set, renewals go to this node instead.
-	sandbox     atomic.Bool              // A response has come from a sandbox.
+	router      router
+	sandbox     atomic.Bool // A response has come from a sandbox.
 
 	open         context.Context // It ends when Close is called.
 	markClosed   context.CancelFunc
@@ -80,7 +79,7 @@ func New(config Config) (*Client, error) {
 	if config.Spread {
 		shuffle(c.hosts)
 	}
-	c.current.Store(c.endpoints()[0])
+	c.router = router{client: c, choice: newChoice(c.endpoints()), flights: map[*flight]struct{}{}, nextCheck: never}
 	c.pools.init()
 	c.idle.L = &c.mu
 	c.cleanupSlots = make(chan struct{}, concurrentCleanups)
@@ -107,7 +106,7 @@ func (c *Client) Close() error {
 	}
 	c.mu.Unlock()
 	c.abort()
-	for _, node := range append(c.endpoints(), c.current.Load()) {
+	for _, node := range c.endpoints() {
 		node.closeIdle()
 	}
 	return nil

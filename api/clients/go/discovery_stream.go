@@ -154,7 +154,7 @@ func (s *discoveryStream) unlessStopped(ctx context.Context, action func()) {
 // follow resumes the stream until a node rejects it or the nodes keep failing.
 func (s *discoveryStream) follow(ctx context.Context, c *Client) {
 	for failures, again, pause := 0, reconnects(0), discoveryPause; sleep(ctx, pause); {
-		node, opened, r := c.current.Load(), now(), s.request()
+		node, opened, r := c.router.choose(forWait), now(), s.request()
 		failures++
 		failed, err := c.stream(ctx, node, r, discoverySilence, func(ctx context.Context, lines *bufio.Reader) error {
 			if s.read(ctx, lines, r.pin) {
@@ -170,7 +170,6 @@ func (s *discoveryStream) follow(ctx context.Context, c *Client) {
 		if err != nil || failed.stay || ctx.Err() != nil {
 			return
 		}
-		c.failOver(node, failed.full)
 		s.proven.CompareAndSwap(false, failed.full)
 		if surplus := failures - len(c.endpoints()); surplus >= discoveryRetries || surplus >= 0 && !s.proven.Load() {
 			return

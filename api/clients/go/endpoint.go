@@ -29,44 +29,24 @@ var errSilent = errors.New("timed out")
 // The transport uses no proxy and only HTTP/1.1, so a request that waits never delays a renewal.
 type endpoint struct {
 	*host
-	ip           string // The address that the host's name has for this node. The host's mutex guards it.
-	transport    *http.Transport
-	reserved     *http.Transport // Only renewals and probes use these connections.
-	lastResponse atomic.Int64
-	connecting   sync.RWMutex // connectRenewals holds it, and new ordinary connections wait for it.
-	probing      sync.Mutex
-	probeFailed  time.Duration // The mutex guards it.
+	nodeState
+	reportedForeign bool   // The router's mutex guards it.
+	ip              string // The address that the host's name has for this node. The host's mutex guards it.
+	transport       *http.Transport
+	reserved        *http.Transport // Only renewals and probes use these connections.
+	lastResponse    atomic.Int64
+	reservedOpen    atomic.Int64 // The number of reserved connections.
+	waitProbe       sync.Mutex
+	probeFailed     time.Duration // The mutex guards it.
 }
 
 func newEndpoint(h *host, ip string) *endpoint {
-	e := &endpoint{host: h, ip: ip}
-	e.transport, e.reserved = e.newTransport(lookupPatience), e.newTransport(0)
-	e.transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		e.connecting.RLock()
-		e.connecting.RUnlock()
-		return e.transport.DialContext(ctx, network, address)
-	}
+	e := &endpoint{host: h, nodeState: unknownNode, ip: ip}
+	e.transport, e.reserved = e.newTransport(lookupPatience, new(atomic.Int64)), e.newTransport(0, &e.reservedOpen)
 	return e
 }
 
-// connectRenewals opens a reserved connection before any other. The TLS handshakes of a failed node's clients can take
-// many seconds. A slow handshake shows such a crowd, and the ordinary connections then also let the others' renewals pass.
-func (e *endpoint) connectRenewals() {
-	c := e.client
-	defer c.addBusy(-1)
-	c.mu.Lock()
-	renews := len(c.grants) > 0
-	c.mu.Unlock()
-	if !renews || !e.connecting.TryLock() {
-		return
-	}
-	defer e.connecting.Unlock()
-	if start := now(); e.responds(c.open, responseLimit) {
-		sleep(c.open, between(0, min(2*(now()-start), responseLimit/2)))
-	}
-}
-
-func (e *endpoint) newTransport(lookupWait time.Duration) *http.Transport {
+func (e *endpoint) newTransport(lookupWait time.Duration, connections *atomic.Int64) *http.Transport {
 	connect := func(ctx context.Context, network, address string) (_ net.Conn, err error) {
 		dialer := &net.Dialer{Timeout: responseLimit}
 		if e.socket != "" {
@@ -87,6 +67,8 @@ func (e *endpoint) newTransport(lookupWait time.Duration) *http.Transport {
 			return nil, err
 		}
 		open, markClosed := context.WithCancel(context.Background())
+		connections.Add(1)
+		context.AfterFunc(open, func() { connections.Add(-1) })
 		return &connection{conn, open, markClosed}, nil
 	}
 	return &http.Transport{
@@ -136,6 +118,8 @@ type outcome struct {
 	body      []byte
 	err       error
 	validated bool // The body is known to be valid JSON.
+	abandoned bool // The router has closed the attempt in favor of another node.
+	closes    bool // The server has closed the connection after this response.
 	sent      bool // The node may have received the request.
 }
 
@@ -152,14 +136,12 @@ func (o outcome) tlsRejected() bool {
 func readOutcome(response *http.Response) outcome {
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	return outcome{status: response.StatusCode, header: response.Header, body: body, err: err, sent: true}
+	return outcome{status: response.StatusCode, header: response.Header, body: body, err: err, closes: response.Close, sent: true}
 }
 
 // exchange sends a request once. The node may keep it waiting for wait, and must respond within limit after that.
-func (e *endpoint) exchange(parent context.Context, request *http.Request, wait, limit time.Duration, urgent bool) outcome {
-	alarms := &e.client.alarms
-	ctx, cancel := context.WithCancel(parent)
-	defer cancel()
+func (f *flight) exchange(request *http.Request, wait, limit time.Duration, urgent bool) outcome {
+	e, ctx, cancel, alarms := f.node, f.ctx, f.cancel, &f.node.client.alarms
 	transport, timeOut := e.transport, cancel
 	if urgent {
 		transport, timeOut = e.reserved, afterSchedulerRounds(cancel)
@@ -180,19 +162,22 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	response, err := transport.RoundTrip(request.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if urgent && !connected.Load() && errors.Is(err, syscall.EMFILE) { // An ordinary connection may be idle.
-		return e.exchange(ctx, request, wait, limit, false)
+		return f.exchange(request, wait, limit, false)
 	}
 	result := outcome{err: err, sent: connected.Load()}
 	if err == nil {
+		f.hasHead.Store(true)
 		result = readOutcome(response)
 	}
 	if result.err == nil {
-		e.lastResponse.Store(int64(now()))
+		if f.purpose != forProbe { // The router's probes do not replace that of the waits, which also determines the cluster.
+			e.lastResponse.Store(int64(now()))
+		}
 		if result.header["Coord-Sandbox"] != nil && !e.client.sandbox.Swap(true) {
 			e.client.offerToFixture()
 		}
 	} else if ctx.Err() != nil {
-		result.err = errSilent
+		result.err, result.abandoned = errSilent, f.abandoned.Load()
 	}
 	return result
 }
@@ -200,15 +185,21 @@ func (e *endpoint) exchange(parent context.Context, request *http.Request, wait,
 // responds reports whether the node is still running while a request waits there. Concurrent callers share one probe.
 func (e *endpoint) responds(ctx context.Context, limit time.Duration) bool {
 	start := now()
-	e.probing.Lock()
-	defer e.probing.Unlock()
+	e.waitProbe.Lock()
+	defer e.waitProbe.Unlock()
 	if ctx.Err() != nil || e.probeFailed > start {
 		return false
 	}
-	alive := start-time.Duration(e.lastResponse.Load()) < probeInterval ||
-		e.exchange(ctx, e.newRequest("GET", "/livez", ""), 0, limit, true).err == nil
-	if !alive && ctx.Err() == nil {
+	if start-time.Duration(e.lastResponse.Load()) < probeInterval {
+		return true
+	}
+	f := newFlight(ctx, e, forWait)
+	defer f.cancel()
+	o := f.exchange(e.newRequest("GET", "/livez", ""), 0, limit, true)
+	if o.err == nil {
+		e.client.router.update(func(c *choice) { f.recordResponse(c, o.status, o.header) })
+	} else if ctx.Err() == nil {
 		e.probeFailed = now()
 	}
-	return alive
+	return o.err == nil
 }

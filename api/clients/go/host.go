@@ -94,8 +94,9 @@ func (h *host) lookUp() {
 		shuffle(ips)
 	}
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	defer close(h.lookedUp)
+	defer h.client.router.applyLookup()
+	defer h.mu.Unlock()
 	if h.lookupErr, h.nextLookup = err, now()+lookupInterval; len(ips) > 0 {
 		h.setAddressesLocked(ips)
 	}

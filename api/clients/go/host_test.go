@@ -17,12 +17,13 @@ func TestFailoverFollowsTheAddressesOfAName(t *testing.T) {
 	var visited []string
 	for _, ips := range [][]string{{"::1", "a", "b"}, {"b", "::1", "a"}, {"a", "::1", "b"}, {"c"}, {"c"}} {
 		h.setAddressesLocked(ips)
-		node := c.current.Load()
+		c.router.applyLookup()
+		node := c.router.choose(forCall)
 		address, _ := node.resolve(context.Background(), "localhost:1", 0)
 		visited = append(visited, address)
-		c.leave(node)
+		c.router.leave(node, forCall)
 	}
-	if !slices.Equal(visited, []string{"a:1", "b:1", "[::1]:1", "", "c:1"}) {
+	if !slices.Equal(visited, []string{"a:1", "b:1", "[::1]:1", "c:1", "c:1"}) {
 		t.Fatalf("%q", visited)
 	}
 }

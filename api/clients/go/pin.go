@@ -42,6 +42,15 @@ func jointPin[T any](parts []T, pinOf func(T) *pin) *pin {
 	return joint
 }
 
+// or returns a pin for the given cluster if p is still empty.
+func (p *pin) or(cluster *string) *pin {
+	if p.cluster() == "" {
+		p = &pin{}
+		p.value.Store(cluster)
+	}
+	return p
+}
+
 func (r *request) pinned(p *pin) *request {
 	r.pin = p
 	return r

@@ -13,7 +13,8 @@ const (
 
 	waitStart = 50 * time.Millisecond // A request that may wait leaves its pool after this time.
 
-	manyWaits = 256 // Further waits and watches do not get the last connections of a node.
+	lowestPriority = "u=7"
+	manyWaits      = 256 // Further waits and watches do not get the last connections of a node.
 
 	lockWaits   = 512                  // How many requests for locks may wait at a node.
 	pollSpacing = 5 * time.Millisecond // The other callers poll, and each caller adds this much to their interval.
@@ -47,7 +48,7 @@ func (p *pools) init() {
 // countWait lowers the priority of a wait or watch if many are open. It returns the function to call when the request has ended.
 func (p *pools) countWait(request *http.Request) func() {
 	if p.waits.Add(1) > manyWaits {
-		request.Header["Priority"] = []string{"u=7"}
+		request.Header["Priority"] = []string{lowestPriority}
 	}
 	return func() { p.waits.Add(-1) }
 }
@@ -73,6 +74,18 @@ func (p *pools) awaitLockWait(ctx context.Context, limit time.Duration) bool {
 	case <-ctx.Done():
 	}
 	return false
+}
+
+func (r *request) purpose(wait time.Duration) purpose {
+	switch {
+	case r.priority == renewing:
+		return forRenewal
+	case wait > 0:
+		return forWait
+	case r.priority == finishing && r.key == "":
+		return forRelease
+	}
+	return forCall
 }
 
 func (r *request) as(p priority) *request {

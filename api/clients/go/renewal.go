@@ -32,7 +32,9 @@ func (c *Client) keep(g *Grant) {
 		}
 		s.locks[g] = struct{}{}
 	}
-	c.grants[g] = struct{}{}
+	if c.grants[g] = struct{}{}; len(c.grants) == 1 {
+		c.router.hold(true)
+	}
 	c.scheduleForLocked(g)
 }
 
@@ -83,10 +85,21 @@ func (c *Client) tick() {
 			idle = append(idle, g)
 		}
 	}
+	c.router.hold(len(c.grants) > 0)
 	c.due = dueRenewals(idle, at)
 	c.startRenewalsLocked()
 	if c.nextTick = never; len(c.grants) > 0 {
 		c.scheduleLocked(next)
+	}
+}
+
+// renewAllNow ends the grants of a cluster that the client has left, because the new cluster rejects their renewals.
+func (c *Client) renewAllNow() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for g := range c.grants {
+		g.renewAt = min(g.renewAt, now())
+		c.scheduleForLocked(g)
 	}
 }
 
@@ -147,12 +160,12 @@ func (c *Client) renewInBackground(group []*Grant) {
 	c.startRenewalsLocked()
 }
 
-// renewalLimit is how long a node may take to respond to a renewal.
+// renewalLimit is how long a renewal waits for one node before it also goes to another.
 func renewalLimit(ttl time.Duration) time.Duration {
 	return min(max(ttl/6, 50*time.Millisecond), responseLimit)
 }
 
-// renewal returns the request that renews one of the grant's names, and the time that a node has to respond.
+// renewal returns the request that renews one of the grant's names, and its renewalLimit.
 func (g *Grant) renewal(name string) (*request, time.Duration) {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
@@ -173,6 +186,7 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 	var response reply
 	for i, name := range g.names {
 		r, limit := g.renewal(name)
+		r.renews = []*Grant{g}
 		var err error
 		if response, err = c.send(ctx, r, patience, limit); err == nil {
 			err = response.decode(&all[i])
@@ -184,7 +198,7 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 			if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
 				return g.loseLocked(problem.describe(), problem.Code)
 			}
-			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+between(limit/10, limit*3/10)
+			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+renewalPause(limit)
 			return err
 		}
 		sent = min(sent, response.sentAt)
@@ -200,7 +214,7 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 	return nil
 }
 
-// renewLeases makes one attempt to renew a batch of grants that own their leases.
+// renewLeases runs one round to renew a batch of grants that own their leases.
 func (c *Client) renewLeases(group []*Grant) {
 	ids, limit := make([]string, len(group)), responseLimit
 	c.mu.Lock()
@@ -209,7 +223,7 @@ func (c *Client) renewLeases(group []*Grant) {
 	}
 	c.mu.Unlock()
 	r := repeatableRequest("lease.renew_many", api.Args{"ids": ids}).as(renewing)
-	r.pin = jointPin(group, func(g *Grant) *pin { return g.pin })
+	r.renews, r.pin = group, jointPin(group, func(g *Grant) *pin { return g.pin })
 	var result struct{ Renewed []terms }
 	response, err := c.send(c.open, r, 0, limit)
 	if refusal(err).Status == 413 && len(group) > 1 {
@@ -224,7 +238,7 @@ func (c *Client) renewLeases(group []*Grant) {
 	for _, t := range result.Renewed {
 		renewed[t.Lease] = t
 	}
-	retryAt := now() + between(limit/10, limit*3/10)
+	retryAt := now() + renewalPause(limit)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, g := range group {

@@ -45,6 +45,8 @@ type request struct {
 	canShortenWait bool
 	doubtfulWaits  []time.Duration // The wait of each attempt that may have been executed.
 	abandonedBatch chan struct{}   // It is closed when the batch has ended in which the request was interrupted.
+	renews         []*Grant        // The round of a renewal continues while one of these grants is valid.
+	roundEnded     chan struct{}   // It is closed when this attempt to renew is no longer needed.
 	lastFailure    string
 	err            error // An invalid request fails with this error when it is sent.
 }
@@ -122,7 +124,7 @@ func takeQuery(arguments api.Args) string {
 	return strings.Join(pairs, "&")
 }
 
-func (r *request) encode(node *endpoint, token string, wait time.Duration) (*http.Request, error) {
+func (r *request) encode(f *flight, token string, wait time.Duration) (*http.Request, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
@@ -155,18 +157,18 @@ func (r *request) encode(node *endpoint, token string, wait time.Duration) (*htt
 			return nil, invalid("%s: %w", r.name, err)
 		}
 	}
-	encoded := node.newRequest(r.method, path, query)
+	encoded := f.node.newRequest(r.method, path, query)
 	if len(body) > 0 {
 		encoded.Body, encoded.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	}
 	if len(body) > 0 || r.method != "GET" {
 		encoded.Header["Content-Type"] = []string{contentType}
 	}
-	r.setHeaders(encoded.Header, token)
+	r.setHeaders(encoded.Header, token, either(r.pin.cluster(), f.cluster))
 	return encoded, nil
 }
 
-func (r *request) setHeaders(header http.Header, token string) {
+func (r *request) setHeaders(header http.Header, token, cluster string) {
 	header["Accept"] = []string{"application/json"}
 	if r.returnsText {
 		header["Accept"][0] = "text/plain"
@@ -174,7 +176,7 @@ func (r *request) setHeaders(header http.Header, token string) {
 	if token != "" {
 		header["Authorization"] = []string{"Bearer " + token}
 	}
-	if cluster := r.pin.cluster(); cluster != "" {
+	if cluster != "" {
 		header["Coord-Cluster"] = []string{cluster}
 	}
 	if r.fence != "" {

@@ -57,6 +57,7 @@ type setback struct {
 	pause    time.Duration
 	stay     bool // The node is healthy, so the next attempt goes there, too.
 	full     bool // The node has no room for the request, or the request still waits at another node.
+	rerouted bool // The client has chosen another node or cluster, so the next attempt needs neither a pause nor patience.
 }
 
 // notForwarded recognizes the statuses of a proxy that does not forward a path, or a request of this size.
@@ -71,7 +72,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 		return nil, &RefusedError{Problem{Status: 413, Code: "body_too_large", Detail: "the request exceeds the size limit of a proxy"}}
 	}
 	if o.err != nil {
-		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected()}, nil
+		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected(), rerouted: o.abandoned}, nil
 	}
 	if fromNode && (o.status < 300 || o.status == 304) {
 		if r.returnsText || len(o.body) == 0 || o.validated || decode.Valid(o.body) {
@@ -98,30 +99,12 @@ func interpret(r *request, o outcome) (*setback, error) {
 	if (body.Retryable || mayHaveRun || o.status == 503) && !slices.Contains(objectStates, problem.Code) {
 		doubtful := mayHaveRun || problem.Code == "duplicate_in_flight"
 		full := problem.Code == "overloaded" || problem.Code == "duplicate_in_flight"
-		return &setback{problem.describe(), doubtful, pause, o.status == 429, full}, nil
+		return &setback{cause: problem.describe(), doubtful: doubtful, pause: pause, stay: o.status == 429, full: full}, nil
 	}
 	if o.status == 423 && strings.HasSuffix(problem.Code, "_held") {
 		return nil, &HeldError{problem, either(body.Holder, body.Leader, Holder{Owner: body.Owner})}
 	}
 	return nil, &RefusedError{problem}
-}
-
-func (c *Client) leave(node *endpoint) { c.failOver(node, false) }
-
-// failOver moves to the next node. If a node only has no room for a wait, the renewals keep their connections to it.
-func (c *Client) failOver(node *endpoint, onlyFull bool) {
-	if !onlyFull {
-		c.renewsAt.CompareAndSwap(node, nil)
-	} else if node == c.current.Load() {
-		c.renewsAt.CompareAndSwap(nil, node)
-	}
-	node.refresh()
-	all := c.endpoints()
-	next := all[(slices.Index(all, node)+1)%len(all)]
-	if c.current.CompareAndSwap(node, next) && c.renewsAt.Load() == nil && next.base.Scheme == "https" {
-		c.addBusy(1)
-		go next.connectRenewals()
-	}
 }
 
 // backoff is short until every node has been tried, and then grows to at most one second.
@@ -158,34 +141,39 @@ func (c *Client) searchPause(left time.Duration) time.Duration {
 
 // attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
 // has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
-func (c *Client) attempt(
-	ctx context.Context, r *request, node *endpoint, wait, limit time.Duration, number int,
-) (outcome, *setback, error) {
+func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, limit time.Duration, number int) verdict {
 	var earlier []time.Duration
 	if r.canShortenWait {
 		earlier = slices.DeleteFunc(slices.Clone(r.doubtfulWaits), func(each time.Duration) bool { return each == wait })
 	}
 	for asked := wait; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
-		encoded, err := r.encode(node, c.credentials.token(), asked)
-		if err != nil {
-			return outcome{}, nil, err
-		}
-		encoded.Close = c.closed()
-		result := node.exchange(ctx, encoded, wait, limit, r.priority == renewing)
-		failed, err := interpret(r, result)
-		if failed == nil && r.priority != renewing {
-			c.pools.lastDecision.Store(int64(now()))
-		}
-		if failed != nil && failed.doubtful && !slices.Contains(r.doubtfulWaits, asked) {
+		v := c.sendOnce(ctx, r, node, asked, wait, limit)
+		if v.failed != nil && v.failed.doubtful && !slices.Contains(r.doubtfulWaits, asked) {
 			r.doubtfulWaits = append(r.doubtfulWaits, asked)
 		}
-		if len(earlier) == 0 || refusal(err).Code != "idempotency_key_reused" {
-			return result, failed, err
+		if len(earlier) == 0 || refusal(v.err).Code != "idempotency_key_reused" {
+			return v
 		}
 		if wait == 0 { // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
 			limit = min(limit, c.replayLimit()*time.Duration(number))
 		}
 	}
+}
+
+func (c *Client) sendOnce(ctx context.Context, r *request, node *endpoint, asked, wait, limit time.Duration) verdict {
+	f := c.router.begin(ctx, node, r.purpose(wait))
+	defer c.router.end(f)
+	encoded, err := r.encode(f, c.credentials.token(), asked)
+	if err != nil {
+		return verdict{node: node, err: err}
+	}
+	encoded.Close = c.closed()
+	result := f.exchange(encoded, wait, limit, r.priority == renewing)
+	failed, err := c.router.conclude(f, r, result)
+	if failed == nil && r.priority != renewing {
+		c.pools.lastDecision.Store(int64(now()))
+	}
+	return verdict{reply{result, f.sent}, node, failed, err}
 }
 
 // send repeats the request until a node decides it, ctx ends, or the nodes have failed for the time given in patience.
@@ -219,16 +207,13 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		if r.doubtful() && r.key != "" {
 			keyEnd = batched.sent + keyRetention
 		}
-		if pause := batched.failed.pause; sent+pause >= giveUp || !sleep(ctx, pause) {
+		if pause := batched.failed.pause; sent+pause >= giveUp && !batched.result.abandoned || !sleep(ctx, pause) {
 			return reply{}, c.failure(r, causes, interruption(ctx))
 		}
 	}
-	for ; ctx.Err() == nil; failures++ {
+	for rerouted := 0; ctx.Err() == nil; failures++ {
 		leave, queued := c.admit(ctx, r, wait, &giveUp)
-		node := c.current.Load()
-		if r.priority == renewing {
-			node = either(c.renewsAt.Load(), node)
-		}
+		node := c.router.choose(r.purpose(wait))
 		if leave == nil {
 			if ctx.Err() == nil {
 				causes[node] = either(causes[node], "timed out while earlier requests got no response")
@@ -244,16 +229,20 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			leave()
 			break
 		}
-		result, failed, err := func() (outcome, *setback, error) {
+		v := func() verdict {
 			defer leave() // A payload's MarshalJSON may panic.
+			if r.priority == renewing {
+				return c.renewalRound(ctx, r, node, limit, giveUp)
+			}
 			return c.attempt(ctx, r, node, wait, limit, failures)
 		}()
+		node, result, failed, err := v.node, v.outcome, v.failed, v.err
 		if failed == nil {
 			// These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
 			if slices.Contains([]int{401, 403, 413, 507}, result.status) && r.doubtful() && r.method != "GET" {
 				err = &UnknownError{r.key, fmt.Sprintf("%s may have been executed; its retry failed: %v", r.name, err), nil}
 			}
-			return reply{result, sent}, err
+			return v.reply, err
 		}
 		if ctx.Err() != nil {
 			break
@@ -262,14 +251,15 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		if result.tlsRejected() {
 			rejected[node.host] = true
 		}
-		if !failed.stay {
-			c.failOver(node, failed.full && wait > 0)
-		}
 		if failed.doubtful && r.key != "" {
 			keyEnd = min(keyEnd, sent+max(keyRetention, wait+limit))
 		}
 		if now()-sent > limit+probeInterval && sent < waitEnd && r.canShortenWait {
 			giveUp = now() + patience // The request was waiting normally until now.
+		}
+		if failed.rerouted && rerouted < len(c.endpoints()) {
+			rerouted++
+			continue
 		}
 		pause := max(failed.pause, c.backoff(failures))
 		if failed.full && failed.doubtful && r.wait-wait >= time.Second {

@@ -59,16 +59,13 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil && options.SinceTime.IsZero()}
 	w.pin = &pin{}
 	for again := reconnects(0); ctx.Err() == nil; {
-		node, opened := c.current.Load(), now()
+		node, opened := c.router.choose(forWait), now()
 		failed, err := w.stream(ctx, node)
 		if err != nil {
 			return err
 		}
 		if ctx.Err() != nil {
 			break
-		}
-		if !failed.stay {
-			c.failOver(node, failed.full)
 		}
 		if w.failures++; w.failures == 3*len(c.endpoints()) {
 			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)
@@ -107,29 +104,34 @@ var streamEnded = &setback{cause: "the stream ended"}
 func (c *Client) stream(
 	parent context.Context, node *endpoint, r *request, limit time.Duration, read func(context.Context, *bufio.Reader) error,
 ) (*setback, error) {
-	encoded, err := r.encode(node, c.credentials.token(), 0)
+	f := c.router.begin(parent, node, forWait)
+	defer c.router.end(f)
+	encoded, err := r.encode(f, c.credentials.token(), 0)
 	if err != nil {
 		return nil, err
 	}
 	encoded.Header.Set("Accept", "application/x-ndjson")
 	defer c.pools.countWait(encoded)()
-	ctx, cancel := context.WithCancel(parent)
-	defer cancel()
-	silence := time.AfterFunc(responseLimit, cancel)
+	silence := time.AfterFunc(responseLimit, f.cancel)
 	defer silence.Stop()
-	response, err := node.transport.RoundTrip(encoded.WithContext(ctx))
+	response, err := node.transport.RoundTrip(encoded.WithContext(f.ctx))
 	if err != nil {
-		if ctx.Err() != nil {
+		if f.ctx.Err() != nil {
 			err = errSilent
 		}
-		return &setback{cause: err.Error()}, nil
+		return c.router.conclude(f, r, outcome{err: err})
 	}
+	f.hasHead.Store(true)
 	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
 		defer response.Body.Close()
 		r.pin.learn(response.Header)
-		return streamEnded, read(parent, bufio.NewReader(guardedReader{response.Body, silence, limit}))
+		c.router.update(func(c *choice) { f.recordResponse(c, response.StatusCode, response.Header) })
+		if err = read(parent, bufio.NewReader(guardedReader{response.Body, silence, limit})); err == nil && parent.Err() == nil {
+			c.router.leave(node, forWait)
+		}
+		return streamEnded, err
 	}
-	failed, err := interpret(r, readOutcome(response))
+	failed, err := c.router.conclude(f, r, readOutcome(response))
 	return either(failed, &setback{cause: response.Status}), err
 }
 

@@ -1,0 +1,52 @@
+package coordd
+
+import "time"
+
+const (
+	spareDelay   = time.Second      // Grants that are held only briefly need no spare connection.
+	spareRefresh = 50 * time.Second // This is less than idleLimit.
+	spareRetry   = 5 * time.Second
+	sparePause   = time.Minute // After a lack of connections, the client has no spare connection for this time.
+)
+
+// A spareConnection lets renewals fail over without a TLS handshake. After the failure of a node, the handshakes of its
+// clients can occupy the other nodes for longer than a TTL.
+type spareConnection struct {
+	node                 *endpoint
+	notBefore, refreshAt time.Duration
+}
+
+func (s *spareConnection) close(c *choice) {
+	if s.node != nil && s.node != c.choose(forRenewal) {
+		go s.node.reserved.CloseIdleConnections() // Closing a TLS connection can block.
+	}
+	s.node, s.refreshAt = nil, 0
+}
+
+func (s *spareConnection) suspend(c *choice) {
+	s.close(c)
+	s.notBefore = now() + sparePause
+}
+
+// hold records whether the client has grants, and maintains the spare connection. Each tick of the renewals calls it.
+func (t *router) hold(holding bool) {
+	t.update(func(c *choice) {
+		s, at := &t.spare, now()
+		if c.renewals == nil {
+			s.notBefore = max(s.notBefore, at+spareDelay)
+		}
+		c.hold(holding)
+		node := c.spare()
+		if !holding || node != s.node {
+			s.close(c)
+		}
+		if !holding || at < s.notBefore || node == c.renewals || node.base.Scheme != "https" {
+			return
+		}
+		connected := node.reservedOpen.Load() > 0 && at < s.refreshAt
+		if s.node = node; !connected && c.beginProbe(node, at) {
+			s.notBefore, s.refreshAt = at+spareRetry, at+spareRefresh
+			go t.probe(node, true)
+		}
+	})
+}

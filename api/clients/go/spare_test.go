@@ -1,0 +1,42 @@
+package coordd
+
+import (
+	"context"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+func TestAnOverloadedNodeEndsTheSpareConnection(t *testing.T) {
+	priorities := make(chan string, 10)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		priorities <- r.Header.Get("Priority")
+	}))
+	defer server.Close()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := New(Config{URLs: []string{server.URL, server.URL}, CA: ca})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	awaitConnections := func(count int64) {
+		for end := now() + sparePause/2; c.endpoints()[1].reservedOpen.Load() != count; time.Sleep(10 * time.Millisecond) {
+			if c.router.hold(true); now() > end {
+				t.Fatalf("the client does not have %d spare connections", count)
+			}
+		}
+	}
+	if awaitConnections(1); <-priorities != lowestPriority {
+		t.Fatal("the node cannot tell that the connection is optional")
+	}
+	overloaded := outcome{status: 503, header: http.Header{"Coord-Node": {"n1"}}, body: []byte(`{"code": "overloaded"}`)}
+	_, _ = c.router.conclude(newFlight(context.Background(), c.endpoints()[0], forWait), newRequest("txn", nil), overloaded)
+	awaitConnections(0)
+}
