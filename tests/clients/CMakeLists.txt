@@ -11,3 +11,5 @@ endforeach()
 add_tier_test(clients.newest.campaign campaign timing ${newest} tests/clients)
 set_tests_properties(clients.newest clients.newest.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
   ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
+
+target_compile_definitions(test_client_choice PRIVATE CHOICE_VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/choice_vectors.txt")

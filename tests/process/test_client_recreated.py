@@ -68,8 +68,8 @@ def test_a_command_in_a_wrapper_uses_its_grant_only_there(client: Start, relay: 
 def test_one_foreign_endpoint_ends_no_grant(node: Node, client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
     relay.rule = first(response(503, "no_leader", True), "/release")
     with Relay(new.port) as foreign:
-        assert ended(client("lock", "job", "--ttl=5m", "--endpoints", f"{relay.url},{foreign.url}", "--", "true")) == (0, "", "")
-        assert foreign.matching("/release") and not holders(node)
+        code, _, said = ended(client("lock", "job", "--ttl=5m", "--endpoints", f"{relay.url},{foreign.url}", "--", "true"))
+        assert code == 0 and said.count(f"{foreign.url} belongs to a different cluster") == 1 and not holders(node)
 
 
 def test_a_leftover_node_without_a_leader_is_skipped(client: Start, relay: Relay, new: Node) -> None:

@@ -14,6 +14,7 @@ static const struct usage usage = {
     .text = "Shows the problems and the nodes of the cluster, the Raft leader, and how many log entries each "
             "node is behind.\n"
             "SCRUBBED is the time since the node last verified all of its data.\n"
+            "Warns about each endpoint that belongs to a different cluster.\n"
             "Exits with 1 if the cluster has no leader. For a stricter check, use `coordd doctor`."};
 
 static const struct column columns[] = {{"NODE", "name", COLUMN_TEXT},
@@ -105,6 +106,16 @@ void status_write(FILE *out, struct client *client, const struct response *respo
     table_write(out, columns, json_object_get(response->json, "members"));
 }
 
+static bool fetch_from_largest_cluster(struct client *client, struct cluster *cluster,
+                                       struct response *response)
+{
+    if (!status_fetch(client, response)) return false;
+    client_survey(client, SURVEY_ALL);
+    if (!client_has_left_cluster(client)) return true;
+    *cluster->id = 0;
+    return status_fetch(client, response);
+}
+
 int status_command(int argc, char **argv)
 {
     struct cli_args args;
@@ -113,7 +124,7 @@ int status_command(int argc, char **argv)
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
-    if (!status_fetch(client, &response)) {
+    if (!fetch_from_largest_cluster(client, &args.cluster, &response)) {
         code = cli_failed(&args, &response);
     } else {
         code = *response_string(&response, "leader") ? EXIT_DONE : EXIT_REJECTED;

@@ -22,7 +22,6 @@ struct cluster {
     const char *cert, *key; /* files of the client certificate and its key; NULL: none */
     const char *token_file; /* NULL: use COORDD_ACCESS_TOKEN from the environment, if it is set */
     struct secret token;    /* the last token read, kept because the file may be briefly missing */
-    size_t preferred_node;  /* index of the endpoint to try first, normally the last one that responded */
     /* The Coord-Cluster of the first successful response, or "". Every later request sends it, so that no token,
      * lease or revision reaches a different cluster. */
     char id[CLUSTER_ID_SIZE];
@@ -35,9 +34,10 @@ struct request {
     const char *method; /* NULL: GET */
     const char *target; /* path and query string, such as "/v1/locks/deploy?..." */
     struct slice body;
-    const char *accept;         /* NULL: application/json */
-    const char *fence;          /* value of the Coord-Fence header, or NULL */
-    bool idempotent;            /* safe to send twice, so it needs no Idempotency-Key */
+    const char *accept; /* NULL: application/json */
+    const char *fence;  /* value of the Coord-Fence header, or NULL */
+    bool idempotent;    /* safe to send twice, so it needs no Idempotency-Key */
+    bool renews;        /* After attempt_ms, the attempt stays in flight while another node is tried. */
     bool no_retry_on_rejection; /* never retry a response for which response_is_rejection is true */
     uint64_t wait_ms;           /* how long the node may hold the request (long poll) */
     /* The timeout of one attempt, in addition to wait_ms (0: 5 s). It also caps the pause between
@@ -57,7 +57,7 @@ struct response {
     long status;         /* HTTP status; 0: no response from a node */
     struct buffer body;  /* followed by a NUL byte */
     struct json_t *json; /* the parsed body if it is JSON, otherwise NULL */
-    uint64_t sent_ms;    /* boot_ms at which the last attempt was sent */
+    uint64_t sent_ms;    /* boot_ms at which the attempt with this result was sent */
     bool complete;       /* the whole body arrived */
     bool tls_failed;     /* a node is running, but its certificate or this client's was rejected */
     bool
@@ -66,7 +66,7 @@ struct response {
      * endpoint has failed with tls_failed or misdirected, or all nodes have rejected this client's certificate for
      * CLIENT_RETRY_MS. */
     bool permanent;
-    /* The status is 409, because every endpoint that responds belongs to a different cluster than before. All requests
+    /* The status is 409, because the client has adopted a different cluster than `cluster.id`. All requests
      * fail in this way until cli_accept_new_cluster is called. */
     bool other_cluster;
     bool from_sandbox; /* The node is a `coordd sandbox`. */
@@ -83,9 +83,19 @@ struct client;
 struct client *client_open(struct cluster *cluster, char *error, size_t error_size);
 void client_close(struct client *client);
 size_t client_node_count(const struct client *client);
-/* These return the endpoint that the client currently uses: for messages, and with its password. */
+/* These return the endpoint of the latest attempt: for messages, and with its password. */
 const char *client_node(const struct client *client);
 const char *client_node_url(const struct client *client);
+
+enum survey_extent { SURVEY_MAJORITY, SURVEY_ALL };
+
+/* Asks the remaining endpoints for their cluster, for at most a second. It must follow a successful request.
+ * The client then reports the foreign endpoints, and leaves a stray node for a larger cluster. */
+void client_survey(struct client *client, enum survey_extent extent);
+/* Returns true if requests will fail with `other_cluster`. */
+bool client_has_left_cluster(const struct client *client);
+/* Declares that the client renews a grant until it is closed. With TLS, it then stays connected to a second node. */
+void client_hold(struct client *client);
 
 /* Sets a hook that runs while the client waits for a response or pauses. The hook is called when one of
  * `fds` is readable, and at the latest after the number of milliseconds that it last returned. A negative

@@ -47,7 +47,7 @@ static bool parse_one(struct arena *arena, struct endpoint *endpoint, const char
     return *endpoint->host && (endpoint->tls || has_scheme(text, "http://"));
 }
 
-/* All clients of a process get the same order, because they share cluster.preferred_node. */
+/* All clients of a process get the same order, because they share what they know about each node. */
 static void shuffle(struct endpoints *endpoints)
 {
     static unsigned seed;

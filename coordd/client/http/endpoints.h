@@ -11,7 +11,6 @@ struct endpoint {
     const char *socket; /* the path of a Unix socket, or NULL */
     const char *host;   /* "" for a Unix socket */
     bool tls;
-    bool missed; /* it has been tried since the expected cluster last responded at any endpoint */
 };
 
 struct endpoints {

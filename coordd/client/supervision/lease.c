@@ -75,6 +75,7 @@ enum renewal_result client_lease_renew(struct client_lease *lease, struct client
     struct request request = {.method = "POST",
                               .target = target,
                               .idempotent = true,
+                              .renews = true,
                               .attempt_ms = lesser(lease->ttl_ms / 6, ATTEMPT_MAX_MS),
                               .until_ms = until_ms};
     if (client_send(client, &request, response)) {

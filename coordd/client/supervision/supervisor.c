@@ -94,6 +94,7 @@ struct supervisor {
     struct run *run;
     struct shared *shared;
     struct client *client;
+    bool left_cluster;
     pid_t parent, command;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t started_ms, renew_ms;
@@ -309,6 +310,17 @@ static void end_without_command(struct supervisor *supervisor)
     supervisor->exited |= result->main_killed || result->lost;
 }
 
+/* A renewal ends the grant of a cluster that the client has left, because the new cluster rejects it. */
+static void notice_new_cluster(struct supervisor *supervisor)
+{
+    bool left = client_has_left_cluster(supervisor->client);
+    if (left && !supervisor->left_cluster) {
+        supervisor->renew_ms = 0;
+        supervisor->woken = true;
+    }
+    supervisor->left_cluster = left;
+}
+
 static int poll_hook(void *context)
 {
     struct supervisor *supervisor = context;
@@ -324,6 +336,7 @@ static int poll_hook(void *context)
     if (!supervisor->command) end_without_command(supervisor);
     if (supervisor->exited || supervisor->run->shutting_down || atomic_load(&supervisor->shared->stopping))
         health_check_cancel(check);
+    notice_new_cluster(supervisor);
     supervisor->woken |= was_checking && !check->process;
     struct run_result *result = &supervisor->shared->result;
     uint64_t now = boot_ms(), grace_end_ms = supervisor->grace_end_ms ? supervisor->grace_end_ms : UINT64_MAX;
@@ -453,6 +466,7 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
+    client_hold(supervisor.client);
     supervisor.started_ms = supervisor.check_ms = boot_ms();
     supervisor.renew_ms = client_lease_due_ms(&run->lease);
     client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);

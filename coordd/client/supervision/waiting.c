@@ -29,6 +29,24 @@ const char *waiting_default_owner(void)
 
 /* --- the lease --- */
 
+/* Signals that do not terminate are meant for the command, and are dropped while none is running. */
+static void read_signals(struct waiting *waiting)
+{
+    struct signalfd_siginfo info;
+    while (read(waiting->fds[0], &info, sizeof info) == sizeof info)
+        if (signals_is_termination((int)info.ssi_signo)) waiting->signal = (int)info.ssi_signo;
+    /* This process adopts what earlier commands left running and, as process 1, every orphan. */
+    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
+}
+
+static int interruption_hook(void *context)
+{
+    struct waiting *waiting = context;
+    read_signals(waiting);
+    waiting->timed_out = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= GRACE_MS;
+    return waiting->signal || waiting->timed_out ? -1 : PAUSE_MS;
+}
+
 static bool renew(struct waiting *waiting)
 {
     struct response response = {0};
@@ -40,16 +58,6 @@ static bool renew(struct waiting *waiting)
     response_free(&response);
     buffer_free(&target);
     return renewal != RENEWAL_LOST;
-}
-
-/* Signals that do not terminate are meant for the command, and are dropped while none is running. */
-static void read_signals(struct waiting *waiting)
-{
-    struct signalfd_siginfo info;
-    while (read(waiting->fds[0], &info, sizeof info) == sizeof info)
-        if (signals_is_termination((int)info.ssi_signo)) waiting->signal = (int)info.ssi_signo;
-    /* This process adopts what earlier commands left running and, as process 1, every orphan. */
-    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
 }
 
 static bool is_deadlocked(struct waiting *waiting)
@@ -65,12 +73,10 @@ static bool is_deadlocked(struct waiting *waiting)
 static int poll_hook(void *context)
 {
     struct waiting *waiting = context;
-    read_signals(waiting);
-    waiting->timed_out = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= GRACE_MS;
-    if (waiting->signal || waiting->timed_out) return -1;
+    if (interruption_hook(waiting) < 0) return -1;
     if (!*waiting->lease.id) return PAUSE_MS;
     if (boot_ms() >= client_lease_due_ms(&waiting->lease) && !renew(waiting)) return -1;
-    if (is_deadlocked(waiting)) return -1;
+    if (is_deadlocked(waiting) || waiting->signal || waiting->timed_out) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
              retry_ms = waiting->lease.ttl_ms / 20;
     return (int)lesser(due_ms > now ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
@@ -83,6 +89,7 @@ bool waiting_open(struct waiting *waiting)
     if (!waiting->renewer) return false;
     waiting->fds[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
     waiting->fds[1] = -1;
+    client_set_poll_hook(waiting->renewer, waiting->fds, interruption_hook, waiting);
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
     return true;
 }
@@ -219,6 +226,8 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
     } else {
         proceed =
             client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner, response);
+        /* A command that is restarted after each loss would otherwise begin at a stray node every time. */
+        if (proceed) client_survey(waiting->client, SURVEY_MAJORITY);
         waiting->connected |= proceed;
         proceed |= cli_accept_new_cluster(waiting->args, response);
         explain_denied_lease(waiting, response);

@@ -1,0 +1,464 @@
+#include "coordd/client/http/exchange.h"
+
+#include "coord/codec/time_text.h"
+#include "coordd/client/http/credentials.h"
+#include "coordd/client/wording.h"
+
+#include <netdb.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+enum { CONNECT_MS = 5000, ATTEMPT_MS = 5000 };
+
+static const struct curl *curl;
+
+static _Thread_local bool signals_blocked; /* on_lookup has replaced `signal_mask` */
+static _Thread_local sigset_t signal_mask;
+
+const struct curl *exchange_load(char *error, size_t error_size)
+{
+    curl = curl_load(error, error_size);
+    return curl;
+}
+
+static long status_of(const struct exchange *exchange)
+{
+    long status = 0;
+    curl->getinfo(exchange->easy, CURLINFO_RESPONSE_CODE, &status);
+    return status;
+}
+
+static bool node_is_unavailable(const struct exchange *exchange)
+{
+    return status_of(exchange) == 503 || status_of(exchange) == 504;
+}
+
+/* Returns true if `line` is the named header, and then skips the name. */
+static bool take_header(struct slice *line, const char *name)
+{
+    size_t size = strlen(name);
+    if (line->size < size || strncasecmp((const char *)line->data, name, size) != 0) return false;
+    *line = text_trim(slice_skip(*line, size));
+    return true;
+}
+
+static bool has_caller(const struct exchange *exchange)
+{
+    return !exchange->detached && exchange->attempt.purpose != FOR_PROBE;
+}
+
+static void remember_cluster(struct exchange *exchange, struct slice id)
+{
+    struct cluster *cluster = exchange->cluster;
+    if (id.size >= sizeof cluster->id) return;
+    snprintf(exchange->identity.cluster, sizeof exchange->identity.cluster, "%.*s", SLICE_ARGS(id));
+    if (!*cluster->id && !cluster->accepts_any && has_caller(exchange) && status_of(exchange) < 400)
+        snprintf(cluster->id, sizeof cluster->id, "%.*s", SLICE_ARGS(id));
+}
+
+static void remember_node(struct exchange *exchange, struct slice name)
+{
+    exchange->from_node = true;
+    snprintf(exchange->identity.name, sizeof exchange->identity.name, "%.*s", SLICE_ARGS(name));
+}
+
+static size_t on_header(char *data, size_t item_size, size_t size, void *context)
+{
+    struct exchange *exchange = context;
+    struct slice line = slice_of(data, size);
+    (void)item_size;
+    if (node_is_unavailable(exchange) && endpoint_has_name(exchange->endpoint))
+        curl->setopt(exchange->easy, CURLOPT_FORBID_REUSE, 1L); /* the retry must reach another address */
+    if (take_header(&line, "Coord-Node:"))
+        remember_node(exchange, line);
+    else if (take_header(&line, "Coord-Cluster:"))
+        remember_cluster(exchange, line);
+    else if (take_header(&line, "Coord-Sandbox:"))
+        exchange->response.from_sandbox = true;
+    else if (take_header(&line, "Coord-Warning:"))
+        snprintf(exchange->response.warning, sizeof exchange->response.warning, "%.*s", SLICE_ARGS(line));
+    return size;
+}
+
+static size_t on_body(char *data, size_t item_size, size_t size, void *context)
+{
+    struct exchange *exchange = context;
+    (void)item_size;
+    if (!exchange->from_node) return 0;
+    if (exchange->request.on_data && status_of(exchange) == 200) {
+        exchange->streaming = true;
+        return exchange->request.on_data(exchange->request.context, slice_of(data, size)) ? size : 0;
+    }
+    buffer_add(&exchange->response.body, data, size);
+    return size;
+}
+
+/* Does nothing if `value` is NULL. The value must not contain line breaks. */
+static struct curl_slist *add_header(struct curl_slist *list, const char *name, const char *value)
+{
+    struct buffer line = {0};
+    if (!value) return list;
+    buffer_printf(&line, "%s: %s", name, value);
+    list = curl->slist_append(list, target_text(&line));
+    buffer_free(&line);
+    return list;
+}
+
+static struct curl_slist *headers_of(const struct exchange *exchange)
+{
+    const struct request *request = &exchange->request;
+    const struct secret *token = &exchange->cluster->token;
+    char bearer[BEARER_TOKEN_MAX + 8];
+    snprintf(bearer, sizeof bearer, "Bearer %s", (const char *)token->bytes);
+    struct curl_slist *list =
+        add_header(NULL, "Accept", request->accept ? request->accept : "application/json");
+    list = add_header(list, "Authorization", token->size && has_caller(exchange) ? bearer : NULL);
+    list = add_header(list, "Idempotency-Key", exchange->key);
+    list = add_header(list, "Priority", exchange->optional ? "u=7" : NULL);
+    list = add_header(list, "Coord-Cluster", *exchange->expected_cluster ? exchange->expected_cluster : NULL);
+    list = add_header(list, "Coord-Fence", request->fence);
+    list = curl->slist_append(list, "Content-Type:"); /* omit the header, because values are untyped */
+    return curl->slist_append(list, "Expect:");       /* do not wait for 100 Continue */
+}
+
+static bool has_old_credentials(const struct exchange *exchange)
+{
+    return exchange->credentials_version != credentials_current().version;
+}
+
+/* libcurl is about to start a thread for a name lookup. That thread can outlive the request, so it must
+ * inherit a mask that blocks all signals. Otherwise it would receive those that the caller blocks later. */
+static int on_lookup(void *resolver, void *reserved, void *context)
+{
+    struct exchange *exchange = context;
+    sigset_t all;
+    (void)resolver, (void)reserved;
+    sigfillset(&all);
+    if (!signals_blocked) pthread_sigmask(SIG_BLOCK, &all, &signal_mask);
+    exchange->resolving = signals_blocked = true;
+    return 0;
+}
+
+static void restore_signals(void)
+{
+    if (signals_blocked) pthread_sigmask(SIG_SETMASK, &signal_mask, NULL);
+    signals_blocked = false;
+}
+
+/* libcurl does not reuse a connection after its credentials have changed. The files are therefore reloaded
+ * only when a new connection is needed, so that a bad rotation does not end a connection that works. */
+static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpose)
+{
+    struct exchange *exchange = context;
+    (void)socket, (void)purpose;
+    exchange->resolving = false;
+    restore_signals();
+    credentials_reload(exchange->cluster);
+    return has_old_credentials(exchange) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
+}
+
+/* If this fails, libcurl continues with the name's next address. */
+static curl_socket_t open_socket(void *context, curlsocktype purpose, struct curl_sockaddr *to)
+{
+    struct exchange *exchange = context;
+    char address[sizeof exchange->address] = "";
+    (void)purpose;
+    getnameinfo(&to->addr, to->addrlen, address, sizeof address, NULL, 0, NI_NUMERICHOST);
+    if (endpoint_avoids_address(exchange->endpoint, address)) {
+        exchange->avoided = true;
+        return CURL_SOCKET_BAD;
+    }
+    memcpy(exchange->address, address, sizeof address);
+    return socket(to->family, to->socktype, to->protocol);
+}
+
+static void set_blob(CURL *easy, CURLoption option, struct slice pem)
+{
+    struct curl_blob blob = {.data = (void *)pem.data, .len = pem.size, .flags = CURL_BLOB_COPY};
+    curl->setopt(easy, option, &blob);
+}
+
+static void use_credentials(struct exchange *exchange)
+{
+    CURL *easy = exchange->easy;
+    struct credentials credentials = credentials_current();
+    exchange->credentials_version = credentials.version;
+    curl->setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+    curl->setopt(easy, CURLOPT_SOCKOPTDATA, exchange);
+    if (credentials.ca.size) {
+        set_blob(easy, CURLOPT_CAINFO_BLOB, credentials.ca);
+        curl->setopt(easy, CURLOPT_CAINFO, NULL); /* libcurl would also trust the system's CAs */
+        curl->setopt(easy, CURLOPT_CAPATH, NULL);
+    } else {
+        curl_use_system_cas(easy);
+    }
+    if (credentials.identity.size) {
+        set_blob(easy, CURLOPT_SSLCERT_BLOB, credentials.identity);
+        set_blob(easy, CURLOPT_SSLKEY_BLOB, credentials.identity);
+    }
+}
+
+static void prepare(struct exchange *exchange, const struct request *request, const char *url)
+{
+    CURL *easy = exchange->easy;
+    long limit_ms = (long)(request->attempt_ms ? request->attempt_ms : ATTEMPT_MS);
+    limit_ms = (long)larger((uint64_t)limit_ms, exchange->limit_ms);
+    curl->reset(easy);
+    curl->setopt(easy, CURLOPT_FORBID_REUSE, (long)exchange->closes);
+    curl->setopt(easy, CURLOPT_URL, url);
+    curl->setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl->setopt(easy, CURLOPT_PATH_AS_IS, 1L); /* a KV key may be named ".." */
+    curl->setopt(easy, CURLOPT_NOPROXY, "*");   /* http_proxy is meant for external hosts */
+    curl->setopt(easy, CURLOPT_USERAGENT, "coordd/" COORDD_VERSION);
+    curl->setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl->setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* after a timeout, do not wait for the lookup to end */
+    curl->setopt(easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
+    curl->setopt(easy, CURLOPT_RESOLVER_START_DATA, exchange);
+    curl->setopt(easy, CURLOPT_DNS_SHUFFLE_ADDRESSES, (long)exchange->spread);
+    curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
+    curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
+    curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, limit_ms < CONNECT_MS ? limit_ms : (long)CONNECT_MS);
+    if (endpoint_has_name(exchange->endpoint)) {
+        curl->setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
+        curl->setopt(easy, CURLOPT_OPENSOCKETDATA, exchange);
+    }
+    use_credentials(exchange);
+    curl->setopt(easy, CURLOPT_ERRORBUFFER, exchange->error);
+    if (!request->on_data)
+        curl->setopt(easy, CURLOPT_TIMEOUT_MS, limit_ms + (long)request->wait_ms);
+    else if (request->attempt_ms) { /* a stream has only an idle timeout */
+        curl->setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
+        curl->setopt(easy, CURLOPT_LOW_SPEED_TIME, limit_ms / 1000);
+    }
+    curl->setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl->setopt(easy, CURLOPT_HEADERDATA, exchange);
+    curl->setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl->setopt(easy, CURLOPT_WRITEDATA, exchange);
+    if (!request->method) return;
+    curl->setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.size);
+    curl->setopt(easy, CURLOPT_POSTFIELDS, request->body.size ? (const char *)request->body.data : "");
+    curl->setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
+}
+
+static void parse_response(struct exchange *exchange, CURLcode code)
+{
+    enum { DETAIL_SIZE = 900 }; /* leaves space for the endpoint in `reason` */
+    struct response *response = &exchange->response;
+    const char *node = exchange->endpoint->name;
+    buffer_add_byte(&response->body, 0);
+    response->body.size--;
+    if (response->body.size && strchr("{[", *response->body.data))
+        response->json = client_json(buffer_slice(&response->body));
+    char detail[DETAIL_SIZE];
+    wording_detail(response, detail, sizeof detail);
+    if (code != CURLE_OK)
+        snprintf(response->reason, sizeof response->reason, "%s: %s", node,
+                 *exchange->error ? exchange->error : curl->strerror(code));
+    else if (response->status == 304)
+        snprintf(response->reason, sizeof response->reason, "not modified: the object has not changed");
+    else if (*detail && (response->status < 500 || response_is_rejection(response)))
+        snprintf(response->reason, sizeof response->reason, "%s", detail);
+    else
+        snprintf(response->reason, sizeof response->reason, "%s responded with status %ld%s%s", node,
+                 response->status, *detail ? ": " : "", detail);
+}
+
+/* Explains a response that has no Coord-Node header. Some statuses are how a proxy reports an outage. */
+static void explain_foreign_response(struct exchange *exchange, long status)
+{
+    struct response *response = &exchange->response;
+    response->misdirected = status < 500 && status != 408 && status != 429;
+    snprintf(response->reason, sizeof response->reason,
+             response->misdirected ? "%s is not a coordd node: its response (status %ld) has no Coord-Node "
+                                     "header; check the endpoint and any proxy in front of it"
+                                   : "a proxy or other server at %s responded with status %ld",
+             exchange->endpoint->name, status);
+}
+
+static void note_node_response(struct exchange *exchange)
+{
+    char *address = NULL;
+    long port = 0;
+    exchange->cluster->reached |= has_caller(exchange);
+    curl->getinfo(exchange->easy, CURLINFO_PRIMARY_IP, &address);
+    curl->getinfo(exchange->easy, CURLINFO_PRIMARY_PORT, &port);
+    if (!exchange->endpoint->socket && address && *address && port > 0)
+        endpoint_remember_address(exchange->endpoint, address, port);
+}
+
+/* A node sends "Retry-After: 1" with every 503 whose duration it does not know. A leader election is usually
+ * much shorter, so the normal backoff applies then. */
+static uint64_t retry_after_ms(const struct exchange *exchange, long status)
+{
+    curl_off_t seconds = 0;
+    curl->getinfo(exchange->easy, CURLINFO_RETRY_AFTER, &seconds);
+    if (seconds <= 0 || (seconds == 1 && status == 503 && exchange->from_node)) return 0;
+    return lesser((uint64_t)seconds, UINT32_MAX) * 1000;
+}
+
+/* --- starting and ending --- */
+
+static void release_transfer(struct exchange *exchange)
+{
+    curl->multi_remove_handle(exchange->multi, exchange->easy);
+    curl->slist_free_all(exchange->headers);
+    curl->slist_free_all(exchange->addresses);
+    exchange->headers = exchange->addresses = NULL;
+}
+
+void exchange_start(struct exchange *exchange)
+{
+    const struct endpoint *endpoint = exchange->endpoint;
+    struct buffer url = {0};
+    if (!exchange->easy) exchange->easy = curl->init();
+    if (!exchange->easy) abort();
+    credentials_read_token(exchange->cluster, (char[256]){0}, 256); /* the token may have been rotated */
+    buffer_printf(&url, "%s%s", endpoint->socket ? "http://localhost" : endpoint->text,
+                  exchange->request.target);
+    prepare(exchange, &exchange->request, target_text(&url));
+    buffer_free(&url);
+    exchange->headers = headers_of(exchange);
+    if (exchange->uses_last_address)
+        exchange->addresses = curl->slist_append(NULL, endpoint_last_address(endpoint));
+    curl->setopt(exchange->easy, CURLOPT_UNIX_SOCKET_PATH, endpoint->socket);
+    curl->setopt(exchange->easy, CURLOPT_HTTPHEADER, exchange->headers);
+    curl->setopt(exchange->easy, CURLOPT_RESOLVE, exchange->addresses);
+    response_free(&exchange->response);
+    exchange->response.sent_ms = boot_ms();
+    *exchange->error = *exchange->address = 0;
+    exchange->done = exchange->from_node = exchange->avoided = exchange->resolving = false;
+    curl->multi_add_handle(exchange->multi, exchange->easy);
+}
+
+static void finish(struct exchange *exchange, CURLcode code)
+{
+    struct response *response = &exchange->response;
+    release_transfer(exchange);
+    exchange->done = true;
+    exchange->code = code;
+    exchange->status = status_of(exchange);
+    /* on_body ends a foreign response with a write error. */
+    bool foreign = !exchange->from_node && (code == CURLE_OK || code == CURLE_WRITE_ERROR);
+    response->complete = code == CURLE_OK && exchange->from_node;
+    response->status = response->complete || exchange->streaming ? exchange->status : 0;
+    exchange->retry_after_ms = foreign || response->status ? retry_after_ms(exchange, exchange->status) : 0;
+    parse_response(exchange, code);
+    if (foreign) explain_foreign_response(exchange, exchange->status);
+    if (response->status) note_node_response(exchange);
+}
+
+void exchange_abort(struct exchange *exchange)
+{
+    snprintf(exchange->error, sizeof exchange->error, "the request was interrupted");
+    finish(exchange, CURLE_ABORTED_BY_CALLBACK);
+}
+
+void exchange_free(struct exchange *exchange)
+{
+    release_transfer(exchange);
+    curl->cleanup(exchange->easy);
+    response_free(&exchange->response);
+}
+
+void exchange_avoid_address(const struct exchange *exchange)
+{
+    char *connected = NULL;
+    if (!endpoint_has_name(exchange->endpoint)) return;
+    curl->getinfo(exchange->easy, CURLINFO_PRIMARY_IP, &connected);
+    endpoint_avoid_address(exchange->endpoint, connected && *connected ? connected : exchange->address);
+}
+
+/* This applies only to a lookup that hangs. If the name no longer exists, its address may belong to another cluster. */
+static bool can_use_last_address(const struct exchange *exchange)
+{
+    return exchange->resolving && !exchange->uses_last_address && endpoint_last_address(exchange->endpoint);
+}
+
+/* Repeats the request immediately if only the avoided addresses of a name are left, if the name lookup hung, or if
+ * the credentials have changed. */
+static void finish_or_repeat(struct exchange *exchange, CURLcode code)
+{
+    finish(exchange, code);
+    if (exchange->detached) return;
+    /* After one connection has timed out, libcurl 7.88 reports every later failure to connect as a timeout. */
+    bool unconnected = code == CURLE_COULDNT_CONNECT || (exchange->avoided && !*exchange->address);
+    if (node_is_unavailable(exchange) || (!exchange->response.complete && !unconnected))
+        exchange_avoid_address(exchange);
+    if (unconnected && !exchange->forgot_failures && endpoint_forget_failures(exchange->endpoint))
+        exchange->forgot_failures = true;
+    else if (code == CURLE_OPERATION_TIMEDOUT && can_use_last_address(exchange))
+        exchange->uses_last_address = true;
+    else if (!exchange->response.status && !exchange->reloaded && has_old_credentials(exchange))
+        exchange->reloaded = true;
+    else
+        return;
+    exchange_start(exchange);
+}
+
+void exchange_advance(CURLM *multi, struct exchange *list)
+{
+    int count;
+    curl->multi_perform(multi, &count);
+    restore_signals();
+    for (CURLMsg *message; (message = curl->multi_info_read(multi, &count));) {
+        struct exchange *ended = list;
+        while (ended && ended->easy != message->easy_handle) ended = ended->next;
+        if (ended) finish_or_repeat(ended, message->data.result);
+    }
+    /* A longer limit is meant for a slow node, and not for a lookup that hangs. */
+    for (struct exchange *each = list; each; each = each->next)
+        if (!each->done && each->limit_ms && can_use_last_address(each) &&
+            boot_ms() >= each->response.sent_ms + each->request.attempt_ms)
+            finish_or_repeat(each, CURLE_OPERATION_TIMEDOUT);
+}
+
+/* --- explaining failures --- */
+
+/* Returns true if all nodes have rejected this client's certificate for CLIENT_RETRY_MS. */
+static bool is_locked_out(const struct exchange *exchange, CURLcode code, bool rejected)
+{
+    struct cluster *cluster = exchange->cluster;
+    /* The node closes the connection after its alert, and sometimes libcurl notices only that. */
+    bool closed = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR;
+    if (rejected && !cluster->rejected_ms) cluster->rejected_ms = boot_ms();
+    if (!rejected && code != CURLE_ABORTED_BY_CALLBACK && (!closed || exchange->streaming))
+        cluster->rejected_ms = 0;
+    return rejected && boot_ms() - cluster->rejected_ms >= CLIENT_RETRY_MS;
+}
+
+enum failure exchange_explain(struct exchange *exchange)
+{
+    CURLcode code = exchange->code;
+    struct response *response = &exchange->response;
+    const char *node = exchange->endpoint->name, *ca = exchange->cluster->ca;
+    bool rejected = code != CURLE_OK && credentials_rejected(exchange->cluster, node, exchange->error,
+                                                             response->reason, sizeof response->reason);
+    bool unverified = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+    bool plain = code == CURLE_SSL_CONNECT_ERROR && (strstr(exchange->error, "wrong version number") ||
+                                                     strstr(exchange->error, "packet length too long"));
+    if (unverified)
+        snprintf(response->reason, sizeof response->reason,
+                 "cannot verify the certificate of %s with %s%s: %s", node,
+                 ca ? "--ca " : "the system's CAs (see --ca)", ca ? ca : "", exchange->error);
+    if (plain)
+        snprintf(response->reason, sizeof response->reason,
+                 "%s does not use TLS; check the port, or write the endpoint with http://", node);
+    if (code == CURLE_UNSUPPORTED_PROTOCOL)
+        snprintf(response->reason, sizeof response->reason,
+                 "%s does not respond with HTTP; use the port of --listen, not the peer port", node);
+    if (code == CURLE_COULDNT_CONNECT &&
+        exchange->endpoint->socket) /* libcurl would name localhost port 80 */
+        snprintf(response->reason, sizeof response->reason,
+                 "%s: cannot connect to the socket; check its path and permissions", node);
+    response->tls_failed = rejected || unverified || code == CURLE_SSL_CERTPROBLEM;
+    response->misdirected |= plain || code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL;
+    response->permanent = is_locked_out(exchange, code, rejected);
+    if (response->tls_failed || response->misdirected) return FAILURE_MISCONFIGURED;
+    return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+                   code == CURLE_SSL_CONNECT_ERROR
+               ? FAILURE_UNREACHABLE
+               : FAILURE_TRANSIENT;
+}

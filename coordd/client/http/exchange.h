@@ -1,0 +1,66 @@
+/* One request to one endpoint. It never blocks, so a client can have several in flight. */
+#ifndef COORDD_CLIENT_EXCHANGE_H
+#define COORDD_CLIENT_EXCHANGE_H
+
+#include "coordd/client/http/choice.h"
+#include "coordd/client/http/curl.h"
+#include "coordd/client/http/endpoints.h"
+
+enum failure {
+    FAILURE_TRANSIENT,
+    FAILURE_UNREACHABLE,  /* no connection could be established */
+    FAILURE_MISCONFIGURED /* response.tls_failed or response.misdirected */
+};
+
+struct exchange {
+    /* The caller sets these fields before exchange_start. */
+    struct exchange *next;
+    CURLM *multi;
+    struct cluster *cluster;
+    const struct endpoint *endpoint;
+    struct node_attempt attempt;
+    struct request request;
+    const char *key; /* the idempotency key, or NULL */
+    char expected_cluster[CLUSTER_ID_SIZE];
+    uint64_t limit_ms; /* the timeout, if it is longer than request.attempt_ms */
+    bool spread;
+    bool closes;   /* The connection is not kept. */
+    bool optional; /* The node may close the connection when it needs the place. */
+    bool detached; /* No caller waits for the result, and the pointers of the request are invalid. */
+
+    /* These fields are the result. */
+    struct response response;
+    struct node_identity identity;
+    CURLcode code;
+    long status; /* also that of a server that is not a node */
+    uint64_t retry_after_ms;
+    bool done;
+    bool from_node; /* The response has a Coord-Node header. */
+    bool streaming; /* request.on_data has received part of the body. */
+    bool recorded;  /* The router has reported the result to the choice. */
+
+    /* The remaining fields are private. */
+    CURL *easy;
+    struct curl_slist *headers, *addresses;
+    char error[CURL_ERROR_SIZE];
+    uint64_t credentials_version; /* the version that libcurl was given */
+    char address[64];             /* the IP address to which it last tried to connect, or "" */
+    bool avoided;                 /* It has skipped an address that failed earlier. */
+    bool resolving;               /* A name lookup has started, and has not produced an address. */
+    bool forgot_failures, uses_last_address, reloaded; /* Each of these repetitions happens only once. */
+};
+
+/* Loads libcurl, like curl_load. It must precede the other functions. */
+const struct curl *exchange_load(char *error, size_t error_size);
+void exchange_start(struct exchange *exchange);
+/* Advances a list that has all exchanges of `multi`, and sets `done` for those that have ended. */
+void exchange_advance(CURLM *multi, struct exchange *list);
+/* Closes the connection of an exchange that is in flight, and sets `done`. */
+void exchange_abort(struct exchange *exchange);
+/* Makes new connections prefer the other addresses of the endpoint's name. */
+void exchange_avoid_address(const struct exchange *exchange);
+/* Adds to the response what the user should know about a failure. */
+enum failure exchange_explain(struct exchange *exchange);
+void exchange_free(struct exchange *exchange);
+
+#endif

@@ -1,0 +1,196 @@
+#include "coordd/client/http/router.h"
+
+#include "base/memory.h"
+#include "coordd/client/table.h"
+
+#include <stdio.h>
+
+enum {
+    PROBE_MS = 6000,
+    SPARE_DELAY_MS = 1000, /* A grant that is held only briefly needs no spare connection. */
+    SPARE_RETRY_MS = 5000,
+    SPARE_REFRESH_MS = 20000, /* libcurl does not report that a node has closed an idle connection. */
+    SPARE_PAUSE_MS = 60000    /* after a node has been overloaded */
+};
+
+/* What this process knows about each list of endpoints. Forked children inherit it. */
+static struct knowledge {
+    struct knowledge *next;
+    char *list;
+    struct choice choice;
+    bool reported[];
+} * knowledge;
+
+void router_open(struct router *router)
+{
+    const char *list = router->cluster->endpoints ? router->cluster->endpoints : "";
+    size_t count = router->endpoints.count;
+    struct knowledge *known = knowledge;
+    while (known && strcmp(known->list, list) != 0) known = known->next;
+    if (!known) {
+        known = memory_new(sizeof *known + count * sizeof *known->reported);
+        known->list = memcpy(memory_new(strlen(list) + 1), list, strlen(list) + 1);
+        choice_init(&known->choice, memory_new(count * sizeof *known->choice.nodes), count);
+        known->next = knowledge;
+        knowledge = known;
+    }
+    router->choice = &known->choice;
+    router->reported = known->reported;
+}
+
+static void remove_exchange(struct exchange **link)
+{
+    struct exchange *exchange = *link;
+    *link = exchange->next;
+    exchange_free(exchange);
+    free(exchange);
+}
+
+void router_close(struct router *router)
+{
+    while (router->exchanges) remove_exchange(&router->exchanges);
+}
+
+struct exchange *router_add(struct router *router, struct known_node *node, enum purpose purpose,
+                            const struct request *request)
+{
+    struct exchange *exchange = memory_new(sizeof *exchange);
+    *exchange = (struct exchange){.next = router->exchanges,
+                                  .multi = router->multi,
+                                  .cluster = router->cluster,
+                                  .endpoint = &router->endpoints.items[node - router->choice->nodes],
+                                  .attempt = {node, purpose, (int64_t)boot_ms()},
+                                  .request = *request,
+                                  .spread = router->endpoints.spread};
+    router->exchanges = exchange;
+    return exchange;
+}
+
+/* --- the spare connection, which lets renewals fail over without a TLS handshake --- */
+
+void router_hold(struct router *router)
+{
+    choice_hold(router->choice, true);
+    if (router->endpoints.any_tls && router->endpoints.count > 1)
+        router->spare_due_ms = boot_ms() + SPARE_DELAY_MS;
+}
+
+static void maintain_spare(struct router *router, uint64_t now)
+{
+    if (!router->spare_due_ms) return;
+    struct choice *choice = router->choice;
+    struct known_node *node = choice_spare(choice);
+    if (router->spare && router->spare != node) {
+        router->spare = NULL;
+        router->spare_due_ms = lesser(router->spare_due_ms, now + SPARE_RETRY_MS);
+    }
+    if (now < router->spare_due_ms) return;
+    router->spare_due_ms = now + (node->probing ? SPARE_DELAY_MS : SPARE_REFRESH_MS);
+    if (node == choice->renewals || !router->endpoints.items[node - choice->nodes].tls) return;
+    router->spare = node;
+    choice_begin_probe(node, (int64_t)now);
+}
+
+/* libcurl closes a connection only at the end of a request, so this needs a last probe. */
+static void suspend_spare(struct router *router, uint64_t now)
+{
+    if (router->spare) choice_begin_probe(router->spare, (int64_t)now);
+    router->spare = NULL;
+    if (router->spare_due_ms) router->spare_due_ms = now + SPARE_PAUSE_MS;
+}
+
+/* --- probes --- */
+
+static bool has_probe(const struct router *router, const struct known_node *node)
+{
+    for (const struct exchange *each = router->exchanges; each; each = each->next)
+        if (each->attempt.purpose == FOR_PROBE && each->attempt.node == node) return true;
+    return false;
+}
+
+/* This also takes over a probe of another client, which may have been closed or may be idle. */
+static void start_probe(struct router *router, struct known_node *node, int64_t now)
+{
+    struct choice *choice = router->choice;
+    if (now - node->probed_at >= PROBE_MS) {
+        choice_failed(choice, (struct node_attempt){node, FOR_PROBE, node->probed_at});
+        return;
+    }
+    struct exchange *probe =
+        router_add(router, node, FOR_PROBE, &(struct request){.target = "/livez", .attempt_ms = PROBE_MS});
+    probe->optional = node == router->spare;
+    probe->closes = !probe->optional && node != choice->current && node != choice->renewals &&
+                    choice->current->health != NODE_SILENT;
+    exchange_start(probe);
+}
+
+static bool is_obsolete(const struct exchange *exchange)
+{
+    const struct node_attempt *attempt = &exchange->attempt;
+    if (attempt->purpose != FOR_PROBE) return exchange->done && exchange->detached;
+    return !attempt->node->probing || attempt->node->probed_at > attempt->sent || exchange->recorded;
+}
+
+/* --- results --- */
+
+static void record(struct router *router, struct exchange *exchange, uint64_t now)
+{
+    struct choice *choice = router->choice;
+    bool is_probe = exchange->attempt.purpose == FOR_PROBE;
+    if (exchange->recorded || !(exchange->done || exchange->streaming) || (is_probe && is_obsolete(exchange)))
+        return;
+    exchange->recorded = true;
+    /* A leftover node without a quorum must not determine the cluster of a new process. */
+    if (exchange->status >= 500 && !*choice->cluster) *exchange->identity.cluster = 0;
+    if (is_probe ? exchange->status && exchange->status < 500
+                 : exchange->response.status || exchange->streaming)
+        choice_responded(choice, exchange->attempt, (int64_t)now, &exchange->identity);
+    else if (!exchange->detached)
+        choice_failed(choice, exchange->attempt);
+    if (strcmp(response_string(&exchange->response, "code"), "overloaded") == 0) suspend_spare(router, now);
+}
+
+static void report_foreign(const struct router *router, size_t index)
+{
+    struct buffer text = {0}, safe = {0};
+    buffer_printf(&text, "%s belongs to a different cluster (%s, not %s) and is skipped",
+                  router->endpoints.items[index].name, router->choice->nodes[index].identity.cluster,
+                  router->choice->cluster);
+    table_add_text(&safe, target_text(&text));
+    fprintf(stderr, "coordd: warning: %s\n", target_text(&safe));
+    buffer_free(&text);
+    buffer_free(&safe);
+}
+
+void router_advance(struct router *router)
+{
+    struct choice *choice = router->choice;
+    exchange_advance(router->multi, router->exchanges);
+    uint64_t now = boot_ms();
+    for (struct exchange **link = &router->exchanges; *link;) {
+        record(router, *link, now);
+        if (is_obsolete(*link))
+            remove_exchange(link);
+        else
+            link = &(*link)->next;
+    }
+    maintain_spare(router, now);
+    choice_tick(choice, (int64_t)now);
+    for (size_t i = 0; i < router->endpoints.count; i++) {
+        struct known_node *node = &choice->nodes[i];
+        if (node->probing && !has_probe(router, node)) start_probe(router, node, (int64_t)now);
+        if (router->surveying) continue;
+        if (choice_is_foreign(choice, node) && !router->reported[i]) report_foreign(router, i);
+        router->reported[i] = choice_is_foreign(choice, node);
+    }
+}
+
+uint64_t router_idle_ms(const struct router *router)
+{
+    const struct choice *choice = router->choice;
+    uint64_t now = boot_ms(), due_ms = router->endpoints.count > 1 ? (uint64_t)choice->survey_at : UINT64_MAX;
+    for (struct known_node *node = choice->nodes; node < choice->end; node++)
+        if (node->probing || node->health == NODE_SUSPECT) return ROUTER_CHECK_MS;
+    if (router->spare_due_ms) due_ms = lesser(due_ms, router->spare_due_ms);
+    return larger(due_ms, now) - now;
+}
