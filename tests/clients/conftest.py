@@ -58,7 +58,8 @@ class Case:
         return client
 
     def relay(self, rule=lambda _: PASS, node="n1"):
-        return self.stack.enter_context(Relay(self.cluster.ports[node], rule))
+        """Its `requests` omit the probes, which a client sends in the background whenever a response is late."""
+        return self.stack.enter_context(Relay(self.cluster.ports[node], rule, records_probes=False))
 
     def closed_port(self):
         bound = self.stack.enter_context(socket.socket())

@@ -54,9 +54,10 @@ def shut(*sockets):
 class Relay:
     """`rule(request)` returns one of the actions above, the bytes of a response, or the seconds by which to delay the response.
 
-    The rule may block to delay the request. `requests` omits the probes that a client sends in the background."""
+    The rule may block to delay the request."""
 
-    def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0)):
+    def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0), records_probes=True):
+        self.records_probes = records_probes
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
         self.listener = socket.create_server(address)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
@@ -82,7 +83,7 @@ class Relay:
                     headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
                     request = Request(*start.split()[:2], headers, reader.read(int(headers.get("content-length", 0))),
                                       time.monotonic())
-                    if request.target != "/livez":
+                    if self.records_probes or request.target != "/livez":
                         self.requests.append(request)
                     latest.update(request=request, action=(action := self.rule(request)))
                     if isinstance(action, bytes):
