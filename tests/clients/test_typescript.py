@@ -23,6 +23,11 @@ def test_the_cases_pass_and_the_process_exits_by_itself(tmp_path, name):
     assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
 
 
+def test_the_choice_of_a_node_follows_the_vectors(tmp_path):
+    script = shutil.copy(Path(__file__).with_name("typescript_choice.mjs"), typescript.project(tmp_path))
+    subprocess.run(["node", script, Path(__file__).with_name("choice_vectors.txt")], timeout=240, check=True)
+
+
 def test_the_library_compiles_in_strict_mode():
     assert json.loads((typescript.LIBRARY / "tsconfig.json").read_text())["compilerOptions"]["strict"]
     assert (typescript.package() / "dist" / "index.d.ts").is_file()

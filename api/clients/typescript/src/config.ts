@@ -25,6 +25,7 @@ type TlsContents = Record<"ca" | "cert" | "key", string | undefined>;
 /** What another thread needs to reach the nodes. It includes the contents of the files, which may have become unreadable. */
 export interface Route {
   endpoints: [Endpoint, ...Endpoint[]];
+  cluster: string;
   token: string;
   tokenFile: string | undefined;
   tlsFiles: TlsFiles;
@@ -91,6 +92,8 @@ function loadTls([ca, cert, key]: TlsFiles): { contents: TlsContents; context: S
 
 export class Config {
   endpoints: [Endpoint, ...Endpoint[]];
+  /** In the standby thread, this is what the application's client has learned. */
+  inherited: { cluster: string } | undefined;
   /** The endpoints come from the environment or the default, so a test fixture may replace them. */
   readonly implicit: boolean;
   readonly timeout: number;
@@ -133,19 +136,21 @@ export class Config {
     if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();
   }
 
-  static fromRoute({ endpoints, token, tokenFile, tlsFiles, tlsContents: contents }: Route): Config {
+  static fromRoute({ endpoints, cluster, token, tokenFile, tlsFiles, tlsContents: contents }: Route): Config {
     const config = new Config(undefined, { token, spread: false });
     config.endpoints = endpoints;
+    config.inherited = { cluster };
     config.#tokenFile = tokenFile;
     config.#tlsFiles = tlsFiles;
     config.#tls = contents && { versions: "", contents, context: createSecureContext(contents) };
     return config;
   }
 
-  route(endpoints: Route["endpoints"]): Route {
+  route(endpoints: Route["endpoints"], cluster: string): Route {
     const tlsContents = this.#tls?.contents;
     const hasLogger = Boolean(this.#onWarning);
-    return { endpoints, token: this.#token, tokenFile: this.#tokenFile, tlsFiles: this.#tlsFiles, tlsContents, hasLogger };
+    const tlsFiles = this.#tlsFiles;
+    return { endpoints, cluster, token: this.#token, tokenFile: this.#tokenFile, tlsFiles, tlsContents, hasLogger };
   }
 
   inOrderOfUse<T>(nodes: readonly T[]): T[] {

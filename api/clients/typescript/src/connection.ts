@@ -3,17 +3,20 @@
 
 import { connect, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
+import { NodeState, PATIENCE } from "./choice.js";
 import { isError, messageOf, type Config, type Endpoint } from "./config.js";
 import type { Message } from "./request.js";
 import { Response } from "./response.js";
 import { onAbort } from "./signals.js";
 import { deadline, now } from "./time.js";
 
+export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const PROBE_INTERVAL = 3000;
 const IDLE_LIMIT = 60_000; // By default, a node closes a connection after 75 idle seconds.
+const FRESH_LIMIT = 50_000;
 const IDLE_CONNECTIONS = 32;
 const MANY_WAITS = 256; // Further waits and watches do not get the last connections of a node.
-const PROBE: Message = { method: "GET", target: "/livez", headers: "", body: "" };
+export const PROBE: Message = { method: "GET", target: "/livez", headers: "", body: "", anonymous: true };
 
 export interface Failure {
   cause: string;
@@ -21,6 +24,21 @@ export interface Failure {
   sent: boolean;
   /** One side rejected the certificate of the other. */
   tlsRejected: boolean;
+}
+
+/** Starts to watch over a request, which it may fail later. Returns a function that ends the supervision. */
+export type Supervisor = (socket: Socket, fail: (error: Error) => void) => () => void;
+
+interface ExchangeOptions {
+  signal?: AbortSignal | undefined;
+  /** It uses the connection that is reserved for renewals. */
+  reserved?: boolean;
+  /** It does not keep the process alive. */
+  background?: boolean;
+  /** It runs from when the response is late until it begins. */
+  supervise?: Supervisor | undefined;
+  /** Receives the node's responses to the probes during a wait. */
+  onProbe?: (response: Response, sent: number) => void;
 }
 
 interface Link {
@@ -37,7 +55,7 @@ function isTlsRejection(error: NodeJS.ErrnoException, socket: Socket): boolean {
 }
 
 /** Each connection carries one request at a time, so a renewal never queues behind a wait. */
-export class Connections {
+export class Connections extends NodeState {
   /** The IP address, if the endpoint has a host name and that name has been resolved. */
   address: string;
   #waits = 0;
@@ -49,6 +67,7 @@ export class Connections {
   #probe: Promise<boolean> | undefined;
 
   constructor(readonly endpoint: Endpoint, private readonly config: Config, private readonly resolve: () => Promise<void>) {
+    super();
     this.address = endpoint.address ?? "";
   }
 
@@ -71,6 +90,11 @@ export class Connections {
   #timeout(): Error {
     if (this.resolved) return new Error("timed out");
     return new Error("the name lookup timed out, because the name server is slow or the thread pool of Node.js is busy");
+  }
+
+  /** Whether the connection for renewals is open, and is not about to reach the idle limit. */
+  get hasFreshReserve(): boolean {
+    return !!this.#reserved && !this.#reserved.socket.destroyed && now() - this.#reserved.idleSince < FRESH_LIMIT;
   }
 
   get hasManyWaits(): boolean {
@@ -102,11 +126,12 @@ export class Connections {
     });
   }
 
-  #write(socket: Socket, { method, target, headers, body }: Message): void {
+  #write(socket: Socket, { method, target, headers, body, cluster, anonymous }: Message): void {
     const { prefix, authority } = this.endpoint;
-    const token = this.config.token();
+    const token = anonymous ? "" : this.config.token();
+    const pin = cluster ? `Coord-Cluster: ${cluster}\r\n` : "";
     const authorization = token && `Authorization: Bearer ${token}\r\n`;
-    const head = `${method} ${prefix}${target} HTTP/1.1\r\nHost: ${authority}\r\n${headers}${authorization}\r\n`;
+    const head = `${method} ${prefix}${target} HTTP/1.1\r\nHost: ${authority}\r\n${headers}${pin}${authorization}\r\n`;
     socket.write(typeof body === "string" ? head + body : Buffer.concat([Buffer.from(head), body]));
   }
 
@@ -138,11 +163,12 @@ export class Connections {
    * The node may keep the request waiting for `wait`, and is probed meanwhile. It has `limit` to accept the connection,
    * to respond to a probe, and to respond after the wait. The promise is rejected only if the signal is aborted.
    */
-  exchange(message: Message, wait: number, limit: number, signal?: AbortSignal, renewal = false): Promise<Response | Failure> {
+  exchange(message: Message, wait: number, limit: number, options: ExchangeOptions = {}): Promise<Response | Failure> {
+    const { signal, reserved = false, background, supervise, onProbe } = options;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const start = now();
-      const link = this.#send(wait ? this.#asWait(message) : message, renewal);
+      const link = this.#send(wait ? this.#asWait(message) : message, reserved);
       if (wait) this.#waits++;
       const response = new Response();
       let active = true;
@@ -151,8 +177,9 @@ export class Connections {
         if (wait) this.#waits--;
         link.receive = undefined;
         cancelTimer();
+        endSupervision?.();
         forgetSignal();
-        if (keep && !this.#closed) this.#keep(link, renewal);
+        if (keep && !this.#closed) this.#keep(link, reserved);
         else link.socket.destroy();
       };
       const fail = (error: Error) => {
@@ -163,10 +190,18 @@ export class Connections {
       const review = () => {
         const left = start + limit + (link.established ? wait : 0) - now();
         if (left <= 0) return fail(this.#timeout());
-        if (left > limit) void this.#responds(limit).then((alive) => alive || fail(new Error("the node stopped responding")));
-        cancelTimer = deadline(Math.min(left, PROBE_INTERVAL), review);
+        if (left > limit) {
+          void this.#responds(limit, onProbe).then((alive) => alive || fail(new Error("the node stopped responding")));
+        }
+        cancelTimer = deadline(Math.min(left, PROBE_INTERVAL), review, background);
       };
-      let cancelTimer = deadline(Math.min(limit, PROBE_INTERVAL), review);
+      let endSupervision: (() => void) | undefined;
+      const firstReview = Math.min(limit, PROBE_INTERVAL);
+      const late = () => { // A prompt exchange needs only one timer.
+        cancelTimer = deadline(Math.max(start + firstReview - now(), 1), review, background);
+        if (!response.status) endSupervision = supervise?.(link.socket, fail);
+      };
+      let cancelTimer = deadline(Math.min(firstReview, PATIENCE), late, background);
       const forgetSignal = onAbort(signal, () => {
         finish(false);
         reject(signal?.reason);
@@ -179,6 +214,7 @@ export class Connections {
         } catch (error) {
           return fail(error as Error);
         }
+        if (response.status) endSupervision?.();
         if (!response.complete) return;
         this.#lastResponse = link.idleSince = now();
         finish(response.reusable && !link.socket.writableLength);
@@ -188,10 +224,12 @@ export class Connections {
   }
 
   /** All requests that wait at this node share one probe. */
-  async #responds(limit: number): Promise<boolean> {
-    if (now() - this.#lastResponse < PROBE_INTERVAL) return true;
+  async #responds(limit: number, onProbe: ExchangeOptions["onProbe"]): Promise<boolean> {
+    const sent = now();
+    if (sent - this.#lastResponse < PROBE_INTERVAL) return true;
     this.#probe ??= this.exchange(PROBE, 0, limit).then((outcome) => {
       this.#probe = undefined;
+      if (outcome instanceof Response && outcome.fromNode) onProbe?.(outcome, sent);
       return outcome instanceof Response;
     });
     return this.#probe;
@@ -200,7 +238,16 @@ export class Connections {
   /** Closes the idle connections now, and the others when their requests have ended. */
   close(): void {
     this.#closed = true;
+    this.closeReserved();
+    this.closeIdle();
+  }
+
+  closeReserved(): void {
     this.#reserved?.socket.destroy();
+    this.#reserved = undefined;
+  }
+
+  closeIdle(): void {
     for (const { socket } of this.#idle.splice(0)) socket.destroy();
   }
 }

@@ -140,13 +140,13 @@ export class DiscoveryStream {
     for (let failures = 0, pause = PAUSE; failures < this.nodes.all.length + (this.#proven ? RETRIES : 0); ) {
       await sleep(pause, signal);
       signal.throwIfAborted();
-      const [node, opened, reader] = [this.nodes.current, now(), new MemberReader([...this.#subscriptions])];
-      const end = await stream(node, reader, signal).next();
+      const [attempt, reader] = [this.nodes.router.begin("wait"), new MemberReader([...this.#subscriptions])];
+      const end = await stream(this.nodes.router, attempt, reader, signal).next();
       this.#proven ||= reader.served || !!(end.done && end.value.full);
-      pause = PAUSE + again.pause(this.nodes, reader.served, now() - opened);
+      pause = PAUSE + again.pause(this.nodes, reader.served, now() - attempt.sent);
       if (reader.startsOver) continue;
       if (signal.aborted || !end.done || end.value.stay) return;
-      this.nodes.leave(node, end.value.full);
+      this.nodes.failOver(attempt, end.value);
       failures = reader.served ? 0 : failures + 1;
       if (this.#proven && failures === this.nodes.all.length) {
         this.nodes.config.warn(`keeping the last known members: ${end.value.cause}`);

@@ -27,6 +27,7 @@ export class Host {
 
   async #update(): Promise<void> {
     const found = await dns.lookup(this.endpoint.host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
+    const before = this.nodes.map((node) => node.address).join();
     // Grouping the families keeps the two addresses of one failed machine apart.
     const addresses = new Set(this.config.inOrderOfUse(found).sort((a, b) => a.family - b.family).map(({ address }) => address));
     // Known nodes keep their order, because a name server that rotates its records could lead back to a failed node.
@@ -38,6 +39,6 @@ export class Host {
     if (!first) throw new Error(`${this.endpoint.host} has no address`);
     for (const node of this.nodes) if (!nodes.includes(node)) node.close();
     this.nodes = [first, ...others];
-    this.onChange();
+    if (nodes.map((node) => node.address).join() !== before) this.onChange();
   }
 }

@@ -3,8 +3,10 @@
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { halves } from "./batch.js";
 import { messageOf } from "./config.js";
+import { RESPONSE_LIMIT } from "./connection.js";
 import { isTooLarge, Lost, Refused, Unavailable } from "./errors.js";
-import { RESPONSE_LIMIT, type Nodes, type SendOptions } from "./nodes.js";
+import { retryPause } from "./hedge.js";
+import type { Nodes, SendOptions } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { Request } from "./request.js";
 import type { Standby } from "./standby.js";
@@ -16,6 +18,7 @@ const CONCURRENT_CLEANUPS = 16;
 const BATCH_MAX = 2000;
 const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spare most new grants a timer of their own.
 const SANDBOX_TICK = 100; // In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
+const SPARE_AGE = 900; // A grant that has lasted for about one tick is worth a spare connection.
 const CLOSE_LIMIT = 5000;
 const CLOSED = "the client was closed";
 
@@ -67,7 +70,12 @@ export class Keeper {
   #timer: NodeJS.Timeout | undefined;
   #tickAt = Infinity;
 
-  constructor(public nodes: Nodes, private readonly standby?: Standby) {}
+  constructor(public nodes: Nodes, private readonly standby?: Standby) {
+    nodes.onAdoption(() => { // The renewals show which grants belong to the previous cluster.
+      for (const each of this.#tenures) each.renewAt = Math.min(each.renewAt, now());
+      this.#schedule(now());
+    });
+  }
 
   /** Aborted when the client is closed. */
   get closing(): AbortSignal {
@@ -81,6 +89,7 @@ export class Keeper {
   keep(tenure: Tenure): void {
     if (this.closing.aborted) return tenure.lose(CLOSED);
     this.#tenures.add(tenure);
+    this.nodes.router.hold(true);
     this.standby?.cover(tenure);
     const due = Math.min(this.#renewalTick(tenure), tenure.stopAt, tenure.limit, now() + this.#tickLimit);
     if (due < this.#tickAt) this.#schedule(due);
@@ -131,6 +140,10 @@ export class Keeper {
     for (const tenure of this.#tenures) if (!tenure.valid()) this.drop(tenure);
     const tenures = [...this.#tenures];
     const time = now();
+    const { router } = this.nodes;
+    router.hold(tenures.length > 0);
+    if (tenures.some((each) => time >= Math.min(each.renewedAt + SPARE_AGE, each.renewAt))) router.keepSpare();
+    if (tenures.length) router.tick();
     if (this.nodes.sandbox) for (const each of tenures) each.renewAt = Math.min(each.renewAt, time);
     this.#due = dueRenewals(tenures, time).reverse();
     let next = tenures.length || (this.#scopes && !this.closing.aborted) ? time + this.#tickLimit : Infinity;
@@ -157,7 +170,7 @@ export class Keeper {
     this.#renewals++;
     for (const tenure of group) tenure.renewing = true;
     const unpinned = group.filter(({ pin }) => !pin.cluster);
-    await this.renew(group);
+    await this.renew(group, true);
     for (const tenure of unpinned) if (tenure.pin.cluster && this.#tenures.has(tenure)) this.refresh(tenure);
     for (const tenure of group) {
       tenure.renewing = false;
@@ -167,22 +180,34 @@ export class Keeper {
     this.#startRenewals();
   }
 
-  /** Makes one attempt to renew a single grant, or a batch of grants that own their leases. It never fails. */
-  async renew(group: Tenure[]): Promise<void> {
+  /**
+   * Renews a single grant, or a batch of grants that own their leases, and never fails.
+   * In the background, it waits for slow nodes for as long as one of the grants is valid.
+   */
+  async renew(group: Tenure[], background = false): Promise<void> {
     const limit = responseLimit(Math.min(...group.map((each) => each.ttl)));
-    const options = { patience: 0, limit, signal: this.closing };
+    const attend = () => {
+      const nextAttempt = now() + 1.5 * limit;
+      for (const tenure of group) tenure.cover?.expect(nextAttempt);
+    };
+    const wanted = () => {
+      attend();
+      return background && group.some((each) => this.#tenures.has(each) && each.valid());
+    };
+    const options = { patience: 0, limit, signal: this.closing, background, wanted };
     const single = group.length === 1 ? group[0] : undefined;
     const token = single?.data.token;
-    const nextAttempt = now() + 1.5 * limit;
-    for (const tenure of group) tenure.cover?.expect(nextAttempt);
+    attend();
     try {
       await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
     } catch (error) {
-      if (!single && isTooLarge(error)) return void (await Promise.all(halves(group).map((half) => this.renew(half))));
+      if (!single && isTooLarge(error)) {
+        return void (await Promise.all(halves(group).map((half) => this.renew(half, background))));
+      }
       // Single renewals show which of the grants are lost.
       if (isOtherCluster(error)) for (const tenure of group) tenure.ownsLease = false;
       if (single && hasEnded(error) && !single.changes && single.data.token === token) single.lose(error.message, error.code);
-      const retryAt = now() + (0.1 + Math.random() / 5) * limit;
+      const retryAt = now() + retryPause(limit);
       for (const tenure of group) tenure.failed(messageOf(error), retryAt);
     }
   }
@@ -190,10 +215,10 @@ export class Keeper {
   async #renewOne(tenure: Tenure, options: SendOptions): Promise<void> {
     // A slow health function must not make this renewal look older than one that the standby sends meanwhile.
     const requests = tenure.names.map((name) => tenure.renewal(name));
-    const start = now();
-    const responses = [];
-    for (const request of requests) responses.push((await this.nodes.send<Renewal>(request, options)).value);
-    for (const response of responses) tenure.renewed(start, response);
+    const replies = [];
+    for (const request of requests) replies.push(await this.nodes.send<Renewal>(request, options));
+    const sent = Math.min(...replies.map((each) => each.sent));
+    for (const { value } of replies) tenure.renewed(sent, value);
   }
 
   async #renewBatch(group: Tenure[], options: SendOptions): Promise<void> {

@@ -1,19 +1,20 @@
-// Decides which node gets a request, what its response means, and when to give up.
+// Repeats requests: decides what a response means, and when to give up.
 
 import { BatchLane, type BatchResult } from "./batch.js";
 import type { Config, Endpoint } from "./config.js";
-import { PROBE_INTERVAL, type Connections, type Failure } from "./connection.js";
+import { PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure } from "./connection.js";
 import { encodeGroup, EnqueueGroups, type Part } from "./enqueue_groups.js";
 import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import { Gate } from "./gate.js";
+import { ATTEMPT_INTERVALS, hedge } from "./hedge.js";
 import { Host } from "./host.js";
 import { Pin } from "./pin.js";
 import { testNode } from "./redirect.js";
 import { batchMessage, type BatchItem, type Request } from "./request.js";
 import type { Response } from "./response.js";
+import { FOREIGN, Router, type Attempt } from "./router.js";
 import { now, settle, sleep } from "./time.js";
 
-export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
 export const POOL_SIZE = 32;
 const ADDRESS_AGE = 30_000; // How long the addresses of a name are used before it is resolved again.
@@ -47,16 +48,17 @@ export interface Setback {
 export interface SendOptions {
   /** How long the nodes may fail before the request does (default: the client's timeout). */
   patience?: number | undefined;
-  /** How long one node may take to respond. */
+  /** How long one node may take to respond. A renewal asks a further node after this time. */
   limit?: number | undefined;
   signal?: AbortSignal | undefined;
   /** The pauses between attempts do not keep the process alive. */
   background?: boolean | undefined;
+  /** Whether a slow renewal is still of use (default: until the patience ends). */
+  wanted?: (() => boolean) | undefined;
 }
 
 interface Batched {
-  node: Connections;
-  sent: number;
+  attempt: Attempt;
   part: Part | Setback;
 }
 
@@ -131,33 +133,27 @@ function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error
     : new Unavailable(`no node could serve ${request.operation}: ${details}`);
 }
 
-/** The nodes of a client. All requests go to one node until that node fails. */
+/** The nodes of a client. */
 export class Nodes {
   /** Whether the latest response of a node came from a sandbox. */
   sandbox = false;
-  #all: Connections[];
-  #current: Connections;
+  readonly #router: Router;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
   readonly #pools = { ordinary: new Gate(POOL_SIZE), ending: new Gate(POOL_SIZE) };
   readonly #lanes: Record<string, BatchLane<Batched>[]> = {};
   readonly #groups = new EnqueueGroups();
-  #renewsAt: Connections | undefined;
   #resolvedAt = -Infinity;
   #lookups: Promise<void> | undefined;
   /** When a node last executed or rejected a request that came through a pool. */
   #progressAt = -Infinity;
 
   constructor(readonly config: Config) {
-    const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => {
-      this.#all = hosts.flatMap((host) => host.nodes);
-      if (!this.#all.includes(this.#current)) this.#current = hosts[0].nodes[0];
-      this.#renewsAt = this.#all.find((node) => node === this.#renewsAt);
-    });
+    const all = (): Host["nodes"] => [...hosts[0].nodes, ...hosts.slice(1).flatMap((host) => host.nodes)];
+    const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => this.#router.choice.setNodes(all()));
     const hosts: [Host, ...Host[]] = [hostOf(config.endpoints[0]), ...config.endpoints.slice(1).map(hostOf)];
     this.#named = hosts.filter((host) => host.named);
-    this.#all = hosts.flatMap((host) => host.nodes);
-    this.#current = hosts[0].nodes[0];
+    this.#router = new Router(all(), config);
   }
 
   /** The test node that currently replaces these nodes. */
@@ -165,23 +161,31 @@ export class Nodes {
     return this.config.implicit ? testNode() : undefined;
   }
 
+  get router(): Router {
+    return (this.testNode ?? this).#router;
+  }
+
   get all(): Connections[] {
-    return (this.testNode ?? this).#all;
+    return this.router.choice.nodes;
   }
 
   get current(): Connections {
-    return (this.testNode ?? this).#current;
+    return this.router.choice.current;
+  }
+
+  onAdoption(listener: () => void): void {
+    this.#router.onAdoption = listener;
   }
 
   close(): void {
-    for (const node of this.#all) node.close();
+    this.#router.close();
   }
 
-  /** If a node only has no room for a wait, the renewals keep their connections to it. */
-  leave(node: Connections, onlyFull = false): void {
-    if (this.testNode) return this.testNode.leave(node);
-    if (node === (this.#renewsAt ?? this.current)) this.#renewsAt = onlyFull ? node : undefined;
-    if (node === this.current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node;
+  /** Moves to the next node, unless the setback shows that this one is healthy. */
+  failOver({ node, purpose, abandoned, obsolete }: Attempt, { stay, full, doubtful }: Setback): void {
+    if (full && !doubtful) this.router.suspendSpare();
+    if (stay || obsolete) return;
+    if (!abandoned) this.router.choice.leave(node, purpose);
     this.#resolve(ADDRESS_AGE_AFTER_FAILURE);
   }
 
@@ -216,21 +220,21 @@ export class Nodes {
     }
     const batched = await lane.attempt(item, limit, options.signal);
     if (!batched) return this.#sendSingly(request, options, start);
-    const { part, sent } = batched;
+    const { part, attempt: { sent } } = batched;
     if ("status" in part && part.status < 300) return { value: (part.body ?? null) as T, sent };
     return this.#afterBatch(request, options, start, batched);
   }
 
   /** Continues with a request that has not succeeded in its batch. */
-  async #afterBatch<T>(request: Request, options: SendOptions, start: number, { node, sent, part }: Batched): Promise<Reply<T>> {
+  async #afterBatch<T>(request: Request, options: SendOptions, start: number, { attempt, part }: Batched): Promise<Reply<T>> {
     // A single request accepts more forms of arguments, and larger responses.
     if ("status" in part && (part.status === 400 || (part.status === 503 && request.method === "GET"))) {
       return this.#sendSingly(request, options, start);
     }
     const setback = "cause" in part ? part : setbackOf({ ...part.body, status: part.status }, (part.retry_after ?? 0) * 1000);
-    const { doubtful, stay, pause = 0 } = setback;
+    const [{ node, sent }, { doubtful, pause = 0 }] = [attempt, setback];
     if (doubtful) request.doubtfulWaits.add(0);
-    if (!stay) this.leave(node);
+    this.failOver(attempt, setback);
     if (now() + pause >= Math.max(start, this.#progressAt) + (options.patience ?? this.config.timeout)) {
       throw exhausted(request, new Map([[node, setback]]));
     }
@@ -241,12 +245,15 @@ export class Nodes {
   /** Makes one attempt, and never fails. */
   async #sendBatch(items: BatchItem[], limit: number): Promise<BatchResult<Batched>> {
     this.#resolve(ADDRESS_AGE);
-    const [node, sent] = [this.current, now()];
+    const { router } = this;
+    const attempt = router.begin("call");
     const groups = this.#groups.form(items);
-    const pin = Pin.joint(items.map(({ request }) => request));
+    const pinned = items.map(({ request }) => request).filter(({ pin }) => pin.cluster);
+    const mixed = pinned.length > 0 && pinned.length < items.length;
+    const pin = Pin.joint(mixed ? [...pinned, { pin: new Pin(router.choice.cluster) }] : pinned);
     let result;
     try {
-      const outcome = await node.exchange(batchMessage(groups.map(encodeGroup), pin), 0, limit);
+      const outcome = await router.exchange(attempt, batchMessage(groups.map(encodeGroup), pin), 0, limit);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
       result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome);
@@ -259,11 +266,11 @@ export class Nodes {
       ofCalls.forEach(({ status }, index) => status < 300 && items[index]?.request.pin.learn(pin.cluster));
       const served = ofCalls.some(({ status }) => status < 429); // A node without a leader fails each call separately.
       if (served) this.#progressAt = now();
-      return { served, outcomes: ofCalls.map((part) => ({ node, sent, part })) };
+      return { served, outcomes: ofCalls.map((part) => ({ attempt, part })) };
     }
     const part: Setback = "cause" in result ? result : { cause: "the response does not match the batch", doubtful: true };
-    if (!part.stay) this.leave(node);
-    return { served: false, outcomes: items.map(() => ({ node, sent, part })) };
+    this.failOver(attempt, part);
+    return { served: false, outcomes: items.map(() => ({ attempt, part })) };
   }
 
   async #sendSingly<T>(request: Request, options: SendOptions, start: number, keyEnd = Infinity): Promise<Reply<T>> {
@@ -291,18 +298,30 @@ export class Nodes {
   }
 
   async #repeat<T>(request: Request, options: SendOptions, giveUp: number, keyEnd = Infinity): Promise<Reply<T>> {
-    const { patience = this.config.timeout, signal, background } = options;
+    const { patience = this.config.timeout, signal, background, wanted = () => now() < giveUp } = options;
     const limit = this.#limitOf(options);
     const setbacks = new Map<Connections, Setback>();
     let sent = now();
     let wait = request.wait;
     const waitEnd = sent + wait;
     for (let failures = 1; ; failures++) {
-      const node = (request.lane === "renewal" && !this.testNode && this.#renewsAt) || this.current;
-      const result = await this.#attempt(request, node, wait, limit, failures, signal);
-      if ("value" in result) return { value: result.value as T, sent };
-      setbacks.set(node, result);
-      if (!result.stay) this.leave(node, result.full && wait > 0);
+      const send = async (attempt: Attempt) => {
+        const within = attempt.purpose === "renewal" ? ATTEMPT_INTERVALS * limit : limit;
+        const outcome = await this.#attempt(request, attempt, wait, within, failures, signal);
+        if ("value" in outcome) return { value: outcome.value as T, sent: attempt.sent };
+        setbacks.set(attempt.node, outcome);
+        this.failOver(attempt, outcome);
+        return undefined;
+      };
+      const ordinary = wait ? "wait" : "call";
+      const first = this.router.begin(request.lane === "renewal" ? "renewal" : ordinary);
+      const untried = !setbacks.has(first.node);
+      const reply = await (first.purpose === "renewal"
+        ? hedge(this.router, first, { interval: limit, background, wanted, send })
+        : send(first));
+      if (reply) return reply;
+      const result = setbacks.get(first.node) ?? { cause: "timed out" };
+      setbacks.set(first.node, result);
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
       const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
       if (wasWaiting) giveUp = now() + patience;
@@ -310,7 +329,9 @@ export class Nodes {
       if (result.full && result.doubtful && request.wait - wait >= 1000) {
         pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now()));
       }
-      if (now() + pause >= Math.min(giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
+      // The client's own decision to leave a node does not use up the caller's patience.
+      const free = untried && (first.abandoned || result.cause === FOREIGN.cause);
+      if (now() + pause >= Math.min(free ? keyEnd : giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }
       await sleep(pause + stagger(now() - sent, Math.min(waitEnd, giveUp, keyEnd) - now() - pause), signal, background);
@@ -323,7 +344,7 @@ export class Nodes {
    * A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used the key,
    * the node rejects the retry, and only the arguments of that attempt bring back its response.
    */
-  async #attempt(request: Request, node: Connections, wait: number, limit: number, attempt: number, signal?: AbortSignal) {
+  async #attempt(request: Request, attempt: Attempt, wait: number, limit: number, round: number, signal?: AbortSignal) {
     const { doubtfulWaits } = request;
     const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
     for (let asked = wait; ; ) {
@@ -331,7 +352,7 @@ export class Nodes {
       const message = request.encode(asked);
       const known = doubtfulWaits.has(asked);
       doubtfulWaits.add(asked); // It stays in the set if the caller cancels during the exchange.
-      const outcome = await node.exchange(message, wait, limit, signal, request.lane === "renewal");
+      const outcome = await this.router.exchange(attempt, message, wait, limit, signal);
       if (!known) doubtfulWaits.delete(asked);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       try {
@@ -348,7 +369,7 @@ export class Nodes {
         if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
         asked = next;
         // These arguments may start a new wait. The timeout closes the connection, which cancels it.
-        if (!wait) limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * attempt);
+        if (!wait) limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * round);
       }
     }
   }

@@ -11,10 +11,6 @@ export class Pin {
     return new Pin([...new Set(parts.map(({ pin }) => pin?.cluster))].filter(Boolean).join());
   }
 
-  get header(): string {
-    return this.cluster && `Coord-Cluster: ${this.cluster}\r\n`;
-  }
-
   learn(cluster: string): void {
     this.cluster ||= cluster;
   }

@@ -32,6 +32,10 @@ export interface Message {
   /** Complete header lines. */
   headers: string;
   body: string | Uint8Array;
+  /** Only this cluster may execute the request. */
+  cluster?: string;
+  /** It is sent without the access token. */
+  anonymous?: boolean;
 }
 
 /** A request as an element of a batch. */
@@ -137,7 +141,7 @@ function fitsQuery(value: unknown): boolean {
 export function batchMessage(items: string[], pin: Pin): Message {
   const body = Buffer.from(`{"requests":[${items.join(",")}]}`);
   const headers = `Accept: application/json\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
-  return { method: "POST", target: "/v1/batch", headers: headers + pin.header, body };
+  return { method: "POST", target: "/v1/batch", headers, body, cluster: pin.cluster };
 }
 
 /** One operation with its arguments. All attempts to send it use the same idempotency key. */
@@ -255,13 +259,13 @@ export class Request {
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : json ? stringify(json) : "";
     const streams = this.#row === WATCH || this.#row === DISCOVER;
     const accept = streams ? "application/x-ndjson" : this.returnsText ? "text/plain" : "application/json";
-    let headers = `Accept: ${accept}\r\n${this.pin.header}`;
+    let headers = `Accept: ${accept}\r\n`;
     if (this.key !== undefined) headers += `Idempotency-Key: ${this.key}\r\n`;
     if (this.#fence !== undefined) headers += `Coord-Fence: ${this.#fence}\r\n`;
     if (body.length || this.method !== "GET") {
       headers += `Content-Type: application/${rawBody ? "octet-stream" : "json"}\r\n`;
       headers += `Content-Length: ${Buffer.byteLength(body)}\r\n`;
     }
-    return { method: this.method, target, headers, body };
+    return { method: this.method, target, headers, body, cluster: this.pin.cluster };
   }
 }

@@ -10,6 +10,7 @@ export class Response {
   fromNode = false;
   fromSandbox = false;
   cluster = "";
+  nodeName = "";
   retryAfter = 0;
   complete = false;
   /** The connection can carry another request. */
@@ -62,6 +63,7 @@ export class Response {
     this.#missing = this.#chunked ? 0 : Number(length ?? Infinity);
     this.reusable = head[7] === "1" && this.#missing !== Infinity && !/\nconnection:.*close/.test(head);
     this.fromNode = head.includes("\ncoord-node:");
+    this.nodeName = /\ncoord-node:[ \t]*(.*)/.exec(head)?.[1] ?? "";
     this.fromSandbox = head.includes("\ncoord-sandbox:");
     this.cluster = /\ncoord-cluster:[ \t]*(\S*)/.exec(head)?.[1] ?? "";
     this.retryAfter = Number(/\nretry-after:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0) * 1000;

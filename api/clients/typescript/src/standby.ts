@@ -85,6 +85,7 @@ export class Standby {
   /** The nodes that the thread knows. */
   #all: Connections[] | undefined;
   #current: Connections | undefined;
+  #cluster = "";
 
   constructor(private readonly nodes: Nodes) {}
 
@@ -92,7 +93,9 @@ export class Standby {
   cover(tenure: Tenure): void {
     if (tenure.reason !== undefined) return;
     const thread = (this.#thread ??= standbyThread());
-    if (this.nodes.all !== this.#all || this.nodes.current !== this.#current) this.#sendRoute(thread);
+    const { choice } = this.nodes.router;
+    const moved = choice.choose("renewal") !== this.#current || choice.cluster !== this.#cluster;
+    if (moved || this.nodes.all !== this.#all) this.#sendRoute(thread);
     tenure.cover ??= new ListedGrant(thread, tenure, this.#client, this.nodes.config);
   }
 
@@ -104,11 +107,12 @@ export class Standby {
 
   /** The thread gets addresses, because its lookups would wait in the same thread pool as those of the application. */
   #sendRoute(thread: StandbyThread): void {
-    const { all, current, config } = this.nodes;
-    const start = all.indexOf(current);
-    const [first, ...others] = [...all.slice(start), ...all.slice(0, start)]
+    const { all, router: { choice }, config } = this.nodes;
+    const current = choice.choose("renewal");
+    const [first, ...others] = [current, ...choice.successors(current)]
       .filter((node) => node.resolved).map(({ endpoint, address }) => ({ ...endpoint, address }));
-    if (first) thread.setRoute(this.#client, config.route([first, ...others]));
+    if (first) thread.setRoute(this.#client, config.route([first, ...others], choice.cluster));
+    this.#cluster = choice.cluster;
     this.#all = all;
     this.#current = current;
   }

@@ -20,7 +20,7 @@ export async function exchange(nodes: Nodes, method: string, target: string, lim
     const outcome = await node.exchange({ method, target, headers: "Content-Length: 0\r\n", body: "" }, 0, limit);
     if ("status" in outcome) return outcome;
     if (outcome.sent || attempt >= nodes.all.length) throw new Error(`cannot reach the sandbox at ${node.label}: ${outcome.cause}`);
-    nodes.leave(node); // A name such as localhost has several addresses.
+    nodes.router.choice.leave(node, "call"); // A name such as localhost has several addresses.
   }
 }
 

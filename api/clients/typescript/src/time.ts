@@ -85,10 +85,12 @@ export function sleep(delay: number, signal?: AbortSignal, background = false): 
 /**
  * Calls `expire` after the delay, and returns a function that cancels it. Pending input is processed first, so that a
  * response that arrived while the event loop was blocked does not count as a timeout.
+ * A `background` deadline does not keep the process alive.
  */
-export function deadline(delay: number, expire: () => void): () => void {
+export function deadline(delay: number, expire: () => void, background = false): () => void {
   let immediate: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => (immediate = setImmediate(expire)), Math.min(Math.ceil(delay), TIMER_MAX));
+  if (background) timer.unref();
   return () => {
     clearTimeout(timer);
     clearImmediate(immediate);

@@ -3,13 +3,14 @@
 import { StringDecoder } from "node:string_decoder";
 import type { Batch, Watch, WatchEvent, WatchOptions } from "./api.js";
 import { messageOf } from "./config.js";
-import type { Connections } from "./connection.js";
+import { RESPONSE_LIMIT } from "./connection.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
-import { interpret, RESPONSE_LIMIT, stagger, type Nodes, type Setback } from "./nodes.js";
+import { interpret, stagger, type Nodes, type Setback } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { fromBytesField, Request } from "./request.js";
 import { Response } from "./response.js";
+import { FOREIGN, type Attempt, type Router } from "./router.js";
 import { either, onAbort } from "./signals.js";
 import { deadline, now, sleep } from "./time.js";
 
@@ -107,20 +108,33 @@ class Position {
 }
 
 /** Yields the batches of one stream, and returns why it ended. The time that the caller spends on a batch is not silence. */
-export async function* stream<L>(node: Connections, position: Reader<L>, signal: AbortSignal): AsyncGenerator<Batch, Setback> {
+export async function* stream<L>(
+  router: Router, attempt: Attempt, position: Reader<L>, signal: AbortSignal,
+): AsyncGenerator<Batch, Setback> {
   const request = position.request();
-  const socket = node.openStream(request.encode(0)).on("error", () => {}); // The next read reports the error.
+  const [{ node }, message] = [attempt, request.encode(0)];
+  const addressed = router.addressed(message);
+  const socket = node.openStream(addressed).on("error", () => {}); // The next read reports the error.
   const forget = onAbort(signal, () => socket.destroy());
+  const endSupervision = router.supervisor(attempt)?.(socket, (error) => socket.destroy(error));
   const chunks = socket[Symbol.asyncIterator]();
   const response = new Response();
   const decoder = new StringDecoder();
   try {
     for (let pending = ""; !response.complete; ) {
-      const limit = response.status ? (position.silenceLimit ?? SILENCE_LIMIT) : RESPONSE_LIMIT;
+      const begun = response.status >= 200;
+      const limit = begun ? (position.silenceLimit ?? SILENCE_LIMIT) : RESPONSE_LIMIT;
       const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
       if (chunk.done) response.end();
       else response.feed(chunk.value);
+      if (!begun && response.status >= 200) {
+        endSupervision?.();
+        router.report(attempt, response);
+        if (router.misdirected(node, message, addressed, response)) return FOREIGN;
+      }
       if (response.status !== 200 || !response.fromNode) continue;
+      router.tick();
+      if (router.choice.foreign(node)) return FOREIGN;
       request.pin.learn(response.cluster);
       const text = decoder.write(response.take());
       pending += text;
@@ -136,11 +150,13 @@ export async function* stream<L>(node: Connections, position: Reader<L>, signal:
     const result = interpret(request, response);
     return "cause" in result ? result : { cause: "the stream ended" };
   } catch (error) {
+    if (!response.status && !signal.aborted) router.report(attempt, { cause: messageOf(error) });
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
     if (error.code !== "revision_gone" && !isOtherCluster(error)) throw error;
     position.historyGone();
     return { cause: error.message, stay: true };
   } finally {
+    endSupervision?.();
     forget();
     socket.destroy();
   }
@@ -153,10 +169,11 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
   const [signal, detach] = either(keeper.closing, stop);
   try {
     for (const again = new Reconnects(); !signal.aborted; ) {
-      const [node, opened] = [nodes.current, now()];
-      const { cause, stay, full, pause = 0 } = yield* stream(node, position, signal);
+      const attempt = nodes.router.begin("wait");
+      const setback = yield* stream(nodes.router, attempt, position, signal);
       if (signal.aborted) break;
-      if (!stay) nodes.leave(node, full);
+      nodes.failOver(attempt, setback);
+      const [{ node, sent: opened }, { cause, pause = 0 }] = [attempt, setback];
       if (++position.failures === 3 * nodes.all.length) {
         keeper.warn(`a watch cannot reach any node and keeps trying: ${node.label}: ${cause}`);
       }

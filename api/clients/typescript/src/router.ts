@@ -1,0 +1,207 @@
+// Connects the choice of a node to the network: it reports each attempt, sends the probes, and keeps the spare connection.
+
+import { Choice, PATIENCE, type Purpose } from "./choice.js";
+import type { Config } from "./config.js";
+import { PROBE, PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure, type Supervisor } from "./connection.js";
+import { Unavailable } from "./errors.js";
+import type { Message } from "./request.js";
+import type { Response } from "./response.js";
+import { deadline, now } from "./time.js";
+
+const CHECK_INTERVAL = 50;
+const CONNECT_LIMIT = 1000; // It counts from when the response is late, which allows for one lost packet.
+const SPARE_INTERVAL = 5000;
+const SPARE_PAUSE = 60_000;
+const SPARE_PROBE: Message = { ...PROBE, headers: "Priority: u=7\r\n" };
+export const FOREIGN: Failure = { cause: "it belongs to a different cluster", sent: false, tlsRejected: false };
+
+export interface Attempt {
+  readonly node: Connections;
+  readonly purpose: Purpose;
+  readonly sent: number;
+  /** The renewal has ended without this attempt, so its failure moves nothing. */
+  obsolete?: boolean;
+  /** The router has closed the attempt, which therefore reveals nothing about the node. */
+  abandoned?: boolean;
+}
+
+export class Router {
+  readonly choice: Choice<Connections>;
+  /** Called when the client has changed to a different cluster while its old one may still be running. */
+  onAdoption = () => {};
+  readonly #closing = new AbortController();
+  readonly #reportedNodes = new WeakSet<Connections>();
+  #reportedCluster = "";
+  #inFlight = 0;
+  /** The node to which a spare connection was last opened, and the earliest time for the next one. */
+  #spare: Connections | undefined;
+  #spareAt = 0;
+
+  constructor(nodes: [Connections, ...Connections[]], private readonly config: Config) {
+    this.choice = new Choice(nodes);
+    this.choice.assume(config.inherited?.cluster ?? "", now());
+  }
+
+  close(): void {
+    this.#closing.abort();
+    for (const node of this.choice.nodes) node.close();
+  }
+
+  begin(purpose: Purpose): Attempt {
+    this.tick();
+    return { node: this.choice.choose(purpose), purpose, sent: now() };
+  }
+
+  tick(): void {
+    for (const node of this.choice.tick(now())) void this.#probe(node, PROBE);
+  }
+
+  /** A request without a pin belongs to the client's cluster. */
+  addressed({ method, target, headers, body, cluster }: Message): Message {
+    return { method, target, headers, body, cluster: cluster || this.choice.cluster };
+  }
+
+  /** Like `Connections.exchange`. If the response makes the client adopt the node's cluster, the request is sent again. */
+  async exchange(
+    attempt: Attempt, message: Message, wait: number, limit: number, signal?: AbortSignal,
+  ): Promise<Response | Failure> {
+    const { node, purpose, sent } = attempt;
+    const renewal = purpose === "renewal";
+    const onProbe = (response: Response, probed: number) => this.#responded({ node, purpose, sent: probed }, response);
+    const supervise = renewal ? this.#limitConnect(() => !!attempt.obsolete) : this.supervisor(attempt);
+    const options = { signal, reserved: renewal, background: renewal, supervise, onProbe };
+    this.#inFlight++;
+    try {
+      for (let again = false; ; again = true) {
+        const addressed = this.addressed(message);
+        const outcome = await node.exchange(addressed, wait, limit, options);
+        this.report(attempt, outcome);
+        if ("cause" in outcome || !this.misdirected(node, message, addressed, outcome)) return outcome;
+        if (again || this.choice.foreign(node)) return FOREIGN;
+      }
+    } catch (error) {
+      const closed = error instanceof Unavailable;
+      if (signal?.aborted && !closed && !attempt.obsolete) {
+        this.choice.cancelled(node, purpose, sent, now());
+        this.tick();
+      }
+      throw error;
+    } finally {
+      this.#inFlight--;
+    }
+  }
+
+  /** Whether the response is an `other_cluster` that does not decide the request. */
+  misdirected(node: Connections, message: Message, addressed: Message, { status, cluster }: Response): boolean {
+    const rejected = status === 409 && !!cluster && !!addressed.cluster && cluster !== addressed.cluster;
+    return rejected && (!message.cluster || this.choice.foreign(node));
+  }
+
+  /** Checks an attempt until its response begins, and abandons it when the client has found a better node. */
+  supervisor(attempt: Attempt): Supervisor | undefined {
+    const { node, purpose, sent } = attempt;
+    if (this.choice.nodes.length === 1 && node.resolved) return undefined;
+    return (_, fail) => {
+      const check = () => {
+        this.choice.pending(node, purpose, sent, now());
+        this.tick();
+        attempt.abandoned = this.choice.abandons(node, purpose, sent);
+        if (attempt.abandoned) return fail(new Error(this.choice.foreign(node) ? FOREIGN.cause : "the node stopped responding"));
+        const waiting = purpose === "wait" && (node.health === "up" || node.heardAt > sent);
+        cancel = deadline(waiting ? PROBE_INTERVAL : CHECK_INTERVAL, check);
+      };
+      let cancel = deadline(Math.max(sent + PATIENCE - now(), 1), check);
+      return () => cancel();
+    };
+  }
+
+  /** Node.js cannot exit while any socket is connecting, so a slow connection is given up when no request needs it. */
+  #limitConnect(unneeded: () => boolean): Supervisor {
+    return (socket, fail) => {
+      const check = () => {
+        if (!socket.connecting) return;
+        if (unneeded()) fail(new Error("timed out"));
+        else cancel = deadline(PATIENCE, check, true);
+      };
+      let cancel = deadline(CONNECT_LIMIT, check, true);
+      return () => cancel();
+    };
+  }
+
+  report(attempt: Attempt, outcome: Response | Pick<Failure, "cause">): void {
+    const { node, purpose, sent } = attempt;
+    if ("cause" in outcome) {
+      if (/\bE[MN]FILE\b/.test(outcome.cause)) this.suspendSpare();
+    } else if (purpose === "probe" ? outcome.status < 500 : outcome.fromNode) {
+      return this.#responded(attempt, outcome);
+    }
+    if (!attempt.abandoned && !attempt.obsolete) this.choice.failed(node, purpose, sent);
+    this.#announce();
+  }
+
+  #responded({ node, purpose, sent }: Attempt, { status, cluster, nodeName }: Response): void {
+    // A leftover node that serves nothing must not decide the client's cluster.
+    if (status >= 500 && !this.choice.cluster) cluster = "";
+    this.choice.responded(node, purpose, sent, now(), cluster, nodeName);
+    this.#announce();
+  }
+
+  #announce(): void {
+    const { cluster, nodes } = this.choice;
+    const previous = this.#reportedCluster;
+    this.#reportedCluster = cluster;
+    if (previous && previous !== cluster) {
+      this.config.warn(`the endpoints now lead to a different cluster (${cluster}, not ${previous})`);
+      if (nodes.length > 1) this.onAdoption();
+    }
+    for (const node of nodes) {
+      if (!this.choice.foreign(node)) {
+        this.#reportedNodes.delete(node);
+      } else if (!this.#reportedNodes.has(node)) {
+        this.#reportedNodes.add(node);
+        this.config.warn(`${node.label} belongs to a different cluster (${node.cluster}, not ${cluster}) and is skipped`);
+      }
+    }
+  }
+
+  async #probe(node: Connections, message: Message): Promise<void> {
+    const [sent, { signal }, reserved] = [now(), this.#closing, message === SPARE_PROBE];
+    const options = { signal, reserved, background: true, supervise: this.#limitConnect(() => !this.#inFlight) };
+    const outcome = await node.exchange(message, 0, RESPONSE_LIMIT, options).catch((error) => ({ cause: String(error) }));
+    if (signal.aborted) return;
+    this.report({ node, purpose: "probe", sent }, outcome);
+    if (this.#inFlight || "status" in outcome) this.tick(); // A chain of failing probes would delay the exit of the process.
+    if (reserved && "status" in outcome && !outcome.reusable) this.suspendSpare();
+    if (node === this.choice.current || node === this.choice.choose("renewal")) return;
+    node.closeIdle();
+    if (reserved && node !== this.#spare) node.closeReserved();
+  }
+
+  hold(holding: boolean): void {
+    this.choice.hold(holding);
+    if (!holding) this.#closeSpare();
+  }
+
+  /** Opens or refreshes a connection to a second node, so that a renewal needs no TLS handshake after a failure. */
+  keepSpare(): void {
+    const { spare } = this.choice;
+    const time = now();
+    if (!spare.endpoint.tls || this.config.inherited || spare === this.choice.choose("renewal") || time < this.#spareAt) return;
+    if (spare !== this.#spare) this.#closeSpare();
+    this.#spare = spare;
+    if (spare.hasFreshReserve || !this.choice.beginProbe(spare, time)) return;
+    this.#spareAt = time + SPARE_INTERVAL;
+    void this.#probe(spare, SPARE_PROBE);
+  }
+
+  /** The spare connection is optional, so the client does without it when connections are scarce. */
+  suspendSpare(): void {
+    this.#spareAt = now() + SPARE_PAUSE;
+    this.#closeSpare();
+  }
+
+  #closeSpare(): void {
+    if (this.#spare !== this.choice.choose("renewal")) this.#spare?.closeReserved();
+    this.#spare = undefined;
+  }
+}
