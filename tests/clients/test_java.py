@@ -37,7 +37,8 @@ def run(command, **variables):
 
 def test_the_junit_tests_pass(tmp_path):
     java.javac(tmp_path, Path(__file__).with_name("java").glob("*.java"), java.library(), *java.JUNIT)
-    run(java.junit("coordd", tmp_path), COORD_BINARY=binary(), TEST_EXAMPLES=str(TOP / "api/openapi/examples.json"))
+    run(java.junit("coordd", tmp_path), COORD_BINARY=binary(), TEST_EXAMPLES=str(TOP / "api/openapi/examples.json"),
+        TEST_VECTORS=str(Path(__file__).with_name("choice_vectors.txt")))
 
 
 def test_the_recipes_run_and_nothing_keeps_the_jvm_alive(tmp_path):

@@ -27,7 +27,7 @@ final class Attempts {
     private long sent = Clock.now();
     private long wait;
     private int number = 1;
-    private Node node;
+    private Exchange exchange;
     /** The lane that counts this request as sent singly, or null. */
     private Lane directLane;
 
@@ -75,19 +75,24 @@ final class Attempts {
             return attemptInPool();
         }
         BatchItem item = lane.attempt(stop, request, limit);
-        giveUp += Math.max((item == null ? transport.lastDecision : item.sent) - sent, 0); // The node was serving other calls.
+        long served = item == null ? transport.lastDecision : item.exchange.sent; // The node was serving other calls until then.
+        giveUp += Math.max(served - sent, 0);
         if (item == null) {
             return attemptInPool();
         }
-        node = item.node;
-        sent = item.sent;
+        exchange = item.exchange;
+        sent = exchange.sent;
         return noteDoubt(item.outcome, 0);
     }
 
     /** Returns null if no attempt was possible in time. */
     private Outcome attemptInPool() {
         if (request.priority == Request.Priority.RENEWING) {
-            return attempt(false);
+            Hedge hedge = new Hedge(transport, stop, request, limit);
+            Hedge.Result result = hedge.run(() -> Clock.now() < giveUp || request.wanted.getAsBoolean());
+            exchange = result.exchange();
+            sent = exchange.sent;
+            return noteDoubt(result.outcome(), 0);
         }
         Gate withoutWait = request.priority == Request.Priority.FINISHING ? transport.finishing : transport.ordinary;
         Gate pool = wait > 0 ? transport.startingWaits : withoutWait;
@@ -133,7 +138,7 @@ final class Attempts {
         if (sent >= keyEnd || stop.cancelled()) {
             return null;
         }
-        node = request.priority == Request.Priority.RENEWING ? transport.forRenewals() : transport.current();
+        exchange = transport.router.begin(wait > 0 ? Purpose.WAIT : Purpose.CALL);
         Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait ? request.doubtfulWaits : Set.of());
         earlier.remove(wait);
         Outcome outcome = exchange(wait, limit);
@@ -146,7 +151,7 @@ final class Attempts {
     }
 
     private Outcome exchange(long askedWait, long responseLimit) {
-        return noteDoubt(node.exchange(stop, request, askedWait, wait, responseLimit), askedWait);
+        return noteDoubt(transport.router.send(stop, exchange, request, askedWait, wait, responseLimit), askedWait);
     }
 
     private Outcome noteDoubt(Outcome outcome, long askedWait) {
@@ -171,8 +176,9 @@ final class Attempts {
 
     /** Returns false if there is to be no further attempt. */
     private boolean pauseAfter(Outcome outcome) {
-        setbacks.put(node, outcome);
-        long pause = transport.failOver(node, outcome, number, wait > 0);
+        // The client's own decision to leave a node does not use up the caller's patience.
+        boolean free = setbacks.put(exchange.node, outcome) == null && (exchange.abandoned || outcome == Router.FOREIGN);
+        long pause = transport.failOver(exchange, outcome, number);
         if (outcome.doubtful() && request.key != null) {
             keyEnd = Math.min(keyEnd, sent + Math.max(Transport.KEY_RETENTION, wait + limit));
         }
@@ -186,7 +192,7 @@ final class Attempts {
         pause += Transport.stagger(Clock.now() - sent, left - pause);
         boolean hopeless = setbacks.keySet().containsAll(transport.nodes())
                 && transport.hosts.stream().allMatch(this::rejectsTls);
-        return !hopeless && Clock.now() + pause < Math.min(giveUp, keyEnd) && stop.sleep(pause);
+        return !hopeless && Clock.now() + pause < Math.min(free ? keyEnd : giveUp, keyEnd) && stop.sleep(pause);
     }
 
     private boolean rejectsTls(Host host) {

@@ -16,8 +16,7 @@ final class BatchItem {
     final Pin pin;
     /** A group replaces it while the lane is locked. */
     String key;
-    Node node;
-    long sent;
+    Exchange exchange;
     /** It is null if the call was not executed and must be sent singly. */
     Outcome outcome;
 

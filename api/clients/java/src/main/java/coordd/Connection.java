@@ -17,6 +17,7 @@ import javax.net.ssl.SSLSocket;
  */
 final class Connection {
     private static final long IDLE_LIMIT = 60 * Clock.SECOND; // By default, a node closes a connection after 75 idle seconds.
+    private static final long FRESH_LIMIT = 50 * Clock.SECOND;
     private static final long JUST_USED = 5 * Clock.MILLISECOND;
 
     private final SocketChannel channel;
@@ -25,7 +26,12 @@ final class Connection {
     private long lastUse;
 
     Connection(Host host) throws IOException {
-        channel = host.socket == null ? SocketChannel.open() : SocketChannel.open(StandardProtocolFamily.UNIX);
+        try {
+            channel = host.socket == null ? SocketChannel.open() : SocketChannel.open(StandardProtocolFamily.UNIX);
+        } catch (IOException e) { // The process has no free descriptor.
+            host.transport.router.suspendSpare();
+            throw e;
+        }
     }
 
     void connectOnce(Node node, Signal stop) throws IOException {
@@ -84,6 +90,14 @@ final class Connection {
         } catch (IOException e) {
             return false;
         }
+    }
+
+    /** Returns whether the connection is usable, and is not about to reach the idle limit. */
+    boolean isFresh() {
+        if (!isUsable()) {
+            close();
+        }
+        return channel.isOpen() && Clock.now() - lastUse < FRESH_LIMIT;
     }
 
     void close() {

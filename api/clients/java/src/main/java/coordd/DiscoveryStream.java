@@ -140,18 +140,17 @@ final class DiscoveryStream {
             long pause = PAUSE;
             boolean continues = true;
             while (continues && stop.sleep(pause)) {
-                Node node = transport.current();
-                long opened = Clock.now();
+                Exchange exchange = transport.router.begin(Purpose.WAIT);
                 failures++;
                 events.clear();
                 request = request();
-                Outcome outcome = new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, node, request);
-                continues = !stop.cancelled() && prepareNext(node, outcome);
-                pause = PAUSE + again.pause(transport, failures == 0, Clock.now() - opened);
+                Outcome outcome = new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, exchange, request);
+                continues = !stop.cancelled() && prepareNext(exchange, outcome);
+                pause = PAUSE + again.pause(transport, failures == 0, Clock.now() - exchange.sent);
             }
         }
 
-        private boolean prepareNext(Node node, Outcome outcome) {
+        private boolean prepareNext(Exchange exchange, Outcome outcome) {
             if (outcome.refusedWith(Pin.OTHER_CLUSTER)) {
                 forgetRevisions();
                 return true;
@@ -160,7 +159,7 @@ final class DiscoveryStream {
             } else if (outcome.body().text("code").equals("overloaded")) {
                 proven = true;
             }
-            transport.failOver(node, outcome, failures, true);
+            transport.failOver(exchange, outcome, failures);
             int surplus = failures - transport.nodes().size();
             if (proven && surplus == 0) {
                 Log.warn("keeping the last known members: " + outcome.setback());

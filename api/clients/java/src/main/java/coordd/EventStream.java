@@ -25,40 +25,55 @@ final class EventStream {
     }
 
     /** Returns why the stream has ended or could not be opened. */
-    Outcome read(Signal stop, Node node, Request request) throws Exception {
+    Outcome read(Signal stop, Exchange exchange, Request request) throws Exception {
         Signal ended = Signal.childOf(stop);
         try {
-            return stream(ended, node, request);
+            return stream(stop, ended, exchange, request);
         } finally {
             ended.fire();
         }
     }
 
-    private Outcome stream(Signal ended, Node node, Request request) throws Exception {
+    private Outcome stream(Signal stop, Signal ended, Exchange exchange, Request request) throws Exception {
         request.accept = "application/x-ndjson";
+        transport.router.prepare(exchange, request, ended);
+        Outcome failure = open(ended, exchange, request);
+        if (!stop.cancelled()) {
+            transport.router.report(exchange, false);
+        }
+        if (failure != null) {
+            return transport.router.misdirected(exchange, failure) ? Router.FOREIGN : failure;
+        }
+        readLines(ended, exchange, request.pin);
+        return ENDED;
+    }
+
+    /** Returns null if the stream has begun. */
+    private Outcome open(Signal ended, Exchange exchange, Request request) {
         Runnable cancelTimeout = transport.threads.after(Transport.RESPONSE_LIMIT, ended::fire);
-        Response response;
         try {
-            Connection connection = new Connection(node.host);
+            Connection connection = new Connection(exchange.node.host);
             ended.listen(connection::close);
-            connection.connectOnce(node, ended);
-            response = connection.send(request.encode(node.host, 0, transport.countWait(ended)));
-            if (response.status != 200 || !response.fromNode) {
-                return Outcome.read(response, request.route);
-            }
+            connection.connectOnce(exchange.node, ended);
+            Response response = connection.send(request.encode(exchange, 0, transport.countWait(ended)));
+            exchange.response = response;
+            return response.status == 200 && response.fromNode ? null : Outcome.read(response, request.route);
         } catch (IOException e) {
             return ended.fired() ? Outcome.failed("timed out", false) : Outcome.failed(e, false);
         } finally {
             cancelTimeout.run();
         }
-        request.pin.learn(response.cluster);
-        readLines(ended, response);
-        return ENDED;
     }
 
-    private void readLines(Signal ended, Response response) throws Exception {
+    private void readLines(Signal ended, Exchange exchange, Pin pin) throws Exception {
+        Response response = exchange.response;
         ByteArrayOutputStream line = new ByteArrayOutputStream();
         for (byte[] piece = nextPiece(ended, response); piece != null; piece = nextPiece(ended, response)) {
+            transport.router.tick();
+            if (transport.router.foreign(exchange.node)) {
+                return;
+            }
+            pin.learn(response.cluster);
             int start = 0;
             for (int at = 0; at < piece.length; at++) {
                 if (piece[at] == '\n') {

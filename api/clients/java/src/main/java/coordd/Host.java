@@ -96,6 +96,7 @@ final class Host {
             }
             added.forEach(ip -> kept.add(new Node(this, ip)));
             nodes = kept;
+            transport.router.updateNodes();
         }
         nextLookup = Clock.now() + Clock.SECOND;
         lookedUp.fire();

@@ -16,6 +16,10 @@ final class Keeper {
 
     private static final int CONCURRENT_RENEWALS = 16;
     private static final int BATCH = 2000;
+    /** The router needs regular ticks while the client holds grants. */
+    private static final long TICK_LIMIT = Clock.SECOND;
+    /** A grant that has lasted for about one tick is worth a spare connection. */
+    private static final long SPARE_AGE = 900 * Clock.MILLISECOND;
     /** In a sandbox, each tick renews all grants, so that they survive when a test advances the clock. */
     private static final long SANDBOX_TICK = 100 * Clock.MILLISECOND;
 
@@ -33,6 +37,14 @@ final class Keeper {
     Keeper(Transport transport) {
         this.transport = transport;
         jobs = transport.jobs;
+        transport.router.onAdoption = this::renewNow;
+    }
+
+    /** The renewals show which grants belong to the previous cluster. */
+    private synchronized void renewNow() {
+        long at = Clock.now();
+        kept.forEach(tenure -> tenure.renewAt = Math.min(tenure.renewAt, at));
+        schedule(at);
     }
 
     synchronized void keep(Tenure tenure) {
@@ -41,10 +53,11 @@ final class Keeper {
             return;
         }
         kept.add(tenure);
+        transport.router.hold(true);
         if (transport.sandbox) {
             TestHooks.SANDBOX_KEEPERS.add(this);
         }
-        schedule(nextEvent(tenure));
+        schedule(Math.min(nextEvent(tenure), Clock.now() + TICK_LIMIT));
         if (tenure.session != null) {
             Tenure session = tenure.session.tenure();
             tenure.ended.listen(session.ended.listen(
@@ -84,7 +97,7 @@ final class Keeper {
 
     private synchronized void tick() {
         long at = Clock.now();
-        long next = Clock.NEVER;
+        long next = kept.isEmpty() ? Clock.NEVER : at + TICK_LIMIT;
         List<Tenure> idle = new ArrayList<>();
         for (Tenure tenure : all()) {
             if (tenure.isValidAt(at)) {
@@ -101,6 +114,13 @@ final class Keeper {
         schedule(next);
         due = dueRenewals(idle, at);
         startRenewals();
+        transport.router.hold(!kept.isEmpty());
+        if (kept.stream().anyMatch(tenure -> at >= Math.min(tenure.renewedAt + SPARE_AGE, tenure.renewAt))) {
+            transport.router.keepSpare();
+        }
+        if (!kept.isEmpty()) {
+            transport.router.tick();
+        }
     }
 
     /** Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal. */
@@ -147,7 +167,7 @@ final class Keeper {
         } catch (RuntimeException | Error e) {
             error = e instanceof CoorddException ? e.getMessage() : e.toString();
         }
-        long retryAt = Clock.now() + Clock.between(limit / 10, limit * 3 / 10);
+        long retryAt = Clock.now() + Hedge.retryPause(limit);
         synchronized (this) {
             for (Tenure tenure : group) {
                 tenure.renewing = false;
@@ -179,6 +199,7 @@ final class Keeper {
         Map<String, Object> ids = Map.of("ids", group.stream().map(tenure -> tenure.lease).toList());
         Request request = Request.repeatable("lease.renew_many", ids, Request.Priority.RENEWING);
         request.pin = Pin.joint(group.stream().map(tenure -> tenure.pin));
+        request.wanted = () -> group.stream().anyMatch(Tenure::isValid);
         Reply reply;
         try {
             reply = transport.send(jobs.closed, request, 0, limit);

@@ -115,10 +115,9 @@ final class Lane {
 
     /** Makes one attempt and stores the outcomes. Returns whether the node has served any of the calls. */
     private boolean send(List<CallGroup> groups, List<BatchItem> items) {
-        Node node = transport.current();
-        long sent = Clock.now();
-        Pin pin = Pin.joint(items.stream().map(item -> item.pin));
-        Outcome whole = exchange(node, groups, items, pin);
+        Exchange exchange = transport.router.begin(Purpose.CALL);
+        Pin pin = pinOf(items);
+        Outcome whole = exchange(exchange, groups, items, pin);
         if (whole.refused() || Outcome.NOT_FORWARDED.contains(whole.status())) {
             synchronized (this) {
                 pausedUntil = Clock.now() + PAUSE;
@@ -130,21 +129,29 @@ final class Lane {
             whole = Outcome.failed("the response does not match the batch", true);
         }
         if (whole.setback() != null) {
-            transport.failOver(node, whole, 1, false);
+            transport.failOver(exchange, whole, 1);
         }
         for (int i = 0; i < groups.size(); i++) {
             if (!groups.get(i).distribute(whole.setback() == null ? outcomeOf(parts.get(i)) : whole)) {
                 ungroupedUntil = Clock.now() + GROUP_PAUSE;
             }
         }
-        return noteAttempt(items, node, sent, pin);
+        return noteAttempt(items, exchange, pin);
     }
 
-    private static boolean noteAttempt(List<BatchItem> items, Node node, long sent, Pin pin) {
+    /** Beside a pinned call, a call without a pin counts as pinned to the client's cluster. */
+    private Pin pinOf(List<BatchItem> items) {
+        Pin own = new Pin();
+        if (items.stream().anyMatch(item -> !item.pin.cluster().isEmpty())) {
+            own.learn(transport.router.cluster());
+        }
+        return Pin.joint(items.stream().map(item -> item.pin.cluster().isEmpty() ? own : item.pin));
+    }
+
+    private static boolean noteAttempt(List<BatchItem> items, Exchange exchange, Pin pin) {
         boolean served = false;
         for (BatchItem item : items) {
-            item.node = node;
-            item.sent = sent;
+            item.exchange = exchange;
             if (item.outcome != null && item.outcome.setback() == null && !item.outcome.refused()) {
                 item.pin.learn(pin.cluster());
             }
@@ -153,7 +160,7 @@ final class Lane {
         return served;
     }
 
-    private Outcome exchange(Node node, List<CallGroup> groups, List<BatchItem> items, Pin pin) {
+    private Outcome exchange(Exchange exchange, List<CallGroup> groups, List<BatchItem> items, Pin pin) {
         StringJoiner body = new StringJoiner(",", "{\"requests\":[", "]}");
         groups.forEach(group -> body.add(group.encode()));
         long limit = Clock.NEVER;
@@ -162,7 +169,7 @@ final class Lane {
         }
         try {
             Request batch = new Request(ROUTE, Map.of("requests", body.toString())).pinned(pin);
-            return node.exchange(transport.jobs.aborted, batch, 0, 0, limit);
+            return transport.router.send(transport.jobs.aborted, exchange, batch, 0, 0, limit);
         } catch (RuntimeException | Error e) { // The callers would otherwise wait forever.
             return Outcome.failed(e.toString(), true);
         }

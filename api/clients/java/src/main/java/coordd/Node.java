@@ -5,16 +5,13 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /** One address of a host, and the idle connections to it. */
-final class Node {
+final class Node extends NodeState {
     static final long PROBE_INTERVAL = 3 * Clock.SECOND;
 
     private static final int IDLE_CONNECTIONS = 64;
-    private static final Route PROBE = new Route("probe", "GET", "/livez", false, "", true, 0);
 
     final Host host;
     volatile InetAddress ip;
@@ -30,13 +27,17 @@ final class Node {
         this.ip = ip;
     }
 
+    String label() {
+        return host.nodes.size() > 1 ? host.address + " (" + ip.getHostAddress() + ")" : host.address;
+    }
+
     /** Sends a request once. The node may keep it waiting for {@code wait}, and must respond within {@code limit} after that. */
-    Outcome exchange(Signal stop, Request request, long askedWait, long wait, long limit) {
+    Outcome exchange(Signal stop, Exchange exchange, Request request, long askedWait, long wait, long limit) {
         Deque<Connection> pool = request.priority == Request.Priority.RENEWING ? reserved : idle;
         Signal ended = Signal.childOf(stop);
         boolean sent = false;
         try {
-            byte[] encoded = request.encode(host, askedWait, wait > 0 && host.transport.countWait(ended));
+            byte[] encoded = request.encode(exchange, askedWait, wait > 0 && host.transport.countWait(ended));
             ended.listen(host.transport.threads.after(wait + limit, ended::fire));
             if (wait > PROBE_INTERVAL) {
                 probeUntil(ended, limit);
@@ -46,6 +47,7 @@ final class Node {
             connection.connectOnce(this, ended);
             sent = true;
             Response response = connection.send(encoded);
+            exchange.response = response;
             Outcome outcome = Outcome.read(response, request.route);
             if (outcome.setback() == null && !outcome.refused()) {
                 request.pin.learn(response.cluster);
@@ -83,11 +85,18 @@ final class Node {
             return CompletableFuture.completedFuture(true);
         }
         if (probe == null || probe.isDone()) {
-            Request request = new Request(PROBE, Map.of()).as(Request.Priority.RENEWING);
-            probe = CompletableFuture.supplyAsync(
-                    () -> exchange(new Signal(), request, 0, 0, limit).status() > Outcome.NO_RESPONSE, host.transport.threads);
+            probe = CompletableFuture.supplyAsync(() -> probeForWaits(limit), host.transport.threads);
         }
         return probe;
+    }
+
+    private boolean probeForWaits(long limit) {
+        Exchange exchange = new Exchange(this, Purpose.WAIT);
+        Outcome outcome = exchange(new Signal(), exchange, Request.probe(Request.Priority.RENEWING), 0, 0, limit);
+        if (exchange.response != null && exchange.response.fromNode) {
+            host.transport.router.report(exchange, false);
+        }
+        return outcome.status() > Outcome.NO_RESPONSE;
     }
 
     private Connection take(Deque<Connection> pool) throws IOException {
@@ -112,13 +121,26 @@ final class Node {
     }
 
     private synchronized boolean offer(Deque<Connection> pool, Connection connection) {
-        return pool.size() < IDLE_CONNECTIONS && !host.transport.jobs.closed.fired() && pool.add(connection);
+        boolean inUse = !host.transport.jobs.closed.fired() && host.nodes.contains(this);
+        return inUse && pool.size() < IDLE_CONNECTIONS && pool.add(connection);
     }
 
-    synchronized void closeIdle() {
-        for (Deque<Connection> pool : List.of(idle, reserved)) {
-            pool.forEach(Connection::close);
-            pool.clear();
-        }
+    synchronized boolean hasFreshReserve() {
+        return !reserved.isEmpty() && reserved.getLast().isFresh();
+    }
+
+    void closeIdle() {
+        closeOrdinary();
+        closeReserved();
+    }
+
+    synchronized void closeOrdinary() {
+        idle.forEach(Connection::close);
+        idle.clear();
+    }
+
+    synchronized void closeReserved() {
+        reserved.forEach(Connection::close);
+        reserved.clear();
     }
 }

@@ -14,10 +14,12 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.function.BooleanSupplier;
 
 /** One operation with its arguments. All attempts to send it use the same idempotency key. */
 final class Request {
     private static final HexFormat HEX = HexFormat.of().withUpperCase();
+    private static final Route PROBE = new Route("probe", "GET", "/livez", false, "", true, 0);
 
     /** Selects the pool. A release or report has its own, because its grant would expire during a burst. Renewals need none. */
     enum Priority { ORDINARY, FINISHING, RENEWING }
@@ -36,6 +38,10 @@ final class Request {
     boolean canShortenWait;
     /** The end of the batch that was in flight with this request when it was cancelled, or null. */
     Signal abandonedBatch;
+    /** It must not take one of a node's last connections. */
+    boolean optional;
+    /** Reports whether a slow renewal is still of use after its patience has ended. */
+    BooleanSupplier wanted = () -> false;
 
     /** Copies the arguments, so that the caller may change them afterwards. */
     Request(Route route, Map<String, ?> given) {
@@ -62,6 +68,10 @@ final class Request {
     /** Returns a request without a key, for a write that is harmless to execute twice. */
     static Request repeatable(String operation, Map<String, ?> arguments, Priority priority) {
         return new Request(Route.of(operation), arguments).as(priority);
+    }
+
+    static Request probe(Priority priority) {
+        return new Request(PROBE, Map.of()).as(priority);
     }
 
     Request as(Priority newPriority) {
@@ -181,7 +191,8 @@ final class Request {
         }
     }
 
-    byte[] encode(Host host, long askedWait, boolean surplus) {
+    byte[] encode(Exchange exchange, long askedWait, boolean surplus) {
+        Host host = exchange.node.host;
         Map<String, Object> rest = new LinkedHashMap<>(arguments);
         if (canShortenWait) {
             rest.put("wait", milliseconds(askedWait));
@@ -201,11 +212,11 @@ final class Request {
         head.append(" HTTP/1.1\r\n");
         header(head, "Host: ", host.authority);
         header(head, "Accept: ", accept);
-        header(head, "Authorization: Bearer ", host.transport.credentials.token());
+        header(head, "Authorization: Bearer ", route == PROBE ? null : host.transport.credentials.token());
         header(head, "Idempotency-Key: ", key);
         header(head, "Coord-Fence: ", fence);
-        header(head, "Coord-Cluster: ", pin.cluster());
-        header(head, "Priority: ", surplus ? "u=7" : null);
+        header(head, "Coord-Cluster: ", exchange.cluster);
+        header(head, "Priority: ", surplus || optional ? "u=7" : null);
         if (body.length > 0 || !route.reads()) {
             header(head, "Content-Type: ", route.rawBody().equals("value") ? "application/octet-stream" : "application/json");
             header(head, "Content-Length: ", Integer.toString(body.length));

@@ -18,6 +18,7 @@ final class Response {
     boolean fromNode;
     boolean fromSandbox;
     String cluster = "";
+    String nodeName = "";
     boolean reusable;
     long retryAfter;
 
@@ -53,7 +54,10 @@ final class Response {
             case "content-length:" -> left = number(value, 10);
             case "transfer-encoding:" -> chunked = value.endsWith("chunked");
             case "connection:" -> reusable &= !value.contains("close");
-            case "coord-node:" -> fromNode = true;
+            case "coord-node:" -> {
+                fromNode = true;
+                nodeName = value;
+            }
             case "coord-sandbox:" -> fromSandbox = true;
             case "coord-cluster:" -> cluster = value;
             case "retry-after:" -> retryAfter = value.matches("\\d{1,9}") ? number(value, 10) * Clock.SECOND : 0;

@@ -151,16 +151,18 @@ final class Tenure {
         return identity;
     }
 
-    /** Returns how long a node may take to respond to a renewal. */
+    /** Returns how long a node may take to respond to a renewal before a further node is asked. */
     long renewalLimit() {
         return Math.min(Math.max(ttl / 6, 50 * Clock.MILLISECOND), Transport.RESPONSE_LIMIT);
     }
 
+    /** A renewal in the background has no patience for failures, but waits for slow nodes while the grant is valid. */
     Reply sendRenewal(Signal stop, String lock, long patience) {
         Map<String, Object> heartbeat = vitals == null ? Map.of() : vitals.heartbeat(ttl, knowsLevel);
         Map<String, Object> identity = identity(kind == Kind.LOCK_SET ? Map.of("name", lock) : heartbeat);
         Request request = Request.repeatable(kind.renew, kind == Kind.ONCE ? Map.of("id", lease) : identity,
                 Request.Priority.RENEWING).pinned(pin);
+        request.wanted = () -> patience == 0 && isValid();
         return keeper.transport.send(stop, request, patience, renewalLimit());
     }
 

@@ -5,10 +5,8 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicReference;
 
 /** The nodes of a client, and the pools that keep a burst of calls from taking all connections of a node. */
 final class Transport {
@@ -27,6 +25,7 @@ final class Transport {
     final DiscoveryStream discovery = new DiscoveryStream(this);
     final Credentials credentials;
     final List<Host> hosts;
+    final Router router;
     final long timeout;
     /** When a node last decided a request that was not a renewal. */
     volatile long lastDecision;
@@ -34,8 +33,6 @@ final class Transport {
     volatile boolean sandbox;
 
     private final boolean spread;
-    private final AtomicReference<Node> current;
-    private final AtomicReference<Node> renewsAt = new AtomicReference<>();
     private final Map<Integer, Lane> lanes = new ConcurrentHashMap<>();
     private final AtomicInteger openWaits = new AtomicInteger();
 
@@ -48,7 +45,7 @@ final class Transport {
         if (hosts.isEmpty()) {
             throw new IllegalArgumentException("the list of endpoints is empty");
         }
-        current = new AtomicReference<>(nodes().get(0));
+        router = new Router(this);
     }
 
     <T> List<T> inOrderOfUse(List<T> given) {
@@ -75,26 +72,14 @@ final class Transport {
         return surplus;
     }
 
-    /** All requests go to this node until it fails. */
-    Node current() {
-        return current.get();
-    }
-
-    /** If a node only has no room for a wait, the renewals keep their connections to it. */
-    Node forRenewals() {
-        return Objects.requireNonNullElse(renewsAt.get(), current());
-    }
-
     /** Leaves a node unless it is only busy. Returns a pause that is short until every node has been tried. */
-    long failOver(Node node, Outcome outcome, int failures, boolean waits) {
-        List<Node> all = nodes();
+    long failOver(Exchange exchange, Outcome outcome, int failures) {
+        if (outcome.body().text("code").equals("overloaded")) {
+            router.suspendSpare();
+        }
         if (outcome.status() != 429 || outcome.doubtful()) {
-            if (node == forRenewals()) {
-                boolean healthy = waits && List.of("overloaded", "duplicate_in_flight").contains(outcome.body().text("code"));
-                renewsAt.set(healthy ? node : null);
-            }
-            node.host.refresh();
-            current.compareAndSet(node, all.get((all.indexOf(node) + 1) % all.size()));
+            exchange.node.host.refresh();
+            router.leave(exchange);
         }
         return Math.max(outcome.pause(), backoff(failures));
     }
@@ -175,6 +160,5 @@ final class Transport {
 
     void closeIdle() {
         nodes().forEach(Node::closeIdle);
-        current().closeIdle();
     }
 }

@@ -64,33 +64,33 @@ final class Watch {
 
     private void follow(Signal stop) throws Exception {
         while (!stop.cancelled()) {
-            Node node = transport.current();
-            long opened = Clock.now();
-            Outcome outcome = stream(stop, node);
+            Exchange exchange = transport.router.begin(Purpose.WAIT);
+            Outcome outcome = stream(stop, exchange);
             if (outcome.refusedWith("revision_gone") && hasPosition() || outcome.refusedWith(Pin.OTHER_CLUSTER)) {
                 startOver();
             } else if (outcome.refused()) {
                 throw outcome.refusal();
             } else if (!stop.cancelled()) {
                 if (++failures == 3 * transport.nodes().size()) {
-                    Log.warn("a watch cannot reach any node and keeps trying: " + node.host.address + ": " + outcome.setback());
+                    String cause = exchange.node.label() + ": " + outcome.setback();
+                    Log.warn("a watch cannot reach any node and keeps trying: " + cause);
                 }
                 if (failures >= transport.nodes().size()) {
                     unreachable.fire();
                 }
-                long pause = transport.failOver(node, outcome, failures, true);
-                stop.sleep(Math.max(pause, again.pause(transport, failures == 1, Clock.now() - opened)));
+                long pause = transport.failOver(exchange, outcome, failures);
+                stop.sleep(Math.max(pause, again.pause(transport, failures == 1, Clock.now() - exchange.sent)));
             }
         }
     }
 
-    private Outcome stream(Signal stop, Node node) throws Exception {
+    private Outcome stream(Signal stop, Exchange exchange) throws Exception {
         Request request = new Request(ROUTE, arguments).pinned(pin);
         if (hasPosition()) {
             request.arguments.remove("initial");
         }
         events.clear(); // This stream repeats an incomplete revision.
-        return new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, node, request);
+        return new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, exchange, request);
     }
 
     private boolean accept(Json line) throws Exception {

@@ -1,0 +1,239 @@
+package coordd;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+
+/** Connects the {@link Choice} to the network: it reports each attempt, sends the probes, and keeps the spare connection. */
+final class Router {
+    static final Outcome FOREIGN = Outcome.failed("it belongs to a different cluster", false);
+
+    private static final long CHECK_INTERVAL = 50 * Clock.MILLISECOND;
+    private static final long SPARE_INTERVAL = 5 * Clock.SECOND;
+    private static final long SPARE_PAUSE = 60 * Clock.SECOND;
+
+    /** It runs when the client has changed to a different cluster while its old one may still be running. */
+    volatile Runnable onAdoption = () -> {};
+
+    private final Transport transport;
+    private final Choice<Node> choice;
+    private final Set<Node> reportedNodes = new HashSet<>();
+    private String reportedCluster = "";
+    /** The node to which a spare connection was last opened, or null, and the earliest time for the next one. */
+    private Node spare;
+    private long spareAt;
+
+    Router(Transport transport) {
+        this.transport = transport;
+        choice = new Choice<>(transport.nodes());
+    }
+
+    synchronized void updateNodes() {
+        List<Node> found = transport.nodes();
+        if (!found.equals(choice.nodes)) {
+            choice.setNodes(found);
+            reportedNodes.retainAll(found);
+        }
+    }
+
+    synchronized String cluster() {
+        return choice.cluster;
+    }
+
+    synchronized boolean foreign(Node node) {
+        return choice.foreign(node);
+    }
+
+    synchronized Exchange begin(Purpose purpose) {
+        tick();
+        return new Exchange(choice.choose(purpose), purpose);
+    }
+
+    /** Begins a further attempt of a renewal. If all nodes are busy, one is asked twice, because it may be a load balancer. */
+    synchronized Exchange beginHedge(Exchange first, Exchange latest, List<Node> busy) {
+        Node next = latest == first ? choice.spare() : choice.after(latest.node);
+        Node free = next;
+        for (int skipped = 0; skipped < busy.size() && busy.contains(free); skipped++) {
+            free = choice.after(free);
+        }
+        return new Exchange(busy.contains(free) ? next : free, Purpose.RENEWAL);
+    }
+
+    synchronized void overtook(Node node, Node slow) {
+        choice.overtook(node, slow);
+    }
+
+    synchronized void leave(Exchange exchange) {
+        if (!exchange.abandoned && !exchange.obsolete) {
+            choice.leave(exchange.node, exchange.purpose);
+        }
+    }
+
+    synchronized void tick() {
+        for (Node node : choice.tick(Clock.now())) {
+            transport.threads.execute(() -> probe(node, false));
+        }
+    }
+
+    /** Like {@link Node#exchange}. If the response makes the client adopt the node's cluster, the request is sent again. */
+    Outcome send(Signal stop, Exchange exchange, Request request, long askedWait, long wait, long limit) {
+        for (boolean again = false;; again = true) {
+            Signal ended = Signal.childOf(stop);
+            Outcome outcome;
+            try {
+                prepare(exchange, request, ended);
+                outcome = exchange.node.exchange(ended, exchange, request, askedWait, wait, limit);
+            } finally {
+                ended.fire();
+            }
+            report(exchange, stop.cancelled());
+            if (!misdirected(exchange, outcome)) {
+                return outcome;
+            } else if (again || foreign(exchange.node)) {
+                return FOREIGN;
+            }
+        }
+    }
+
+    /** Sets the cluster of an attempt. Until its response begins, the router fires {@code ended} if it finds a better node. */
+    synchronized void prepare(Exchange exchange, Request request, Signal ended) {
+        String pin = request.pin.cluster();
+        choice.assume(pin.contains(",") ? "" : pin, exchange.sent);
+        exchange.pinned = !pin.isEmpty();
+        exchange.cluster = exchange.pinned ? pin : choice.cluster;
+        exchange.response = null;
+        boolean unresolved = exchange.node.ip == null && exchange.node.host.socket == null;
+        if (exchange.purpose != Purpose.RENEWAL && (choice.nodes.size() > 1 || unresolved)) {
+            checkAfter(Choice.PATIENCE, exchange, ended);
+        }
+    }
+
+    private void checkAfter(long delay, Exchange exchange, Signal ended) {
+        ended.listen(transport.threads.after(delay, () -> {
+            if (!ended.fired() && exchange.response == null && check(exchange, ended)) {
+                exchange.abandoned = true;
+                ended.fire();
+            }
+        }));
+    }
+
+    /** Returns whether to abandon the attempt. */
+    private synchronized boolean check(Exchange exchange, Signal ended) {
+        Node node = exchange.node;
+        choice.pending(node, exchange.purpose, exchange.sent, Clock.now());
+        tick();
+        boolean responds = node.health == NodeState.Health.UP || node.heardAt > exchange.sent;
+        checkAfter(exchange.purpose == Purpose.WAIT && responds ? Node.PROBE_INTERVAL : CHECK_INTERVAL, exchange, ended);
+        return choice.abandons(node, exchange.purpose, exchange.sent);
+    }
+
+    /** Returns whether the outcome is an other_cluster that does not decide the request. */
+    boolean misdirected(Exchange exchange, Outcome outcome) {
+        return outcome.refusedWith(Pin.OTHER_CLUSTER) && (!exchange.pinned || foreign(exchange.node));
+    }
+
+    synchronized void report(Exchange exchange, boolean cancelled) {
+        Response response = exchange.response;
+        if (response != null && (exchange.purpose == Purpose.PROBE ? response.status < 500 : response.fromNode)) {
+            // A leftover node that serves nothing must not decide the client's cluster.
+            String cluster = response.status >= 500 && choice.cluster.isEmpty() ? "" : response.cluster;
+            choice.responded(exchange.node, exchange.purpose, exchange.sent, Clock.now(), cluster, response.nodeName);
+        } else if (exchange.abandoned || exchange.obsolete || cancelled && transport.jobs.closed.fired()) {
+            return;
+        } else if (cancelled) {
+            choice.cancelled(exchange.node, exchange.purpose, exchange.sent, Clock.now());
+            tick();
+        } else {
+            choice.failed(exchange.node, exchange.purpose, exchange.sent);
+        }
+        announce();
+    }
+
+    private void announce() {
+        if (!reportedCluster.isEmpty() && !reportedCluster.equals(choice.cluster)) {
+            warn("the endpoints now lead to a different cluster (" + choice.cluster + ", not " + reportedCluster + ")");
+            if (choice.nodes.size() > 1) {
+                transport.threads.execute(onAdoption);
+            }
+        }
+        reportedCluster = choice.cluster;
+        for (Node node : choice.nodes) {
+            if (!choice.foreign(node)) {
+                reportedNodes.remove(node);
+            } else if (reportedNodes.add(node)) {
+                warn(node.label() + " belongs to a different cluster (" + node.cluster + ", not " + choice.cluster
+                        + ") and is skipped");
+            }
+        }
+    }
+
+    /** The application's logger may block, and renewals need this monitor. */
+    private void warn(String message) {
+        transport.threads.execute(() -> Log.warn(message));
+    }
+
+    private void probe(Node node, boolean forSpare) {
+        Exchange exchange = new Exchange(node, Purpose.PROBE);
+        Request request = Request.probe(forSpare ? Request.Priority.RENEWING : Request.Priority.ORDINARY);
+        request.optional = forSpare;
+        try {
+            node.exchange(transport.jobs.closed, exchange, request, 0, 0, Transport.RESPONSE_LIMIT);
+        } finally {
+            if (!transport.jobs.closed.fired()) {
+                probed(exchange, forSpare);
+            }
+        }
+    }
+
+    private synchronized void probed(Exchange exchange, boolean forSpare) {
+        report(exchange, false);
+        tick();
+        if (forSpare && exchange.response != null && !exchange.response.reusable) {
+            suspendSpare();
+        }
+        Node node = exchange.node;
+        if (node != choice.choose(Purpose.CALL) && node != choice.choose(Purpose.RENEWAL)) {
+            node.closeOrdinary();
+            if (forSpare && node != spare) {
+                node.closeReserved();
+            }
+        }
+    }
+
+    synchronized void hold(boolean holding) {
+        choice.hold(holding);
+        if (!holding) {
+            closeSpare();
+        }
+    }
+
+    /** Opens or refreshes a connection to a second node, so that a renewal needs no TLS handshake after a failure. */
+    synchronized void keepSpare() {
+        Node second = choice.spare();
+        long time = Clock.now();
+        if (!second.host.secure || second == choice.choose(Purpose.RENEWAL) || time < spareAt) {
+            return;
+        }
+        if (second != spare) {
+            closeSpare();
+        }
+        spare = second;
+        if (!second.hasFreshReserve() && choice.beginProbe(second, time)) {
+            spareAt = time + SPARE_INTERVAL;
+            transport.threads.execute(() -> probe(second, true));
+        }
+    }
+
+    /** The spare connection is optional, so the client does without it when connections are scarce. */
+    synchronized void suspendSpare() {
+        spareAt = Clock.now() + SPARE_PAUSE;
+        closeSpare();
+    }
+
+    private void closeSpare() {
+        if (spare != null && spare != choice.choose(Purpose.RENEWAL)) {
+            spare.closeReserved();
+        }
+        spare = null;
+    }
+}
