@@ -140,6 +140,11 @@ public class Full {
         AvailabilityChangeEvent.publish(context, ReadinessState.REFUSING_TRAFFIC);
     }
 
+    @GetMapping("/accept")
+    public void accept() {
+        AvailabilityChangeEvent.publish(context, ReadinessState.ACCEPTING_TRAFFIC);
+    }
+
     @GetMapping("/services")
     public List<String> services() {
         return context.getBean(ReactiveDiscoveryClient.class).getServices().collectList().block();

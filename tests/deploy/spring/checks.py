@@ -132,7 +132,10 @@ def check_full(jar: Path, directory: Path) -> None:
                 second.expect_instances("billing", f"http://127.0.0.1:{second.port}")
                 first.printed(r"(?s)revoked boss.*revoked (boss)")
                 assert not re.search(r"report \d", second.log.read_text())
+                second.request("/actuator/serviceregistry", {"status": "OUT_OF_SERVICE"})
                 check_outage(second, node)
+                with Node(directory / "replacement", "--listen", f"127.0.0.1:{node.port}") as replacement:
+                    check_replaced_cluster(second, replacement)
 
 
 def check_locks(application: Application, node: Node) -> None:
@@ -195,6 +198,22 @@ def check_outage(application: Application, node: Node) -> None:
     assert len(known) == 2 and application.request("/services/other") == known
 
 
+def check_replaced_cluster(application: Application, node: Node) -> None:
+    """The application leads and is out of service when its cluster is replaced with an empty one."""
+    member = f"/v1/groups/billing/members/127.0.0.1:{application.port}"
+    until(lambda: node.request("GET", member)[2].get("state") == "draining", "it registers with its status", pause_s=0.2)
+    application.request("/accept")
+    application.request("/actuator/serviceregistry", {"status": "UP"})
+    application.expect("/actuator/serviceregistry", status="UP")
+    join(node, "other", "127.0.0.1:82")
+    application.expect_instances("other", "http://127.0.0.1:82")
+    application.expect("/choose/other", port=82)
+    application.request("/renew")
+    token = int(application.printed(r"(?s)revoked boss.*granted (\d+)\n"))
+    assert [each["token"] for each in node.request("GET", "/v1/locks/billing%2Fboss")[2]["holders"]] == [token]
+    application.printed(r"report (\d+)\n")
+
+
 def check_gateway(jar: Path, directory: Path) -> None:
     def routes(service: str, expected: str | int) -> None:
         def arrives() -> bool:
@@ -235,6 +254,13 @@ def check_gateway(jar: Path, directory: Path) -> None:
         join(node, "meanwhile", green.url)
         cluster.rule = lambda _: PASS
         routes("meanwhile", "green")
+        with Node(directory / "replacement") as replacement:
+            join(replacement, "fresh", blue.url)
+            for port, present, absent in (replacement.port, "fresh", "early"), (node.port, "early", "fresh"):
+                cluster.port = port
+                cluster.disconnect()
+                routes(present, "blue")
+                routes(absent, 404)
         gateway.process.terminate()
         until(lambda: not registered(node, "gateway"), "the gateway has left", pause_s=0.2)
 

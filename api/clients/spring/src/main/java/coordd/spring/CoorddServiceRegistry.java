@@ -5,7 +5,6 @@ import coordd.Client;
 import coordd.LostException;
 import coordd.Member;
 import coordd.MemberOptions;
-import coordd.Option;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
@@ -27,7 +26,7 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
 
     private final Client client;
     private final CoorddProperties.Instance settings;
-    private final Map<Key, Member> members = new ConcurrentHashMap<>();
+    private final Map<Key, RegisteredInstance> members = new ConcurrentHashMap<>();
 
     /** Each member gets the TTL and the tags of these settings. */
     public CoorddServiceRegistry(Client client, CoorddProperties.Instance settings) {
@@ -43,21 +42,24 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
     @Override
     public synchronized void register(Registration registration) {
         Key key = new Key(registration);
-        MemberOptions options = options(registration).health(() -> "pass");
+        RegisteredInstance instance = new RegisteredInstance(client, key.group, key.id);
+        MemberOptions options = options(registration).health(() -> instance.health(true));
         deregister(registration);
-        keep(key, Calls.await(client.joinAsync(key.group, key.id, options)));
+        keep(key, instance, Calls.await(client.joinAsync(key.group, key.id, options)));
     }
 
     /** This form is interruptible, so that a shutdown does not wait for a registration during an outage. */
     synchronized void register(Registration registration, BooleanSupplier ready) throws InterruptedException {
         Key key = new Key(registration);
-        MemberOptions options = options(registration).health(() -> ready.getAsBoolean() ? "pass" : "fail");
+        RegisteredInstance instance = new RegisteredInstance(client, key.group, key.id);
+        MemberOptions options = options(registration).health(() -> instance.health(ready.getAsBoolean()));
         deregister(registration);
-        keep(key, client.join(key.group, key.id, options));
+        keep(key, instance, client.join(key.group, key.id, options));
     }
 
-    private void keep(Key key, Member member) {
-        members.put(key, member);
+    private void keep(Key key, RegisteredInstance instance, Member member) {
+        instance.joined(member);
+        members.put(key, instance);
         member.onLoss().thenAccept(CoorddServiceRegistry::warn);
     }
 
@@ -86,7 +88,7 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
 
     private synchronized void leave(Key key) {
         try {
-            Optional.ofNullable(members.remove(key)).ifPresent(Member::close);
+            Optional.ofNullable(members.remove(key)).ifPresent(RegisteredInstance::leave);
         } catch (LostException e) {
             warn(e);
         }
@@ -100,11 +102,9 @@ public class CoorddServiceRegistry implements ServiceRegistry<Registration> {
     public void setStatus(Registration registration, String status) {
         boolean up = "UP".equalsIgnoreCase(status);
         Assert.isTrue(up || "OUT_OF_SERVICE".equalsIgnoreCase(status), "the status must be UP or OUT_OF_SERVICE");
-        Key key = new Key(registration);
-        Member member = members.get(key);
-        Assert.state(member != null, "the instance is not registered");
-        Option cluster = Option.sameCluster(member);
-        Calls.await(client.callAsync(Api.groupDrain(key.group, key.id).token(member.token()).undo(up), cluster));
+        RegisteredInstance instance = members.get(new Key(registration));
+        Assert.state(instance != null, "the instance is not registered");
+        Calls.await(instance.setStatus(up));
     }
 
     @Override
