@@ -40,6 +40,7 @@ class Player:
         elif event == "hold":
             self.choice.hold(words == ["1"])
         elif event == "tick":
+            assert words[1] == "-" or not self.choice.at_rest(int(words[0]) / 1000), line
             assert self.letters(*self.choice.tick(int(words[0]) / 1000)) == words[1], line
         elif event == "abandons":
             assert self.choice.abandons(*self.parse("nwt", words[:3])) == (words[3] == "1"), line

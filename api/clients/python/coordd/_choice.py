@@ -49,6 +49,7 @@ class Choice(Generic[N]):
     def __init__(self, nodes: Sequence[N]) -> None:
         self.nodes = list(nodes)
         self.cluster = ""
+        self.divided = False  # Whether nodes have ever reported different clusters. Until then, most responses change nothing.
         self.current = self.nodes[0]
         self._renewals: N | None = None  # It is set while the client holds grants.
         self._spare: N | None = None  # None stands for the node after that of the renewals.
@@ -99,6 +100,8 @@ class Choice(Generic[N]):
         node.health, node.heard_at, node.missed = "up", time, False
         if kind == "call" and time - sent <= PROMPT:
             node.wasted = 0.0
+        if kind != "probe" and not self.divided and cluster == node.cluster == self.cluster and name == node.name:
+            return
         if cluster:
             self._identify(node, kind, sent, time, cluster, name)
         if kind == "probe":
@@ -176,6 +179,13 @@ class Choice(Generic[N]):
         established = kind == "wait" and node.heard_at > sent
         return self.foreign(node) or node.health == "silent" and self.current.health == "up" and not established
 
+    def at_rest(self, time: float) -> bool:
+        """Whether `tick` has nothing to do."""
+        for node in self.nodes:
+            if node.probing or node.health in ("suspect", "silent"):
+                return False
+        return time < self._survey_at
+
     def tick(self, time: float) -> list[N]:
         """Returns the nodes to probe now. Each probe must end with `responded` or `failed`."""
         wanted = [node for node in self.nodes if node.health == "suspect"]
@@ -229,6 +239,8 @@ class Choice(Generic[N]):
 
     def _settle(self) -> None:
         """Adopts a cluster that has more nodes than the client's own, or has replaced it. Then leaves foreign nodes."""
+        if any(map(self.foreign, self.nodes)):
+            self.divided = True
         if rivals := [node for node in self.nodes if self.foreign(node) and node.health != "down"]:
             unknown = sum(not node.cluster and not node.missed for node in self.nodes)
             votes = max(self._votes(self.cluster) + unknown, 1)

@@ -74,7 +74,7 @@ class Router:
 
     def probes(self) -> list[Endpoint]:
         """Returns the nodes that the caller must now probe in the background."""
-        if len(self.choice.nodes) == 1:
+        if len(self.choice.nodes) == 1 or self.choice.at_rest(now()):
             return []
         time, process = now(), os.getpid()
         for node in self.choice.nodes:
@@ -137,6 +137,8 @@ class Router:
             if self.on_move:
                 self.on_move(self.position)
         previous, self._announced_cluster = self._announced_cluster, choice.cluster
+        if not choice.divided:
+            return
         if previous and previous != choice.cluster:
             log.warning("the endpoints now lead to a different cluster (%s, not %s)", choice.cluster, previous)
             for listener in self.on_reset.copy():

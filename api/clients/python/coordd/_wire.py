@@ -173,7 +173,8 @@ class Request:
             headers += f"Idempotency-Key: {self.key}\r\n"
         if self._fence:
             headers += f"Coord-Fence: {self._fence}\r\n"
-        headers += Pin(self.cluster or cluster).header()
+        if cluster := self.cluster or cluster:
+            headers += f"Coord-Cluster: {cluster}\r\n"
         if self._items:
             body, content_type = b"[%b]" % b",".join(self._items), "application/json"
         elif self._raw_body:
