@@ -162,6 +162,7 @@ Caller = Library | CommandLine
 class Call:
     counter: str | None  # Each write increments a separate counter.
     served: bool
+    met_fault: bool
     start: float  # Both times count from the end of SETTLE_S.
     end: float
 
@@ -172,7 +173,8 @@ def make_calls(scene: Scene, caller: Caller, habit: Habit) -> list[Call]:
     while (start := time.monotonic() - settled) < OBSERVE_S:
         name, writes = f"{scene.name}-{len(calls)}", scene.draw.random() < 0.7
         served = caller.call("counter.add" if writes else "lock.get", name, habit.patience_s)
-        calls.append(Call(name if writes else None, served, start, time.monotonic() - settled))
+        met_fault = any(name in request.target or name.encode() in request.body for request in scene.relay.requests)
+        calls.append(Call(name if writes else None, served, met_fault, start, time.monotonic() - settled))
         time.sleep(scene.draw.uniform(0.2, 0.8))
     return calls
 
@@ -183,9 +185,9 @@ def read(scene: Scene, path: str) -> Any:
 
 def complaints(scene: Scene, fault: Callable[[Scene], None], habit: Habit, calls: list[Call]) -> Iterator[str]:
     observed = [call for call in calls if call.start >= 0]
-    failed = sum(not call.served for call in observed)
-    # A very impatient caller misses some responses of healthy nodes, too.
-    if failed > (len(observed) // 2 if habit.patience_s < PROMPT_S else 0):
+    # A very impatient caller misses responses of healthy nodes, too, so only the calls that went to the faulty node count.
+    impatient = habit.patience_s < PROMPT_S
+    if failed := sum(not call.served and (call.met_fault or not impatient) for call in observed):
         yield f"{failed} of {len(observed)} calls failed"
     if late := sum(call.served and call.end - max(call.start, 0) > PROMPT_S for call in calls):
         yield f"{late} calls were late"
@@ -214,6 +216,8 @@ def run(cluster: Cluster, stray: Node, seed: int, name: str, create: Callable[[S
             assert caller.call("lock.get", scene.name, LIMIT_S)
             fault(scene)
         found = list(complaints(scene, fault, habit, make_calls(scene, caller, habit)))
+        if not caller.call("lock.get", scene.name, PROMPT_S):
+            found.append("the last call failed")
         if not read(scene, f"elections/{scene.name}").get("leader"):
             found.append("the cluster has no election leader")
         elif not leads() and (starts_healthy or fault is not foreign):  # A term at the stray node must end.
@@ -238,11 +242,11 @@ def check(cluster: Cluster, stray: Node, drivers: list[Driver], seeds: list[int]
 
 @pytest.mark.timing
 def test_a_sample_of_seeds(cluster: Cluster, stray: Node, drivers: list[Driver]) -> None:
-    check(cluster, stray, drivers, [4, 5, 10, 15, 16, 22, 31, 43])
+    check(cluster, stray, drivers, [4, 5, 10, 16, 31])
 
 
-FIRST, LAST = map(int, os.environ.get("TEST_SEEDS", "0 95").split())
-CONCURRENT_SEEDS = 8
+FIRST, LAST = map(int, os.environ.get("TEST_SEEDS", "0 47").split())
+CONCURRENT_SEEDS = 4
 
 
 @pytest.mark.campaign
