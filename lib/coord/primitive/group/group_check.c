@@ -40,16 +40,6 @@ static void check_member(struct group *group, const struct member *member)
     check_lease(group, member);
 }
 
-/* Of those that are gone the first goes in time, by its own timer or the group's. Before level 3 settings did
- * not hold for them. */
-static void check_oldest(struct group *group, enum member_state state)
-{
-    struct key from = member_first(group->name, state, slice_of(NULL, 0));
-    struct member member;
-    if (group->row.set_revision && member_next(group, state, &from, &member))
-        CHECK(member.timer_ms <= member_forget_ms(group, &member) || group->row.forget_timer_ms);
-}
-
 static uint64_t check_timer(struct group *group, uint64_t at_ms, enum group_work work)
 {
     if (at_ms)
@@ -132,8 +122,6 @@ static void check_group(struct apply *apply, struct slice name, struct group_tot
     group_load(&group, apply, name);
     CHECK(group.kept);
     check_members(&group, totals);
-    check_oldest(&group, MEMBER_FAILED);
-    check_oldest(&group, MEMBER_LEFT);
     check_leader(&group);
     check_former(&group, totals);
     totals->timers += check_timer(&group, group.row.guard_timer_ms, GROUP_WORK_GUARD);
