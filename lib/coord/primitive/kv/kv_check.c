@@ -35,6 +35,7 @@ static uint64_t check_chain(struct apply *apply, struct slice key, const struct 
     check_version(&version, newest->revision);
     CHECK(!newest->deleted || newest->revision >= floor);
     for (; version.before; version = before, count++) {
+        arena_reset(apply->arena);
         bool there = kv_version_of(apply, key, version.before, &before);
         CHECK(there ? version.revision >= floor : version.revision <= floor);
         if (!there) break;
@@ -83,6 +84,7 @@ static uint64_t check_keys(struct apply *apply, enum key_kind kind, uint64_t *ro
         CHECK(!rows_has(apply->rows, long_key_with(&at, kind == KEY_KEY ? KEY_KEY_DELETED : KEY_KEY, key)));
         *rows += check_chain(apply, key, &newest);
         check_lease(apply, key, &newest);
+        arena_reset(apply->arena);
         keys++;
         *attached += newest.lease && !newest.deleted;
     }
@@ -114,6 +116,7 @@ static void check_attachments(struct apply *apply, uint64_t attached)
         key = slice_skip(key, 1);
         excess = (lease == of ? excess : 0) + kv_key_excess(key);
         of = lease;
+        arena_reset(apply->arena);
         CHECK(kv_newest(apply, key, &newest) && !newest.deleted && newest.lease == lease && attached--);
     }
     if (of) check_count(apply, of, count, excess, &counts);
@@ -130,6 +133,7 @@ static uint64_t check_space(struct apply *apply, uint64_t keys)
     struct slice key;
     uint64_t rows = 0, revision;
     for (; next_row(apply->rows, &from, &key); rows++, before = version) {
+        arena_reset(apply->arena);
         CHECK(take_u64be(&key, &revision) && kv_version_of(apply, key, revision, &version));
         if (revision == before.revision)
             CHECK(version.space_revision == before.space_revision);
@@ -143,11 +147,13 @@ static uint64_t check_space(struct apply *apply, uint64_t keys)
 
 void kv_check(struct rows *rows, struct arena *arena)
 {
-    struct apply apply = {.rows = rows, .arena = arena};
+    struct arena scratch = {0}; /* It is emptied for each row, so that the check does not keep all values. */
+    struct apply apply = {.rows = rows, .arena = &scratch};
     uint64_t versions = 0, attached = 0, keys = check_keys(&apply, KEY_KEY, &versions, &attached);
     check_keys(&apply, KEY_KEY_DELETED, &versions, &attached);
     CHECK(check_space(&apply, keys) == versions);
     check_attachments(&apply, attached);
+    arena_free(&scratch);
     kv_count_check(rows);
     kv_guard_check(rows, arena);
     kv_deletion_check(rows);

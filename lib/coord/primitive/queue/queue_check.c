@@ -22,7 +22,8 @@ struct queue_tally {
     uint64_t suspects; /* of the ready: a claim may have to wait for another */
 };
 struct checking {
-    struct apply apply;
+    struct apply apply; /* Its arena is emptied after each task. */
+    struct arena *tallies;
     struct map edges, lanes, queues, workers; /* by id; by hash */
     uint64_t tasks, highest, ready, waiting, owners, claimed, timers, bodies, results, errors;
     uint64_t lanes_used;
@@ -46,7 +47,7 @@ static void *tally(struct checking *checking, struct map *map, uint64_t number, 
 {
     void *found = map_get(map, number);
     if (found) return found;
-    found = arena_alloc(checking->apply.arena, size);
+    found = arena_alloc(checking->tallies, size);
     map_put(map, number, found);
     return found;
 }
@@ -260,6 +261,7 @@ static void check_tasks(struct checking *checking)
         check_timer(checking, task.queue, task.timer_ms, WORK_TASK, task_tag(&checking->apply, id));
         checking->timers += task.timer_ms != 0;
         checking->highest = id;
+        arena_reset(checking->apply.arena);
     }
 }
 
@@ -400,7 +402,9 @@ static void check_workers(struct checking *checking)
 
 void queue_check(struct rows *rows, struct arena *arena)
 {
-    struct checking checking = {.apply = {.rows = rows, .arena = arena, .level = level_of(rows)}};
+    struct arena scratch = {0};
+    struct checking checking = {.apply = {.rows = rows, .arena = &scratch, .level = level_of(rows)},
+                                .tallies = arena};
     tally_edges(&checking);
     tally_of_queues(&checking);
     tally_deferred(&checking);
@@ -411,6 +415,7 @@ void queue_check(struct rows *rows, struct arena *arena)
     check_queues(&checking);
     turns_check(&checking.apply);
     claim_any_check(&checking.apply);
+    arena_free(&scratch);
     map_free(&checking.edges);
     map_free(&checking.lanes);
     map_free(&checking.queues);
