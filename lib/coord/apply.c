@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "coord/budget.h"
+#include "coord/lease/lease_pin.h"
 #include "coord/level.h"
 #include "coord/object/storage_quota.h"
 
@@ -14,6 +15,13 @@ void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, ui
                             .term = term,
                             .time_ms = time_ms,
                             .level = level_of(rows)};
+}
+
+void apply_run(struct apply *apply, const struct operation *operation, const void *args)
+{
+    const struct lease_pin *outer = apply->lease_pins;
+    if (storage_quota_admits(apply, operation, args)) operation->apply(apply, args);
+    while (apply->lease_pins != outer) lease_unpin_newest(apply);
 }
 
 static void add_answer(struct apply *apply, struct answer answer)
@@ -52,7 +60,10 @@ void apply_answer_again(struct apply *apply, enum outcome outcome, const struct 
 void apply_answer_to(struct apply *apply, uint64_t index, enum outcome outcome, const struct record *shape,
                      const void *data)
 {
-    if (index == apply->index) apply->settled = false; /* A wait can end in the entry that began it. */
+    if (index == apply->index && apply->settled) { /* A wait can end in the entry that began it. */
+        apply->settled = false;
+        apply->own_wait_ended = true;
+    }
     add_answer(apply, (struct answer){.to_index = index, .outcome = outcome, .shape = shape, .data = data});
 }
 

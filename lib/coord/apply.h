@@ -35,6 +35,7 @@ struct identity;
 struct caller;
 struct blocked_request;
 struct retry_pass;
+struct lease_pin;
 struct ended_wait;
 
 struct apply {
@@ -48,6 +49,7 @@ struct apply {
     CHAIN(lease_change_chain, lease_change) lease_changes;
     CHAIN(event_chain, event) events; /* The events that this entry emitted (event.h). */
     bool settled;                     /* Internal: this entry's request has a response or is waiting. */
+    bool own_wait_ended;              /* Internal: it began to wait, and then got its response. */
     uint64_t deferred_count;          /* Internal: how many pieces of work this entry deferred. */
     uint64_t lease_count;             /* The number of leases that this entry created. */
     uint64_t budget_spent;            /* The work that transactions have done in this entry (budget.h). */
@@ -72,8 +74,10 @@ struct apply {
     bool reads_only;    /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
     /* The blocked request that is being run again, or NULL for a new request. */
     const struct blocked_request *blocked_request;
-    /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */
+    /* Where blocked_request.c queues the passes that a running pass causes, or NULL. */
     struct retry_pass **retry_passes;
+    struct retry_pass *postponed_passes; /* Those that follow the entry's operation, newest first. */
+    struct lease_pin *lease_pins;        /* The leases of the running operations (lease/lease_pin.h). */
     struct {
         struct slice lock;     /* The name as the client sent it; empty if there is no fence. */
         struct slice election; /* The election that issued the token; empty if a lock did. */
@@ -102,6 +106,9 @@ struct apply {
  * the last entry. */
 void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, uint64_t index, uint64_t term,
                  uint64_t time_ms);
+
+/* Runs an operation if the quotas admit it. Every command runs through this function, also a nested one. */
+void apply_run(struct apply *apply, const struct operation *operation, const void *args);
 
 /* Undoes everything since rows_savepoint. `before` is a copy of *apply from that moment. */
 void apply_roll_back(struct apply *apply, const struct apply *before);

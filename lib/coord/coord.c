@@ -9,7 +9,7 @@
 #include "coord/journal/journal.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
-#include "coord/object/storage_quota.h"
+#include "coord/object/blocked_request.h"
 #include "coord/background/due.h"
 
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena)
@@ -90,9 +90,10 @@ void coord_apply(struct apply *apply, const struct command *command)
     apply->is_entry = true;
     if (hides_its_caller(apply, command))
         apply_answer(apply, OUTCOME_ACCESS_BEGINS, NULL, NULL);
-    else if (storage_quota_admits(apply, command->operation, command->args))
-        command->operation->apply(apply, command->args);
+    else
+        apply_run(apply, command->operation, command->args);
     CHECK(apply->settled);
+    if (apply->postponed_passes) blocked_request_run_postponed(apply);
     if (command->present.count) offer_accept_present(apply, command->present);
     retry_answered(apply);
     events_keep(apply);

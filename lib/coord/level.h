@@ -212,7 +212,10 @@ enum {
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
     X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
     X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
-    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
+    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
+    X(BLOCKED_RUN_LAST, 9, "blocked requests run again only after the entry's operation has returned")       \
+    X(LEASES_PINNED, 9, "an implicit lease that a request names lives until its operation returns")          \
+    X(ORPHANS_REMOVED, 9, "parties that entered a barrier on a lease that had just ended are removed")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

@@ -13,6 +13,7 @@
 #include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_pin.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 
@@ -263,22 +264,26 @@ void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct
         keep_count(apply, lease, 1);
 }
 
+bool lease_end_if_unused(struct apply *apply, uint64_t lease)
+{
+    struct lease_row row;
+    struct slice left;
+    bool ends = lease_get(apply, lease, &row) && (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) &&
+                !first_attachment(apply, lease, &left) && !lease_pin_postpones_end(apply, lease);
+    if (ends) delete_row(apply, lease);
+    return ends;
+}
+
 /* When its lease has just ended, the row and the attachment are gone already. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
     struct long_key key;
-    struct lease_row row;
-    struct slice left;
     bool attached = rows_delete(apply->rows, long_key_tagged(&key, KEY_ATTACHMENT, lease, primitive, tag));
     /* A batch detaches consecutive numbers, and finding the next one is the cheapest proof that the lease stays. */
     key.bytes[key.size - 1]++;
     bool stays = tag.size == sizeof(uint64_t) && rows_has(apply->rows, long_key_slice(&key));
-    bool ends = !stays && lease_get(apply, lease, &row) &&
-                (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) && !first_attachment(apply, lease, &left);
-    if (ends)
-        delete_row(apply, lease);
-    else if (attached)
-        keep_count(apply, lease, -1);
+    bool ended = !stays && lease_end_if_unused(apply, lease);
+    if (attached && !ended) keep_count(apply, lease, -1);
 }
 
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
@@ -342,14 +347,18 @@ static void check_attachments(struct apply *apply)
     for (long_key_of(&from, KEY_ATTACHMENT); rows_next_long(apply->rows, &from, 1, &key, &value);) {
         uint64_t lease;
         CHECK(key.size >= ATTACHMENT_HEAD && primitive_by_code(key.data[ATTACHMENT_HEAD - 1]));
-        key = slice_skip(key, 1);
-        CHECK(take_u64be(&key, &lease) && lease_get_stored(apply, lease, &row));
+        const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
+        key = slice_of(from.bytes + 1, key.size - 1);
+        CHECK(take_u64be(&key, &lease));
+        if (lease_get_stored(apply, lease, &row)) continue;
+        CHECK(primitive->will_remove_orphan &&
+              primitive->will_remove_orphan(apply, lease, slice_skip(key, 1)));
     }
 }
 
 void lease_check(struct rows *rows, struct arena *arena)
 {
-    struct apply apply = {.rows = rows, .arena = arena};
+    struct apply apply = {.rows = rows, .arena = arena, .level = level_of(rows)};
     struct lease_row row;
     struct slice key;
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {

@@ -80,6 +80,8 @@ void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct
 bool lease_has_capacity(struct apply *apply, uint64_t lease);
 /* Removes the attachment. A LEASE_OWN or LEASE_DELAY lease ends silently with its last attachment. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
+/* Ends such a lease if it has neither an attachment nor a pin (lease_pin.h), and returns whether it did. */
+bool lease_end_if_unused(struct apply *apply, uint64_t lease);
 
 /* Iterates over all leases in ID order; a new leader initializes its lease clock this way. `from` is the
  * previous ID, or 0 at first. Returns false at the end. */

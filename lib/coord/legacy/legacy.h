@@ -35,6 +35,13 @@ void group_add_days_below_3(const struct member_past *past, uint64_t since_ms, u
  * ones. */
 bool group_rejects_large_delete_below_3(struct group *group);
 
+/* --- old_lease.c --- */
+
+/* Locks and elections keep a request's lease alive with a temporary attachment, which counts toward the lease's
+ * limit. Both functions do nothing at later levels, or if `lease` is 0. */
+void lease_pin_below_9(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice name);
+void lease_unpin_below_9(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice name);
+
 /* --- old_lock.c --- */
 
 /* Returns whether the lease that would receive the lock is ending in this entry. Such a waiter blocks the

@@ -231,17 +231,52 @@ static void serve_queue(struct apply *apply, struct slice queue)
     }
 }
 
+/* Within a transaction or a pass, serve_queue runs no request, but only defers or queues the pass. */
+static void request_pass(struct apply *apply, struct slice queue)
+{
+    bool nested = apply->in_txn || apply->blocked_request || apply->retry_passes;
+    if (nested || !rule_holds(apply, RULE_BLOCKED_RUN_LAST)) {
+        serve_queue(apply, queue);
+        return;
+    }
+    struct retry_pass *pass = arena_alloc(apply->arena, sizeof *pass);
+    *pass = (struct retry_pass){.queue = arena_copy(apply->arena, queue), .next = apply->postponed_passes};
+    apply->postponed_passes = pass;
+}
+
+static bool has_waiters(struct apply *apply, struct slice queue)
+{
+    struct key from = key_with(KEY_BLOCKED_REQUEST, queue);
+    struct slice key, value;
+    return rows_next(apply->rows, &from, from.size, &key, &value);
+}
+
+void blocked_request_run_postponed(struct apply *apply)
+{
+    struct retry_pass *oldest = NULL;
+    for (struct retry_pass *pass; (pass = apply->postponed_passes); oldest = pass) {
+        apply->postponed_passes = pass->next;
+        pass->next = oldest;
+    }
+    for (const struct retry_pass *pass = oldest; pass; pass = pass->next) {
+        if (!budget_moved_over(apply, MOVED_DEFER))
+            serve_queue(apply, pass->queue);
+        else if (has_waiters(apply, pass->queue))
+            work_defer_grant(apply, BLOCKED_REQUEST_CODE, pass->queue, WORK_SHARES_ENTRY);
+    }
+}
+
 void blocked_request_retry(struct apply *apply, const struct operation *operation, struct slice name)
 {
     struct key key = queue_key(operation, name);
-    serve_queue(apply, slice_skip(key_slice(&key), 1));
+    request_pass(apply, slice_skip(key_slice(&key), 1));
 }
 
 /* --- the end of a wait --- */
 
 static void serve_queue_of(const struct blocked *blocked)
 {
-    serve_queue(blocked->apply, slice_of(blocked->tag.data, blocked->tag.size - INDEX_SIZE));
+    request_pass(blocked->apply, slice_of(blocked->tag.data, blocked->tag.size - INDEX_SIZE));
 }
 
 static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)

@@ -27,10 +27,12 @@ struct blocked_request {
  * record. Call this function before changing any state. */
 bool blocked_request_wait(struct apply *apply, const struct operation *operation, struct slice name,
                           const void *args, enum outcome refusal, const void *facts);
-/* Retries the requests that wait for `operation` on the object, after the object has changed. A
- * primitive's wait_ended must call this last, because the queue may be served only after wait_ended has
- * returned. */
+/* Retries the requests that wait for `operation` on the object, after the object has changed. They run when
+ * the entry's operation has returned, so no operation is entered again halfway. Below RULE_BLOCKED_RUN_LAST, they
+ * can run immediately. */
 void blocked_request_retry(struct apply *apply, const struct operation *operation, struct slice name);
+/* Runs those retries, or defers them if the entry has spent its budget. Only coord_apply calls this. */
+void blocked_request_run_postponed(struct apply *apply);
 /* Removes the request with the log index `request` from the queue, if it is there, because a newer request
  * replaces it. The old request fails with OUTCOME_WAIT_BROKEN_OFF. */
 void blocked_request_replace(struct apply *apply, const struct operation *operation, struct slice name,

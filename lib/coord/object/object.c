@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/event.h"
 #include "coord/lease/lease.h"
+#include "coord/lease/lease_pin.h"
 #include "coord/object/blocked_request.h"
 
 const char *const object_conflict_choices[] = {"takeover", "reject", NULL};
@@ -45,12 +46,12 @@ bool object_lease_lives(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
     if (!lease_get(apply, lease, &row))
-        apply_answer(apply, lease_missing(apply, lease), NULL, NULL);
-    else if (!lease_is_client_visible(&row))
-        apply_answer(apply, OUTCOME_LEASE_NOT_FOUND, NULL, NULL);
-    else
-        return lease_is_own(apply, lease);
-    return false;
+        return apply_reject(apply, lease_missing(apply, lease), (struct slice){0});
+    if (!lease_is_client_visible(&row))
+        return apply_reject(apply, OUTCOME_LEASE_NOT_FOUND, (struct slice){0});
+    if (!lease_is_own(apply, lease)) return false;
+    if (row.kind == LEASE_OWN) lease_pin(apply, lease);
+    return true;
 }
 
 bool object_lease_usable(struct apply *apply, uint64_t lease)

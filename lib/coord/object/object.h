@@ -26,7 +26,8 @@ extern const char *const object_conflict_choices[];
 
 /* These functions check a lease that a client named, and respond with an error if they return false.
  * object_lease_lives requires only that the lease exists, which is enough for KV keys. object_lease_usable
- * also requires a TTL of at most LEASE_TTL_MAX_MS, which all other objects need. */
+ * also requires a TTL of at most LEASE_TTL_MAX_MS, which all other objects need. A lease that passes
+ * lives until the operation returns (lease/lease_pin.h). */
 bool object_lease_lives(struct apply *apply, uint64_t lease);
 bool object_lease_usable(struct apply *apply, uint64_t lease);
 

@@ -31,7 +31,6 @@
 #include "coord/txn/retry_items.h"
 #include "coord/txn/retry_share.h"
 #include "coord/wait_abort.h"
-#include "coord/object/storage_quota.h"
 
 enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100, SMALL_STRING_MAX = 255 };
 
@@ -216,7 +215,7 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
 void retry_answered(struct apply *apply)
 {
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
-        if (answer->to_index == apply->index) continue;
+        if (answer->to_index == apply->index && !apply->own_wait_ended) continue;
         struct key wait = key_numbered(KEY_RETRY_WAIT, answer->to_index);
         struct retry_row row;
         struct slice value;
@@ -464,7 +463,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
 static void run_noted(struct apply *apply, const struct operation_item *item)
 {
     const struct answer *place = apply->answers.last;
-    if (storage_quota_admits(apply, item->operation, item->args)) item->operation->apply(apply, item->args);
+    apply_run(apply, item->operation, item->args);
     for (const struct answer *answer = CHAIN_SINCE(&apply->answers, place, link); answer;
          answer = answer->link.next)
         if (answer->to_index == apply->index) txn_note(apply, item, answer);

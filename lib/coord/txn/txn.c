@@ -124,7 +124,7 @@ bool txn_run(struct apply *apply, const struct operation_item *item, struct oper
     uint64_t spent = budget_spent(apply);
     apply->settled = false;
     access_begin(apply, item->operation);
-    if (storage_quota_admits(apply, item->operation, item->args)) item->operation->apply(apply, item->args);
+    apply_run(apply, item->operation, item->args);
     CHECK(apply->settled);
     count_work(apply, item->operation, spent, CHAIN_SINCE(&apply->events, events, link));
     const struct answer *answer = take_own(apply, place);

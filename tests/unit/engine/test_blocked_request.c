@@ -94,6 +94,12 @@ static void a_wait_can_end_in_the_entry_that_began_it(void **state)
     assert_int_equal(coord_world_guarded(world, "k", NULL, 0, "barrier.enter", PARTY("b")), WAITS);
 }
 
+static void it_can_also_end_there_at_level_8(void **state)
+{
+    level_begin(((struct coord_world *)*state)->rows, 8);
+    a_wait_can_end_in_the_entry_that_began_it(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +109,7 @@ int main(void)
         COORD_TEST(the_answer_after_a_wait_is_kept),
         COORD_TEST(a_place_that_is_over_is_not_given_again),
         COORD_TEST(a_wait_can_end_in_the_entry_that_began_it),
+        COORD_TEST(it_can_also_end_there_at_level_8),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -218,7 +218,7 @@ static void released_tables_never_change(void **state)
 }
 
 /* A cluster that has risen takes no older node: not for nothing. */
-static void released_levels_bring_something_and_none_follows_the_newest(void **state)
+static void all_levels_bring_something_and_none_follows_the_newest(void **state)
 {
     (void)state;
     static const uint64_t since[] = {
@@ -231,8 +231,7 @@ static void released_levels_bring_something_and_none_follows_the_newest(void **s
         assert_in_range(since[i], LEVEL_OLDEST, LEVEL_NEWEST);
         has_rule[since[i]] = true;
     }
-    /* The newest level begins with its version, before the first change that needs it. */
-    for (uint64_t level = LEVEL_OLDEST + 1; level < LEVEL_NEWEST; level++)
+    for (uint64_t level = LEVEL_OLDEST + 1; level <= LEVEL_NEWEST; level++)
         assert_true(has_rule[level] || level_tables(level) != level_tables(level - 1));
     assert_int_equal(level_tables(LEVEL_NEWEST), level_tables(UINT64_MAX));
 }
@@ -281,7 +280,7 @@ int main(void)
         cmocka_unit_test(values_need_a_level_too),
         cmocka_unit_test(it_rises_and_never_falls),
         cmocka_unit_test(released_tables_never_change),
-        cmocka_unit_test(released_levels_bring_something_and_none_follows_the_newest),
+        cmocka_unit_test(all_levels_bring_something_and_none_follows_the_newest),
         cmocka_unit_test(released_frames_never_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -49,7 +49,6 @@ enum {
     ELECTION_TAG_CANDIDATE = 'c', /* a candidate, followed by its place in the queue */
     ELECTION_TAG_PLACE = 'p',     /* the remembered place of a candidate that has left */
     ELECTION_TAG_MAX_HOLD = 'm',  /* the timer that limits the current term */
-    ELECTION_TAG_PIN = 'g'        /* keeps a lease alive within one entry, while one wait replaces another */
 };
 
 struct term {

@@ -1,6 +1,7 @@
 /* The operations by which a candidate enters an election: election.campaign, election.hold and
  * election.take. */
 #include "coord/access/access.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/legacy/details.h"
@@ -197,13 +198,11 @@ static void displace_from_queue(struct election *election, struct candidacy *can
 }
 
 /* Handles a campaign by a lease that already waits. The new request inherits the place, or gets a new
- * place if its priority differs. The old place may be the lease's only attachment, so `pin` keeps the
- * lease alive in between. */
+ * place if its priority differs. */
 static void campaign_again(struct election *election, struct candidacy *candidacy,
                            const struct candidacy *before, bool wait)
 {
     struct apply *apply = election->apply;
-    struct slice pin = object_tag(apply, election->name, ELECTION_TAG_PIN, slice_of(NULL, 0));
     if (!wait || apply->in_txn) {
         election_refuse(election, OUTCOME_ELECTION_HELD, position_of(election, before));
         return;
@@ -214,10 +213,10 @@ static void campaign_again(struct election *election, struct candidacy *candidac
     }
     if (before->answer_index)
         apply_answer_to(apply, before->answer_index, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
-    lease_attach(apply, candidacy->lease, ELECTION_CODE, pin);
+    lease_pin_below_9(apply, candidacy->lease, ELECTION_CODE, election->name);
     election_dequeue(election, before);
     election_enqueue(election, candidacy);
-    lease_detach(apply, candidacy->lease, ELECTION_CODE, pin);
+    lease_unpin_below_9(apply, candidacy->lease, ELECTION_CODE, election->name);
     apply_waits(apply);
 }
 

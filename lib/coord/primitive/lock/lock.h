@@ -55,7 +55,6 @@ enum {
     LOCK_TAG_PLACE = 'p',    /* the remembered place of a waiter that has left, followed by that place */
     LOCK_TAG_DELAY = 'd',    /* the lock delay */
     LOCK_TAG_MAX_HOLD = 'm', /* the timer that limits a hold, followed by the hold's token */
-    LOCK_TAG_PIN = 'g'       /* keeps a lease alive within one entry, while one wait replaces another */
 };
 
 enum lock_mode { LOCK_EXCLUSIVE = 1, LOCK_SHARED, LOCK_SEMAPHORE };

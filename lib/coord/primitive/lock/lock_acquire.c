@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/watch/watch.h"
@@ -403,15 +404,12 @@ static void acquire_again(struct lock *lock, struct lock_request *request, const
     lock_advance(lock); /* a place that was given up may let the next one through */
 }
 
-/* By a lease that the client named. While one wait is replaced by another it may have nothing else hanging on
- * it: `guard` keeps it alive until the end. */
 static void acquire_by_lease(struct lock *lock, struct lock_request *request, const struct acquire_args *args)
 {
-    struct slice guard = object_tag(lock->apply, lock->name, LOCK_TAG_PIN, slice_of(NULL, 0));
     bool room = lease_has_capacity(lock->apply, args->lease);
-    lease_attach(lock->apply, args->lease, LOCK_CODE, guard);
+    lease_pin_below_9(lock->apply, args->lease, LOCK_CODE, lock->name);
     acquire_again(lock, request, args, room);
-    lease_detach(lock->apply, args->lease, LOCK_CODE, guard);
+    lease_unpin_below_9(lock->apply, args->lease, LOCK_CODE, lock->name);
 }
 
 void lock_acquire(struct apply *apply, const void *arguments)

@@ -6,6 +6,7 @@
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/offer.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 
 struct acquire_args {
@@ -361,14 +362,12 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
     end_due_cooldowns(apply, args->names);
     if (args->lease && !object_lease_usable(apply, args->lease)) return;
     struct lock_many many = {.names = args->names, .any = args->any, .request = request_of(apply, args)};
-    struct slice guard = object_tag(apply, lock_many_name(&many, 0), LOCK_TAG_PIN, slice_of(NULL, 0));
+    struct slice first = lock_many_name(&many, 0);
     bool room = !args->lease || lease_has_capacity(apply, args->lease);
-    if (args->lease) {
-        lease_touch(apply, args->lease);
-        lease_attach(apply, args->lease, LOCK_CODE, guard); /* while one wait is replaced by another */
-    }
+    if (args->lease) lease_touch(apply, args->lease);
+    lease_pin_below_9(apply, args->lease, LOCK_CODE, first);
     acquire(apply, &many, args->wait_ms > 0, room);
-    if (args->lease) lease_detach(apply, args->lease, LOCK_CODE, guard);
+    lease_unpin_below_9(apply, args->lease, LOCK_CODE, first);
 }
 
 /* --- giving them back --- */

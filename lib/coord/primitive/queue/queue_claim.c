@@ -323,7 +323,7 @@ static void queue_take(struct queue *queue, const struct claim_ask *request, con
     if (room < waiter.max) waiter.max = room;
     enum share_end end = queue_share(queue, &waiter, &served);
     bool waits = !served && await(queue, &waiter, room ? request->wait_ms : 0);
-    if (waiter.next && waiter.lease && !waits)
+    if (waiter.next && waiter.lease && !waits && !rule_holds(apply, RULE_LEASES_PINNED))
         lease_detach(apply, waiter.lease, QUEUE_CODE, queue_waiter_tag(apply, queue->name, waiter.arrived));
     queue_share_later(queue, end);
 }
@@ -407,13 +407,12 @@ static struct list finish_all(struct queue *queue, const struct next_args *args)
     return (struct list){finished, count};
 }
 
-/* The lease for the new claim may be one that ends when nothing is attached to it any more, and what is
- * finished now may be the last: the claim is attached to it meanwhile, as if it waited. */
+/* Below RULE_LEASES_PINNED, the claim is attached to its lease while the tasks finish, as if it waited. */
 void queue_next(struct apply *apply, const void *arguments)
 {
     const struct next_args *args = arguments;
     struct queue queue;
-    uint64_t lease = args->claim ? args->claim->lease : 0;
+    uint64_t lease = args->claim && !rule_holds(apply, RULE_LEASES_PINNED) ? args->claim->lease : 0;
     bool any = args->claim && args->claim->queues.count;
     if (any && !claim_any_admits(apply, args->claim, true)) return;
     if (args->claim) catch_up(apply, args->queue, args->claim);
