@@ -29,10 +29,10 @@ spec:
               image: coordd
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               workingDir: /tmp
-              args: [backup, /backups, --keep, "7"]
+              args: [backup, /backups, --validate, --keep, "7"]
               env:
                 - {name: COORDD_ENDPOINTS, value: "http://coordd:7400"}
-              resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 256Mi}}
+              resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 1Gi}}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: tmp, mountPath: /tmp}

@@ -5,6 +5,7 @@
 #include "coord/journal/journal.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/commands/backup_pipe.h"
+#include "coordd/client/commands/backup_validate.h"
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
 
@@ -45,6 +46,11 @@ static const struct usage usage = {
          "Treat FILE as a directory: add a dated backup, verify it on the disk, and keep only the "
          "newest N backups of this cluster",
          true},
+        {"validate", NULL,
+         "Also run the checks of `coordd restore`. They unpack the backup next to FILE, or in $TMPDIR if "
+         "FILE is on a network file system. If they fail, the backup is kept as *.unvalidated, and replaces "
+         "no other backup",
+         true},
         {"pipe", "COMMAND",
          "Also pass the verified backup to this bash command on standard input, e.g. to encrypt and upload "
          "it. $COORDD_BACKUP_NAME is its file name. If any program in COMMAND fails, the backup fails",
@@ -57,6 +63,7 @@ struct backup {
     int file;
     unsigned long keep; /* If this is not 0, `path` is a directory. */
     const char *pipe;   /* The command of --pipe, or NULL. */
+    bool validates;
     const struct cluster *cluster;
     struct client *client;
     struct response response;
@@ -244,22 +251,44 @@ static bool pipe_and_commit(struct backup *backup, const char *unsent)
                                           "%s; the backup is only in %.1500s", reason, backup->target);
 }
 
-static bool commit_to_file(struct backup *backup)
+/* A backup that fails is still the newest copy of the data, so it is kept under the name `unvalidated`. */
+static bool validate(struct backup *backup, const char *unvalidated)
 {
-    return (!backup->pipe || verify_file(backup)) && pipe_and_commit(backup, backup->target);
+    char reason[512];
+    if (!backup->validates || backup_validate(backup->part, reason, sizeof reason)) return true;
+    memcpy(backup->target, unvalidated, strlen(unvalidated) + 1);
+    return commit_file(backup) &&
+           FAILURE(backup->error, sizeof backup->error,
+                   "validation failed: %s; the new backup is in %.1400s, and older backups are unchanged",
+                   reason, backup->target);
 }
 
-/* All unsent backups have the same name, so that retries neither fill the disk nor displace the dated backups. */
+static bool commit_to_file(struct backup *backup)
+{
+    char unvalidated[PATH_MAX];
+    errno = ENAMETOOLONG;
+    if (backup->validates &&
+        snprintf(unvalidated, sizeof unvalidated, "%s.unvalidated", backup->target) >= PATH_MAX)
+        return fail_write(backup, "written");
+    return (!backup->pipe || verify_file(backup)) && validate(backup, unvalidated) &&
+           pipe_and_commit(backup, backup->target);
+}
+
+/* All unsent backups have the same name, so that retries neither fill the disk nor displace the dated backups.
+ * So do all unvalidated ones. */
 static bool commit_to_directory(struct backup *backup)
 {
-    char date[32], unsent[PATH_MAX];
+    char date[32], unsent[PATH_MAX], unvalidated[PATH_MAX];
     time_t now = time(NULL);
     unsigned long long cluster = backup_head(backup->reader)->cluster;
     strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &(struct tm){0}));
     snprintf(backup->target, sizeof backup->target, "%s/coordd-%016llx-%s.backup", backup->path, cluster,
              date);
     snprintf(unsent, sizeof unsent, "%s/coordd-%016llx-unsent.backup", backup->path, cluster);
-    if (!verify_file(backup) || !pipe_and_commit(backup, unsent)) return false;
+    snprintf(unvalidated, sizeof unvalidated, "%s/coordd-%016llx.unvalidated", backup->path, cluster);
+    if (!verify_file(backup) || !validate(backup, unvalidated) || !pipe_and_commit(backup, unsent))
+        return false;
+    unlink(unvalidated);
     unlink(unsent);
     return delete_oldest(backup, cluster);
 }
@@ -427,6 +456,11 @@ int backup_command(int argc, char **argv)
     if (!cli_count(&args, "keep", &backup.keep)) return EXIT_USAGE;
     if (backup.keep && is_stdout(&backup)) {
         cli_message(&args, "--keep needs a directory instead of standard output");
+        return EXIT_USAGE;
+    }
+    backup.validates = cli_option(&args, "validate") != NULL;
+    if (backup.validates && is_stdout(&backup)) {
+        cli_message(&args, "--validate needs a file or directory instead of standard output");
         return EXIT_USAGE;
     }
     backup.pipe = cli_option(&args, "pipe");

@@ -63,7 +63,7 @@ backup:
   enabled: true
   schedule: "0 3 * * *"
   keep: 7
-  # The volume needs space for one more backup than it keeps.
+  # The volume needs space for one more backup than it keeps, and for an unpacked copy during validation.
   storage: {size: 80Gi, className: ""}
   # A Secret whose key "token" is an access token that may take backups. The job then gets no admin token.
   tokenSecret: ""

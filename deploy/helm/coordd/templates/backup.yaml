@@ -23,7 +23,7 @@ spec:
             - name: backup
               {{- include "coordd.container" (.Values.backup.image | default .Values.image) | nindent 14 }}
               workingDir: /tmp
-              args: [backup, /backups, --keep, {{ int .Values.backup.keep | quote }}{{ with .Values.backup.pipe }}, --pipe, {{ replace "$" "$$" . | toJson }}{{ end }}]
+              args: [backup, /backups, --validate, --keep, {{ int .Values.backup.keep | quote }}{{ with .Values.backup.pipe }}, --pipe, {{ replace "$" "$$" . | toJson }}{{ end }}]
               env:
                 - {name: COORDD_ENDPOINTS, value: "{{ include "coordd.scheme" . }}://{{ $name }}:7400"}
                 {{- include "coordd.credentials" . | indent 16 }}
@@ -31,7 +31,7 @@ spec:
               {{- with .Values.backup.envFrom }}
               envFrom: {{ toJson . }}
               {{- end }}
-              resources: {{ with .Values.backup.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 256Mi}}{{ end }}
+              resources: {{ with .Values.backup.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 1Gi}}{{ end }}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: tmp, mountPath: /tmp}

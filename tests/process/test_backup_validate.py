@@ -1,0 +1,57 @@
+"""coordd backup --validate, and backups with the orphans that level 8 leaves in barriers."""
+
+import subprocess
+
+import pytest
+
+from tests.support.backups import coordd, put
+from tests.support.node import Node, binary, until
+
+
+def back_up(node, *arguments, launcher=()):
+    command = [*launcher, binary(), "backup", *arguments, "--validate", "--endpoints", f"http://127.0.0.1:{node.port}"]
+    return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+
+def parties(node):
+    return [party["id"] for party in node.request("GET", "/v1/barriers/step")[2]["people"]]
+
+
+def test_a_backup_with_an_orphan_restores_and_both_clusters_lose_the_orphan(tmp_path):
+    with Node(tmp_path / "old", "--max-level", "8") as node, node.client() as waiter:
+        lock = node.request("POST", "/v1/locks/shard/acquire?ttl=1h")[2]
+        enter = f"/v1/barriers/step/enter?parties=2&lease={lock['lease']}"
+        waiter.send("POST", f"{enter}&id=a&wait=5m", headers={"Coord-Fence": f"shard:{lock['token']}"})
+        until(lambda: parties(node), "a party waits")
+        node.request("POST", f"/v1/locks/shard/release?token={lock['token']}")
+        node.request("POST", f"{enter}&id=b")
+        assert parties(node) == ["b"] and node.request("GET", f"/v1/leases/{lock['lease']}")[2]["code"] == "lease_over"
+        done = back_up(node, tmp_path / "backup")
+        assert done.returncode == 0, done.stderr
+    coordd("restore", tmp_path / "backup", "--data-dir", tmp_path / "restored")
+    for data in tmp_path / "old/data", tmp_path / "restored":
+        with Node(tmp_path, data=data) as node:
+            until(lambda: not parties(node), "the orphan has been removed")
+
+
+@pytest.mark.parametrize("rotates", [True, False])
+def test_a_failed_validation_keeps_the_file_and_all_older_backups(tmp_path, rotates):
+    directory = tmp_path / "backups"
+    directory.mkdir()
+    target = (directory, "--keep", "1") if rotates else (directory / "coordd",)
+    (directory / "coordd.part.unpacked/left-by-a-killed-run").mkdir(parents=True)
+    with Node(tmp_path) as node:
+        assert back_up(node, "-").returncode == 2
+        assert back_up(node, *target).returncode == 0
+        (older,) = directory.iterdir()
+        contents = older.read_bytes()
+        put(node, "newer", "value")
+        for _ in range(2):  # The backup fits within this file size, but a data directory does not.
+            done = back_up(node, *target, "--pipe", f"cat >{directory}/sent", launcher=("prlimit", "--fsize=8000"))
+            (kept,) = set(directory.iterdir()) - {older}
+            assert done.returncode == 1 and "validation failed" in done.stderr and str(kept) in done.stderr
+        assert older.read_bytes() == contents and kept.suffix == ".unvalidated"
+        assert "validation failed" in str(node.request("GET", "/v1/events")[2])
+        coordd("restore", kept, "--data-dir", tmp_path / "restored")
+        assert back_up(node, *target).returncode == 0
+        assert kept.exists() != rotates
