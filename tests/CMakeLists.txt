@@ -46,6 +46,8 @@ foreach(source ${unit_tests})
   endif()
 endforeach()
 
+add_tier_test(unit.test_random_all.fresh campaign compute env FRESH_SEEDS=10000 $<TARGET_FILE:test_random_all>)
+
 # These use several threads, so the full tier also runs them under TSan.
 add_custom_target(threaded_units)
 foreach(name backup_stream capacity mailbox pacing password pool quota snapshot_stream state_commit state_copy state_extended

@@ -28,7 +28,7 @@ IGNORED = {
     "seeds": (PAGES, OTHER_LANGUAGES, WITH_NODES, suites("crash fuzz mutants script unit")),
     "fuzz": (PAGES, OTHER_LANGUAGES, WITH_NODES, suites("crash mutants script sim unit")),
     "bugs": (PAGES, suites("bench fuzz soak")),
-    "compute": (WITHOUT_NODES, suites("soak")),
+    "compute": (suites("crash fuzz mutants script sim soak"),),
     "released": (PAGES, suites("bench crash fuzz mutants sim soak unit"), r"tests/.*(/test_\w+\.py|\.script)$"),
     "soak": (PAGES, WITHOUT_NODES, suites("bench"), r"tests/(?!soak/).*/test_\w+\.py$"),
     "nodes": (WITHOUT_NODES, suites("soak")),

@@ -1,9 +1,11 @@
-// links: lib support
+// links: api lib support
 /* Random commands of all primitives, drawn from their tables: inside and outside of transactions, with and
  * without Idempotency-Keys and fences, and what nodes propose. Two replicas do the same: one keeps its rows,
  * the other begins anew from a copy of them now and then, and its memory is dirty. After each entry: every
  * invariant of the state, the same answers, events, changes of leases and rows on both; and every request is
- * answered once or has a row that waits. Some lives begin at a lower level, which rises on the way. */
+ * answered once or has a row that waits. Some lives begin at a lower level, which rises on the way.
+ *
+ * The second case draws its requests with random_crossing.h. Both minimize a failure (random_search.h). */
 #include <stdint.h>
 
 static uint64_t kept_bytes;
@@ -19,13 +21,16 @@ static uint64_t kept_bytes;
 #include "coord/primitive/group/group.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
+#include "coord/txn/txn_read.h"
 #include "coord/wait.h"
 #include "tests/support/arguments.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/engine/entries_kept.h"
+#include "tests/unit/engine/random_crossing.h"
 #include "tests/unit/engine/random_guests.h"
+#include "tests/unit/engine/random_search.h"
 #include "tests/unit/lock/random_locks.h"
 #include "tests/unit/lock/told_text.h"
 #include "tests/support/small_slices.h"
@@ -36,6 +41,8 @@ static uint64_t kept_bytes;
 enum {
     TEXT_MAX = 512,
     STEPS = 250,
+    CROSSED_STEPS = 100,
+    CROSSED_SEEDS = 800,
     INDEX_MAX = 8192,
     LEASES = 6,
     TOKENS = 8,
@@ -76,6 +83,9 @@ struct world {
     bool continues[INDEX_MAX]; /* deferred work completes it, so it has no row that waits */
     bool gone[INDEX_MAX];      /* its client went away */
     const struct operation *asked[INDEX_MAX];
+    struct crossing crossing; /* Its `send` is NULL in the first case. */
+    bool checks_rarely;       /* The invariants cost more than the entries, and most violations last. */
+    const struct answer *own; /* The response to the last request, or NULL if it waits. */
 };
 
 static struct world *world;
@@ -246,6 +256,36 @@ static void soil(struct arena *arena)
     memset(arena_alloc(arena, 4096), 0xa5, 4096);
 }
 
+static void show(const char *title, const struct record *shape, const void *data)
+{
+    struct buffer json = {0};
+    if (shape) record_json(shape, data, &(struct json){&json, false});
+    buffer_add_byte(&json, 0);
+    printf("%s %s\n", title, (const char *)json.data);
+    fflush(stdout);
+    buffer_free(&json);
+}
+
+static void show_request(const struct operation *operation, const void *args)
+{
+    if (!getenv("SHOW")) return;
+    printf("%" PRIu64 " (level %" PRIu64 ") ", world->index, level_of(world->replicas[0].rows));
+    show(operation->name, operation->args, args);
+}
+
+static void receive(const struct answer *answer, const struct operation *asked)
+{
+    struct requests *requests = &world->crossing.requests;
+    const struct outcome_facts *outcome = outcome_facts(answer->outcome);
+    if (answer->to_index == world->index) world->own = answer;
+    if (requests->focus && asked && outcome->status < 300 &&
+        primitive_of(asked) == primitive_of(requests->focus))
+        requests_learn(requests, answer->shape, answer->data);
+    if (!getenv("SHOW")) return;
+    printf("    -> %" PRIu64 " %.*s ", answer->to_index, SLICE_ARGS(answer->detail));
+    show(outcome->code, answer->shape, answer->data);
+}
+
 static void apply_on(struct replica *replica, struct slice payload, struct apply *apply)
 {
     struct command command;
@@ -279,12 +319,13 @@ static void note_answers(const struct apply *apply)
     bool own = false;
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         if (answer->to_index == world->index) {
-            assert_false(own);
+            CHECK(!own);
             own = true;
         } else {
-            assert_true(answer->to_index < world->index && world->waits[answer->to_index]);
+            CHECK(answer->to_index < world->index && world->waits[answer->to_index]);
             world->waits[answer->to_index] = answer->offered; /* answered once its node has taken it */
         }
+        receive(answer, world->asked[answer->to_index]);
         lose(answer);
         uint64_t token = answer->shape ? record_number(answer->shape, answer->data, "token") : 0;
         if (!token && answer->shape) token = record_number(answer->shape, answer->data, "revision");
@@ -310,9 +351,9 @@ static void look_at_waits(void)
 {
     for (uint64_t index = 1; index <= world->index; index++) {
         if (world->continues[index]) continue;
-        if (has_row(KEY_WAIT, index)) assert_true(world->waits[index] && !world->gone[index]);
-        if (has_row(KEY_RETRY_WAIT, index)) assert_true(has_row(KEY_WAIT, index));
-        if (world->waits[index] && !world->gone[index]) assert_true(has_row(KEY_WAIT, index));
+        if (has_row(KEY_WAIT, index)) CHECK(world->waits[index] && !world->gone[index]);
+        if (has_row(KEY_RETRY_WAIT, index)) CHECK(has_row(KEY_WAIT, index));
+        if (world->waits[index] && !world->gone[index]) CHECK(has_row(KEY_WAIT, index));
     }
 }
 
@@ -326,41 +367,62 @@ static void apply_command(const struct operation *operation, const void *args, u
     struct buffer payload = {0};
     struct command command = {world->time_ms, operation, origin, origin ? 7 : 0, args, {0}};
     struct apply applies[2];
+    uint64_t random = world->random;
+    if (world->crossing.send && level() >= 5 && !draw(3)) command.present = (struct list){world->sessions, 1};
     command_encode_at(&command, level(), &payload);
     world->index++;
-    assert_true(world->index < INDEX_MAX);
+    show_request(operation, args);
+    CHECK(world->index < INDEX_MAX);
     if (world->tight)
         world->bytes_moved = draw(4) ? (uint64_t)(draw(4) ? MOVED_DEFER : MOVED_STOP) + 200 - draw(1000) : 0;
     for (int i = 0; i < 2; i++) apply_on(&world->replicas[i], buffer_slice(&payload), &applies[i]);
-    if (getenv("SHOW"))
-        printf("%llu %s\n%.*s\n", (unsigned long long)world->index, operation->name,
-               (int)world->replicas[0].told.size, (const char *)world->replicas[0].told.data);
-    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
-    assert_true(rows_digest(world->replicas[0].rows) == rows_digest(world->replicas[1].rows));
+    CHECK(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+    CHECK(rows_digest(world->replicas[0].rows) == rows_digest(world->replicas[1].rows));
     if (entries_file())
         entry_kept(world->index, world->term, world->time_ms, buffer_slice(&payload),
                    rows_digest(world->replicas[0].rows) + (level() >= 6 ? applies[0].bytes_moved : 0));
     note_answers(&applies[0]);
-    for (int i = 0; i < 2; i++) coord_check(world->replicas[i].rows, &world->replicas[i].arena);
-    look_at_waits();
+    if (!world->checks_rarely || world->index % 16 == 0) {
+        for (int i = 0; i < (world->crossing.send ? 1 : 2); i++)
+            coord_check(world->replicas[i].rows, &world->replicas[i].arena);
+        look_at_waits();
+    }
+    world->random = random; /* The rest of the step does not depend on this entry, which helps to minimize. */
     buffer_free(&payload);
 }
 
-static void question(const struct operation *operation, const void *args)
+static void renew(struct apply *apply, const struct operation *operation, const void *args)
 {
+    if (access_admits(apply, operation, args)) operation->renews(apply, args);
+    if (apply->answers.first) return;
+    for (size_t i = 0; i < apply->renewal_count; i++)
+        apply->renewals[i].renewed = lease_get(apply, apply->renewals[i].lease, &(struct lease_row){0});
+    operation->renewed(apply, args, apply->renewals, apply->renewal_count);
+}
+
+static void question(const struct guarded_args *guard)
+{
+    const struct operation_item *item = guard->operation.items;
+    show_request(operation_guarded, guard);
     for (int i = 0; i < 2; i++) {
         struct replica *replica = &world->replicas[i];
         struct apply apply;
         uint64_t before = rows_digest(replica->rows);
         soil(&replica->arena);
         apply_begin(&apply, replica->rows, &replica->arena, world->index, world->term, world->time_ms);
-        coord_query(&apply, operation, args);
+        apply.caller = guard->by;
+        if (item->operation->kind == OPERATION_QUERY)
+            coord_query(&apply, item->operation, item->args);
+        else if (item->operation->kind == OPERATION_RENEWAL)
+            renew(&apply, item->operation, item->args);
+        else
+            txn_read(&apply, item->args, guard);
+        if (!i) receive(apply.answers.first, item->operation);
         replica->told.size = 0;
         tell_answers(&replica->told, apply.answers.first);
-        assert_true(rows_digest(replica->rows) == before && !apply.events.first &&
-                    !apply.lease_changes.first);
+        CHECK(rows_digest(replica->rows) == before && !apply.events.first && !apply.lease_changes.first);
     }
-    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+    CHECK(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
 }
 
 /* --- steps --- */
@@ -380,7 +442,7 @@ static void client(void)
     struct operation_item item = {operation, args};
     if (!item.args || operation_level(operation, item.args) > level()) return;
     if (operation->kind == OPERATION_QUERY) {
-        question(operation, item.args);
+        question(&(struct guarded_args){.operation = {&item, 1}});
         return;
     }
     struct guarded_args guarded = {.operation = {&item, 1}, .by = guest_drawn(draw, world->replicas[0].rows)};
@@ -498,14 +560,52 @@ static void read_history(void)
              at = events->revision)
             tell_events(&replica->told, events);
     }
-    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+    CHECK(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+}
+
+static struct crossed_response send_crossed(const struct guarded_args *request)
+{
+    struct guarded_args guard = *request;
+    const struct operation_item *item = guard.operation.items;
+    if (level() < ACCESS_LEVEL) guard.by = NULL;
+    if (operation_level(operation_guarded, &guard) > level()) return (struct crossed_response){0};
+    uint64_t random = world->random;
+    world->own = NULL;
+    if (item->operation->kind != OPERATION_COMMAND || txn_is_read_only(item->operation, item->args, &guard)) {
+        question(&guard);
+    } else {
+        if (guard.retry_key.size) {
+            struct buffer *keyed = &world->keyed[draw(LOST)];
+            keyed->size = 0;
+            record_encode_at(operation_guarded->args, &guard, level(), keyed);
+        }
+        world->asked[world->index + 1] = item->operation;
+        apply_command(operation_guarded, &guard, world->sessions[draw(NODES)]);
+    }
+    world->random = random;
+    return (struct crossed_response){world->index, world->own};
+}
+
+static void crossed_client(void)
+{
+    uint64_t random = world->random;
+    if (!has_row(KEY_LEASE, world->sessions[0]) || !has_row(KEY_LEASE, world->sessions[1])) open_session();
+    world->random = random;
+    if (draw(4)) {
+        crossing_request(&world->crossing);
+        return;
+    }
+    for (int try = 0; try < 8 && !crossing_invalidate(&world->crossing); try++) {
+    }
 }
 
 static void step(void)
 {
     struct rows *rows = world->replicas[0].rows;
     uint64_t dice = draw(100);
-    if (dice < 62)
+    if (world->crossing.send && (dice < 62 || !draw(3)))
+        crossed_client();
+    else if (dice < 62)
         client();
     else if (dice < 65)
         ask_again();
@@ -562,9 +662,22 @@ static void limit_everything(uint64_t max_bytes)
     apply_command(put, setting.data, 0);
 }
 
-static void live(uint64_t seed)
+/* At the end, the cluster reaches the newest level, and its deferred work must end before INDEX_MAX. */
+static void settle(void)
+{
+    world->tight = world->checks_rarely = false;
+    world->bytes_moved = 0;
+    apply_command(operation_cluster_raise, &(struct level_raise_args){LEVEL_NEWEST}, 0);
+    while (coord_has_deferred(world->replicas[0].rows))
+        apply_command(operation_deferred, &(struct deferred_args){0}, 0);
+}
+
+static void live(uint64_t seed, const bool *omitted, bool crosses)
 {
     uint64_t first = seed % 2 ? LEVEL_OLDEST : seed % 4 ? LEVEL_NEWEST - 1 : LEVEL_NEWEST;
+    if (crosses)
+        first = (uint64_t[]){LEVEL_NEWEST, LEVEL_NEWEST, LEVEL_NEWEST - 1, LEVEL_NEWEST - 1,
+                             1 + random_mix(seed, 1) % LEVEL_NEWEST}[random_mix(seed, 2) % 5];
     if (entries_file()) first = entries_level();
     thresholds = seed % 7 < 3 && !entries_file() ? thresholds_drawn(seed) : thresholds_released();
     world = test_calloc(1, sizeof *world);
@@ -577,7 +690,6 @@ static void live(uint64_t seed)
     }
     world->locks = !world->favourite && draw(2);
     world->lengthy = !world->locks && seed % 8 == 4 && first > 2; /* the release of level 2 ends by some */
-    if (getenv("SHOW")) printf("favourite: %s\n", world->favourite ? world->favourite->name : "none");
     kept_bytes = (uint64_t[]){300, 3000, 20000, 1 << 26}[draw(4)];
     world->index = 1;
     world->term = 2;
@@ -587,12 +699,25 @@ static void live(uint64_t seed)
     for (int i = 0; i < 2 && first >= HISTORY_OPS_LEVEL && !entries_file(); i++)
         shorten_history(world->replicas[i].rows);
     entry_kept(0, first, kept_bytes, slice_of(NULL, 0), 0);
-    bool guests = first == LEVEL_NEWEST && !entries_file() && draw(2);
+    bool guests = !crosses && first == LEVEL_NEWEST && !entries_file() && draw(2);
     for (int i = 0; i < 2 && guests; i++) guests_let_in(world->replicas[i].rows, &world->arena);
-    world->tight = first == LEVEL_NEWEST && seed % 3 && !entries_file();
+    world->tight = first == LEVEL_NEWEST && (crosses ? !draw(4) : seed % 3 != 0) && !entries_file();
     for (int i = 0; i < 3; i++) open_session();
-    if (first >= 6 && seed % 5 < 2) limit_everything(seed % 5 ? 2000 : 1000000);
-    for (int i = 0; i < STEPS; i++) step();
+    if (!crosses && first >= 6 && seed % 5 < 2) limit_everything(seed % 5 ? 2000 : 1000000);
+    if (crosses) {
+        world->crossing = (struct crossing){.rows = world->replicas[0].rows,
+                                            .time_ms = &world->time_ms,
+                                            .send = send_crossed,
+                                            .propose = apply_command};
+        requests_begin(&world->crossing.requests, seed, draw, &world->arena);
+        world->checks_rarely = draw(4);
+    }
+    for (uint64_t i = 0; i < (crosses ? CROSSED_STEPS : STEPS); i++) {
+        world->random = random_mix(seed, i);
+        if (!omitted[i]) step();
+    }
+    if (crosses) settle();
+    arena_free(&world->crossing.requests.kept);
     for (int i = 0; i < 2; i++) {
         rows_memory_free(world->replicas[i].rows);
         arena_free(&world->replicas[i].arena);
@@ -606,21 +731,61 @@ static void live(uint64_t seed)
     test_free(world);
 }
 
-/* SEEDS="FROM TO" in the environment: more of them, by hand. */
+static void live_plainly(uint64_t seed, const bool *omitted)
+{
+    live(seed, omitted, false);
+}
+
 static void replicas_agree_whatever_comes(void **state)
 {
-    unsigned long long from = 1, to = RANDOM_LIVES(150);
     (void)state;
-    if (getenv("SEEDS")) sscanf(getenv("SEEDS"), "%llu %llu", &from, &to);
-    for (unsigned long long seed = from; seed <= to; seed++) {
-        if (getenv("SEEDS")) fprintf(stderr, "\r%llu ", seed);
-        live(seed);
-    }
+    assert_true(search_passes((struct search){
+        .name = __func__, .run = live_plainly, .first = 1, .last = RANDOM_LIVES(150), .steps = STEPS}));
+}
+
+static void live_crossed(uint64_t seed, const bool *omitted)
+{
+    live(seed, omitted, true);
+}
+
+/* A sanitizer runs too few seeds for the coverage check. */
+static void operations_survive_all_surroundings(void **state)
+{
+    (void)state;
+    uint64_t seeds = RANDOM_LIVES(RANDOM_LIVES(CROSSED_SEEDS));
+    assert_true(
+        search_passes((struct search){.name = __func__,
+                                      .run = live_crossed,
+                                      .after_all = seeds == CROSSED_SEEDS ? crossing_check_coverage : NULL,
+                                      .first = 1,
+                                      .last = seeds,
+                                      .steps = CROSSED_STEPS}));
+}
+
+static void fail_after_three_steps(uint64_t seed, const bool *omitted)
+{
+    if (seed != 4) return;
+    if (omitted[3]) fatal("a different failure");
+    if (!omitted[40] && !omitted[249]) raise(SIGSEGV);
+}
+
+static void a_failure_keeps_only_the_steps_that_cause_it(void **state)
+{
+    (void)state;
+    struct search search = {.run = fail_after_three_steps, .first = 1, .last = 9, .steps = STEPS};
+    struct search_failure failure = search_try(&search);
+    assert_int_equal(failure.seed, 4);
+    search_minimize(&search, &failure);
+    for (size_t i = 0; i < STEPS; i++) assert_int_equal(!search.omitted[i], i == 3 || i == 40 || i == 249);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(replicas_agree_whatever_comes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(replicas_agree_whatever_comes),
+                                       cmocka_unit_test(operations_survive_all_surroundings),
+                                       cmocka_unit_test(a_failure_keeps_only_the_steps_that_cause_it)};
+    /* Released versions cannot replay the crossed entries, which reach their known crashes. */
+    cmocka_set_test_filter(entries_file() ? "replicas_agree_whatever_comes" : getenv("TEST_CASE"));
     rows_memory_copies = true;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
