@@ -1,5 +1,6 @@
 """coordd backup --validate, and backups with the orphans that level 8 leaves in barriers."""
 
+import os
 import subprocess
 
 import pytest
@@ -55,3 +56,13 @@ def test_a_failed_validation_keeps_the_file_and_all_older_backups(tmp_path, rota
         coordd("restore", kept, "--data-dir", tmp_path / "restored")
         assert back_up(node, *target).returncode == 0
         assert kept.exists() != rotates
+
+
+@pytest.mark.skipif(bool(os.environ.get("TEST_SANITIZE")), reason="a sanitizer needs more memory")
+@pytest.mark.campaign
+def test_validation_needs_less_memory_than_the_data(tmp_path):
+    with Node(tmp_path) as node:
+        for i in range(300):
+            put(node, f"key{i}", "v" * 500_000)
+        done = back_up(node, tmp_path / "backup", launcher=("prlimit", f"--data={128 << 20}"))
+    assert done.returncode == 0, done.stderr

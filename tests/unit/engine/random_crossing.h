@@ -138,6 +138,7 @@ static inline void crossing_prepare(struct crossing *crossing)
          "\"crv\":\"Ed25519\",\"x\":\"OfwBkKqXABxLjp8Aipx3gHe2EJuU6SsyOQsrYYXWG0g\"}]}}"},
         {"etcd.user_add", "{\"user\":\"root\"}"},
         {"etcd.user_grant", "{\"user\":\"root\",\"role\":\"root\"}"},
+        {"queue.enqueue", "{\"queue\":\"a\"}"},
         {"etcd.role_add", "{\"role\":\"a\"}"},
         {"schedule.put", "{\"schedule\":\"a\",\"queue\":\"a\",\"every\":\"2s\"}"},
         {"znode.connect", "{\"timeout\":\"10s\"}"},
@@ -154,7 +155,7 @@ static inline void crossing_prepare(struct crossing *crossing)
             crossing_do(crossing, &crossing_admin,
                         ITEM("znode.write",
                              "{\"session\":\"L%llx\",\"connection\":%llu,\"requests\":[{\"verb\":\"create\","
-                             "\"path\":\"/a\",\"ttl_ms\":-1,"
+                             "\"path\":\"/a\","
                              "\"acl\":[{\"permissions\":31,\"scheme\":\"world\",\"id\":\"anyone\"}]}]}",
                              session, connection));
     }
@@ -290,7 +291,7 @@ static inline void crossing_request(struct crossing *crossing)
     struct guarded_args *guard = &request.guard;
     bool *with = request.with;
     for (int i = 0; i < SURROUNDINGS; i++) with[i] = !DRAW(2 + random_mix(requests->salt, (uint64_t)i) % 4);
-    if (!DRAW(12)) crossing_prepare(crossing);
+    if (!DRAW(requests->fact_count ? 12 : 4)) crossing_prepare(crossing);
     request.guest = DRAW(GUESTS);
     request.fence = !DRAW(4);
     if (with[WITH_QUOTA] && !DRAW(crossing->has_quota ? 4 : 2)) crossing_change_quota(crossing);

@@ -117,6 +117,7 @@ static inline bool requests_knows(struct drawing *drawing, const struct record *
         return value->number >= field->min && (usual ? field->type == FIELD_UINT : !drawing->draw(8));
     }
     if (field_is(field, "id") && record_field(record, SLICE("scheme"))) sample = "anyone";
+    if (field_is(field, "id") && record_field(record, SLICE("queue"))) letter += '1' - 'a';
     value->text = sample ? slice_text(sample) : arena_copy(drawing->arena, slice_of(&letter, 1));
     if (field_is(field, "to") && requests->lease)
         value->text = arena_printf(drawing->arena, "L%llx", (unsigned long long)requests->lease);

@@ -1,5 +1,6 @@
 // links: api lib support
 /* Requests that wait to be done again (coord/object/blocked_request.h), by the example of work that is done once. */
+#include "coord/budget.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 
@@ -100,6 +101,22 @@ static void it_can_also_end_there_at_level_8(void **state)
     a_wait_can_end_in_the_entry_that_began_it(state);
 }
 
+static void an_entry_without_budget_defers_its_blocked_requests(void **state)
+{
+    struct coord_world *world = *state;
+    struct apply apply;
+    void *args;
+    DO("once.begin", "{\"name\":\"a\"}");
+    assert_int_equal(DO("once.begin", "{\"name\":\"a\",\"wait\":\"1m\"}"), WAITS);
+    const struct operation *fail = read_command(world, "once.fail", "{\"name\":\"a\",\"token\":8}", &args);
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    apply.bytes_moved = MOVED_DEFER;
+    coord_apply(&apply, &(struct command){.operation = fail, .args = args});
+    assert_ptr_equal(apply.answers.first, apply.answers.last);
+    DO("pulse", "{}");
+    assert_int_equal(world->other_outcome, OUTCOME_CREATED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -110,6 +127,7 @@ int main(void)
         COORD_TEST(a_place_that_is_over_is_not_given_again),
         COORD_TEST(a_wait_can_end_in_the_entry_that_began_it),
         COORD_TEST(it_can_also_end_there_at_level_8),
+        COORD_TEST(an_entry_without_budget_defers_its_blocked_requests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
