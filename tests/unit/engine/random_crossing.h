@@ -376,8 +376,8 @@ static inline bool crossing_invalidate(struct crossing *crossing)
     return true;
 }
 
-/* Fails if an operation has missed a surrounding. Operations of the newest level cannot have an older one. */
-static inline void crossing_check_coverage(void)
+/* Returns false if an operation has missed a surrounding. Operations of the newest level cannot have an older one. */
+static inline bool crossing_is_covered(bool prints)
 {
     static const char *const names[] = {"rights", "fence", "lease", "key", "quota", "old level", "nesting"};
     static struct requests requests;
@@ -387,18 +387,19 @@ static inline void crossing_check_coverage(void)
         const struct operation *operation = requests.all.items[i];
         bool waits = operation->kind == OPERATION_COMMAND && (operation->flags & OPERATION_WAITS);
         succeeded += crossed[operation->code].succeeded;
-        if (!crossed[operation->code].succeeded) printf("%s has never succeeded\n", operation->name);
+        if (prints && !crossed[operation->code].succeeded)
+            printf("%s has never succeeded\n", operation->name);
         for (int with = 0; with < SURROUNDINGS; with++) {
             if (with == WITH_NESTING && !operation_in_txn(operation)) continue;
             if (with == WITH_OLD_LEVEL && operation->level == LEVEL_NEWEST) continue;
             if (crossed[operation->code].sent[with] && (!waits || crossed[operation->code].invalidated[with]))
                 continue;
-            printf("%s was not crossed with: %s\n", operation->name, names[with]);
+            if (prints) printf("%s was not crossed with: %s\n", operation->name, names[with]);
             gaps++;
         }
     }
-    printf("%zu of %zu operations have succeeded\n", succeeded, requests.all.count);
-    CHECK(!gaps && succeeded * 100 >= requests.all.count * 85);
+    if (prints) printf("%zu of %zu operations have succeeded\n", succeeded, requests.all.count);
+    return !gaps && succeeded * 10 >= requests.all.count * 9;
 }
 
 #undef DRAW

@@ -19,12 +19,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SEARCH_STEPS_MAX = 256, SEARCH_SEED_CPU_SECONDS = 20 };
+enum { SEARCH_STEPS_MAX = 256, SEARCH_SEED_CPU_SECONDS = 20, SEARCH_EXTRA_SEEDS = 4000 };
 
 struct search {
     const char *name; /* of the test case */
     void (*run)(uint64_t seed, const bool *omitted);
-    void (*after_all)(void); /* It runs in the child after the last seed, and may be NULL. */
+    /* Whether the seeds so far have reached enough. If not, up to SEARCH_EXTRA_SEEDS more run. May be NULL. */
+    bool (*covered)(bool prints);
     uint64_t first, last;
     size_t steps;
     bool omitted[SEARCH_STEPS_MAX];
@@ -51,13 +52,14 @@ static inline _Noreturn void search_in_child(const struct search *search)
         signal(caught_by_cmocka[i], SIG_DFL);
     setrlimit(RLIMIT_CORE, &(struct rlimit){0});
     fatal_tell(search_end_child);
-    for (uint64_t seed = search->first; seed <= search->last; seed++) {
+    for (uint64_t seed = search->first; seed <= search->last + SEARCH_EXTRA_SEEDS; seed++) {
+        if (seed > search->last && (!search->covered || search->covered(false))) break;
         search_shared->seed = seed;
         setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value = {.tv_sec = SEARCH_SEED_CPU_SECONDS}}, NULL);
         search->run(seed, search->omitted);
     }
     search_shared->seed = 0;
-    if (search->after_all) search->after_all();
+    CHECK(!search->covered || search->covered(true));
     exit(0);
 }
 
@@ -94,7 +96,7 @@ static inline bool search_omit(struct search *search, size_t from, size_t count,
 static inline void search_minimize(struct search *search, const struct search_failure *failure)
 {
     search->first = search->last = failure->seed;
-    search->after_all = NULL;
+    search->covered = NULL;
     for (bool shrinks = true; shrinks;) {
         shrinks = false;
         for (size_t count = SEARCH_STEPS_MAX / 2; count; count /= 2)
@@ -109,7 +111,7 @@ static inline void search_read_environment(struct search *search)
     if (seeds) {
         search->first = strtoull(seeds, &seeds, 10);
         search->last = strtoull(seeds, NULL, 10);
-        search->after_all = NULL;
+        search->covered = NULL;
     } else if (fresh) {
         uint32_t random = 0;
         CHECK(getrandom(&random, sizeof random, 0) == sizeof random);

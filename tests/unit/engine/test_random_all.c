@@ -753,13 +753,12 @@ static void operations_survive_all_surroundings(void **state)
 {
     (void)state;
     uint64_t seeds = RANDOM_LIVES(RANDOM_LIVES(CROSSED_SEEDS));
-    assert_true(
-        search_passes((struct search){.name = __func__,
-                                      .run = live_crossed,
-                                      .after_all = seeds == CROSSED_SEEDS ? crossing_check_coverage : NULL,
-                                      .first = 1,
-                                      .last = seeds,
-                                      .steps = CROSSED_STEPS}));
+    assert_true(search_passes((struct search){.name = __func__,
+                                              .run = live_crossed,
+                                              .covered = seeds == CROSSED_SEEDS ? crossing_is_covered : NULL,
+                                              .first = 1,
+                                              .last = seeds,
+                                              .steps = CROSSED_STEPS}));
 }
 
 static void fail_after_three_steps(uint64_t seed, const bool *omitted)
