@@ -16,6 +16,7 @@ FOR_HTTP_CLIENTS = re.compile(r"header|response|Retry-After|retry_after_ms|Idemp
 
 @pytest.mark.parametrize("command, grant, message", [
     ("lock", "locks/job/acquire?owner=ann", "the lock job, which is held by ann"),
+    ("lock", "locks/job/acquire?wait=0s", "the lock job, which is held by another client"),
     ("elect", "elections/job/campaign?candidate=ann", "the leadership of job, which is held by ann"),
     ("once", "once/job/begin?owner=ann", "the job job: work is in progress")])
 def test_an_expired_wait_names_the_obstacle(node, client, command, grant, message):

@@ -135,7 +135,7 @@ void waiting_report(const struct waiting *waiting, const char *prefix, const str
 {
     const char *holder = holder_in(waiting, response);
     struct buffer text = {0};
-    if (holder) buffer_printf(&text, ", which is held by %s", holder);
+    if (holder) buffer_printf(&text, ", which is held by %s", *holder ? holder : "another client");
     /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
     if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
         buffer_add_text(&text, holder ? "; " : ": ");
