@@ -3,7 +3,7 @@
 
 #include "api/call/empty_put.h"
 #include "api/http/query.h"
-#include "api/http/route_actions.h"
+#include "api/http/route_advice.h"
 #include "base/check.h"
 #include "coord/access/metrics_access.h"
 
@@ -188,19 +188,6 @@ static bool choose_form(struct request *request, struct slice accept, const stru
     return false;
 }
 
-static struct slice no_route_detail(const struct routes *routes, struct slice path,
-                                    const struct route_match *match, struct arena *arena)
-{
-    if (match->detail) return slice_text(match->detail);
-    if (match->allow)
-        return arena_printf(arena, "this method is not allowed on this path; use %s", match->allow);
-    struct slice actions = route_actions(routes, path, arena);
-    if (actions.size)
-        return arena_printf(arena, "no operation has this path; the actions of this object are %.*s",
-                            SLICE_ARGS(actions));
-    return SLICE("no operation has this path; GET /v1/openapi.json lists all paths");
-}
-
 static void serve_operation(struct request *request, const struct request_head *head, struct slice path,
                             struct slice query)
 {
@@ -233,7 +220,7 @@ static void serve_operation(struct request *request, const struct request_head *
             return;
         }
     } else if (admitted) {
-        problem.detail = no_route_detail(http_thread.shared->routes, path, &match, &call->arena);
+        problem.detail = route_advice(http_thread.shared->routes, path, &match, &call->arena);
         problem.allow = match.allow;
     }
     refuse(loop, req, found ? match.route->operation : NULL, &problem);

@@ -65,6 +65,10 @@ void wording_detail(const struct response *response, char *detail, size_t detail
     /* response_hint explains how a command gets its token. */
     char *header = response->status == 401 ? strstr(detail, "; send the header ") : NULL;
     if (header) *header = 0;
+    /* The user of a command does not choose its routes. */
+    bool no_route =
+        facts && (facts->outcome == OUTCOME_ROUTE_NOT_FOUND || facts->outcome == OUTCOME_METHOD_NOT_ALLOWED);
+    if (no_route) detail[strcspn(detail, ";")] = 0;
     /* A command does not print the fields of an error. */
     char *token = strstr(detail, DETAIL_TOKEN_OF_HOLDER);
     if (token) *token = 0;
