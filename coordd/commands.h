@@ -4,14 +4,23 @@
 #ifndef COORDD_COMMANDS_H
 #define COORDD_COMMANDS_H
 
+#include <stdio.h>
+
 struct subcommand {
     const char *name, *operands, *help;
-    int (*run)(int argc, char **argv);
+    int (*run)(int argc, char **argv); /* NULL for serve and version, which main.c runs */
+    const char *purpose;               /* the heading in the help */
 };
 
 /* The table ends with an entry whose name is NULL. */
 extern const struct subcommand commands[];
 
+/* Returns NULL if no command has this name. */
+const struct subcommand *command_find(const char *name);
+/* Prints the command's line of the help. */
+void command_describe(FILE *out, const struct subcommand *command);
+/* Prints all commands, grouped by purpose. Returns the exit code, which is 0 only for standard output. */
+int commands_usage(FILE *out);
 /* Runs a command and returns its exit code. */
 int command_run(const struct subcommand *command, int argc, char **argv);
 
@@ -35,6 +44,11 @@ int locks_command(int argc, char **argv); /* client/commands/lists.c */
 int elections_command(int argc, char **argv);
 int queues_command(int argc, char **argv);
 int groups_command(int argc, char **argv);
+int tasks_command(int argc, char **argv); /* client/commands/paged_lists.c */
+int members_command(int argc, char **argv);
+int schedules_command(int argc, char **argv);
+int enqueue_command(int argc, char **argv);
+int leader_command(int argc, char **argv);
 int du_command(int argc, char **argv);
 int call_command(int argc, char **argv);
 int status_command(int argc, char **argv);

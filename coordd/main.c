@@ -7,6 +7,7 @@
 #include "coordd/crash/crash.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
+#include "coordd/client/commands/guess.h"
 #include "coordd/commands.h"
 #include "coordd/config/config.h"
 #include "coordd/config/config_ports.h"
@@ -273,21 +274,6 @@ static void exit_diverged(const char *why)
 
 extern const char coordd_commit[]; /* of the sources, or ""; deploy/commit.cmake */
 
-static int usage(FILE *out)
-{
-    fputs("usage: coordd COMMAND [ARGUMENT]...\n\n"
-          "Run `coordd COMMAND --help` for the details of a command.\n\n"
-          "  serve                        Run a node\n",
-          out);
-    for (const struct subcommand *command = commands; command->name; command++) {
-        char call[64];
-        snprintf(call, sizeof call, "%s %s", command->name, command->operands);
-        fprintf(out, "  %-28s %s\n", call, command->help);
-    }
-    fputs("  version                      Print the version\n", out);
-    return out == stdout ? 0 : 2;
-}
-
 /* What is opened next would get their numbers, and what is meant for them. */
 static void take_standard_files(void)
 {
@@ -317,13 +303,12 @@ int main(int argc, char **argv)
         divergence_set_handler(exit_diverged);
         return serve(argc - 2, argv + 2);
     }
-    for (const struct subcommand *command = commands; command->name; command++)
-        if (strcmp(name, command->name) == 0) return printed(command_run(command, argc - 2, argv + 2));
+    const struct subcommand *command = command_find(name);
+    if (command && command->run) return printed(command_run(command, argc - 2, argv + 2));
     if (strcmp(name, "version") == 0 || strcmp(name, "--version") == 0)
         return printf("coordd " COORDD_VERSION "%s%s%s\n", *coordd_commit ? " (" : "", coordd_commit,
                       *coordd_commit ? ")" : "") < 0;
     if (strcmp(name, "help") == 0 || strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0)
-        return usage(stdout);
-    if (*name) fprintf(stderr, "coordd: unknown command '%s'\n", name);
-    return usage(stderr);
+        return commands_usage(stdout);
+    return *name ? printed(guess_command(argc - 1, argv + 1)) : commands_usage(stderr);
 }

@@ -1,6 +1,7 @@
 #include "coordd/client/table.h"
 
 #include "base/bidi.h"
+#include "base/json_read.h"
 #include "base/json.h"
 #include "base/units.h"
 
@@ -39,8 +40,21 @@ void table_add_text(struct buffer *out, const char *text)
     }
 }
 
+static void shorten_cell(struct buffer *out, size_t start)
+{
+    enum { EXCERPT_WIDTH = 40 };
+    for (size_t at = start, width = 0; at < out->size; at++) {
+        width += (out->data[at] & 0xc0) != 0x80;
+        if (width <= EXCERPT_WIDTH) continue;
+        out->size = at;
+        buffer_add_text(out, "...");
+        return;
+    }
+}
+
 static void add_cell(struct buffer *out, const struct column *column, const json_t *value)
 {
+    size_t start = out->size;
     if (json_is_string(value) && json_string_length(value))
         table_add_text(out, json_string_value(value));
     else if (json_is_integer(value) && column->kind == COLUMN_DURATION)
@@ -56,6 +70,7 @@ static void add_cell(struct buffer *out, const struct column *column, const json
         table_add_text(out, text);
         free(text);
     }
+    if (column->kind == COLUMN_EXCERPT) shorten_cell(out, start);
     buffer_add_byte(out, 0);
 }
 
@@ -82,12 +97,18 @@ static void write_cell(FILE *out, const char *text, const struct column *column,
 
 void table_write(FILE *out, const struct column *columns, const json_t *rows)
 {
+    table_write_part(out, columns, rows, &(struct table_layout){0});
+}
+
+void table_write_part(FILE *out, const struct column *columns, const json_t *rows,
+                      struct table_layout *layout)
+{
     struct buffer cells = {0}; /* consecutive NUL-terminated strings */
-    int widths[16] = {0};
+    int *widths = layout->widths;
     size_t count = 0;
     for (; columns[count].title; count++) {
         buffer_add(&cells, columns[count].title, strlen(columns[count].title) + 1);
-        widths[count] = width_of(columns[count].title);
+        if (!layout->has_heading) widths[count] = width_of(columns[count].title);
     }
     for (size_t row = 0; row < json_array_size(rows); row++)
         for (size_t i = 0; i < count; i++) {
@@ -99,7 +120,8 @@ void table_write(FILE *out, const struct column *columns, const json_t *rows)
     const char *cell = (const char *)cells.data;
     for (size_t row = 0; row <= json_array_size(rows); row++)
         for (size_t i = 0; i < count; cell += strlen(cell) + 1, i++)
-            write_cell(out, cell, &columns[i], widths[i]);
+            if (row || !layout->has_heading) write_cell(out, cell, &columns[i], widths[i]);
+    layout->has_heading = true;
     buffer_free(&cells);
 }
 
@@ -181,6 +203,18 @@ void table_print_json(FILE *out, const json_t *value)
     fwrite(escaped.data, 1, escaped.size, out);
     buffer_free(&escaped);
     free(text);
+}
+
+void table_write_json_text(FILE *out, struct slice text)
+{
+    struct arena arena = {0};
+    struct buffer line = {0}, escaped = {0};
+    json_copy_text(text, JSON_ONE_LINE, &arena, &line);
+    json_escape_controls(buffer_slice(&line), &escaped);
+    fprintf(out, "%.*s\n", SLICE_ARGS(buffer_slice(&escaped)));
+    buffer_free(&escaped);
+    buffer_free(&line);
+    arena_free(&arena);
 }
 
 void table_write_value(FILE *out, const json_t *value)
