@@ -3308,6 +3308,7 @@ type ZnodeImportAddArgsZnodesItem struct {
 	Version  *int64                                `json:"version,omitempty"`
 	Aversion *int64                                `json:"aversion,omitempty"`
 	Sequence *int64                                `json:"sequence,omitempty"`
+	Offset   *int64                                `json:"offset,omitempty"`
 }
 
 type ZnodeImportAddArgs struct {
@@ -3325,7 +3326,11 @@ type ZnodeTotals struct {
 	Warning    string `json:"warning,omitempty"`
 }
 
-type ZnodeImportBeginArgs struct{}
+type ZnodeImportBeginArgs struct {
+	Path   string `json:"path,omitempty"`
+	DryRun *bool  `json:"dry_run,omitempty"`
+	Bytes  *int64 `json:"bytes,omitempty"`
+}
 
 type ZnodeImportFinishArgs struct {
 	ID   int64  `json:"id"`

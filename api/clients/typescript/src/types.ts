@@ -354,10 +354,10 @@ export interface Znode { name: string; kind: "persistent" | "ephemeral" | "conta
 export type ZnodeImportAbortArgs = Record<never, never>;
 export interface ZnodeImport { id: number | null; more: boolean; warning?: string }
 export interface ZnodeImportAddArgsZnodesItemAclItem { permissions?: number | undefined; scheme?: string | Uint8Array | undefined; id?: string | Uint8Array | undefined }
-export interface ZnodeImportAddArgsZnodesItem { path: string | Uint8Array; data?: string | Uint8Array | undefined; null_data?: boolean | undefined; acl: ReadonlyArray<ZnodeImportAddArgsZnodesItemAclItem>; czxid?: number | undefined; mzxid?: number | undefined; pzxid?: number | undefined; ctime_ms?: number | undefined; mtime_ms?: number | undefined; version?: number | undefined; aversion?: number | undefined; sequence?: number | undefined }
+export interface ZnodeImportAddArgsZnodesItem { path: string | Uint8Array; data?: string | Uint8Array | undefined; null_data?: boolean | undefined; acl: ReadonlyArray<ZnodeImportAddArgsZnodesItemAclItem>; czxid?: number | undefined; mzxid?: number | undefined; pzxid?: number | undefined; ctime_ms?: number | undefined; mtime_ms?: number | undefined; version?: number | undefined; aversion?: number | undefined; sequence?: number | undefined; offset?: number | undefined }
 export interface ZnodeImportAddArgs { id: number; znodes: ReadonlyArray<ZnodeImportAddArgsZnodesItem> }
 export interface ZnodeTotals { zxid: number; znodes: number; ephemerals: number; sessions: number; data_bytes: number; import_id: number | null; warning?: string }
-export type ZnodeImportBeginArgs = Record<never, never>;
+export interface ZnodeImportBeginArgs { path?: string | Uint8Array | undefined; dry_run?: boolean | undefined; bytes?: number | undefined }
 export interface ZnodeImportFinishArgs { id: number; zxid?: number | undefined }
 export interface ZnodeListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; shallow?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
 export interface ZnodeItem { name: string; kind: "persistent" | "ephemeral" | "container" | "ttl" | null; stat: ZnodeStat | null }

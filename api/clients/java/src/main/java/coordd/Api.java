@@ -4031,6 +4031,7 @@ public final class Api {
         public ZnodeImportAddArgsZnodesItem version(long version) { return with("version", version); }
         public ZnodeImportAddArgsZnodesItem aversion(long aversion) { return with("aversion", aversion); }
         public ZnodeImportAddArgsZnodesItem sequence(long sequence) { return with("sequence", sequence); }
+        public ZnodeImportAddArgsZnodesItem offset(long offset) { return with("offset", offset); }
     }
 
     /** The operation {@code znode.import_add}. */
@@ -4058,6 +4059,10 @@ public final class Api {
         private ZnodeImportBeginArgs() {}
         @Override public String operationName() { return "znode.import_begin"; }
         @Override public Class<ZnodeImport> resultType() { return ZnodeImport.class; }
+        public ZnodeImportBeginArgs path(String path) { return with("path", path); }
+        public ZnodeImportBeginArgs path(Bytes path) { return with("path", path); }
+        public ZnodeImportBeginArgs dryRun(boolean dryRun) { return with("dry_run", dryRun); }
+        public ZnodeImportBeginArgs bytes(long bytes) { return with("bytes", bytes); }
     }
 
     /** The operation {@code znode.import_finish}. */
