@@ -40,7 +40,7 @@ SETUPS = [
     Setup("acls", (ZNODES,), {"http": ("zookeeper", TOKEN), "etcd": ("zookeeper", TOKEN)}),
     Setup("sasl", (ZNODES,), {"http": ("zookeeper", TOKEN), "etcd": ("zookeeper", TOKEN)}),
     Setup("sasl etcd-users", (KEYS, ZNODES), {"http": ("zookeeper", TOKEN)}),
-    Setup("ca", EVERYTHING, {port: (port, CERTIFICATE) for port in RESPONSES}),
+    Setup("ca", EVERYTHING, {port: ("etcd" if port == "http" else port, CERTIFICATE) for port in RESPONSES}),
     Setup("ca required", EVERYTHING, {}),
     Setup("ca required plain-http", EVERYTHING, {"http": ("etcd", TOKEN)}),
     Setup("ca required plain-etcd plain-zookeeper", EVERYTHING, {"etcd": ("http", TOKEN), "zookeeper": ("http", TOKEN)}),
@@ -169,6 +169,15 @@ def test_doctor_names_a_gap_until_the_operator_accepts_it(own_node: Start) -> No
         node.flags += ["--accept-access-gap", accepted]
         assert gaps(node.start()).keys() == expected
     assert "status: healthy" in coordd(node, "doctor")
+
+
+def test_optional_certificates_on_the_http_port_are_no_gap(own_node: Start) -> None:
+    """The Helm chart sets a CA for clients even if access control is off."""
+    node = own_node(kind=ThreePorts)
+    assert node.stop() == 0
+    add_tls(node, ["plain-etcd", "plain-zookeeper"])
+    await_diagnosis(node.start())
+    assert not gaps(node)
 
 
 def test_only_ports_can_be_accepted(tmp_path: Path) -> None:

@@ -10,7 +10,9 @@ enum protection access_gap_protection(const struct port_settings *settings, enum
     if (addresses->tls && settings->requires_certificate) return PROTECTION_CERTIFICATE;
     if (port == PORT_ZOOKEEPER && (addresses->plain || addresses->tls) && settings->zookeeper_requires_auth)
         return PROTECTION_REQUIRED_AUTH;
-    return addresses->tls && settings->client_ca ? PROTECTION_CLIENT_CA : PROTECTION_NONE;
+    /* In etcd and ZooKeeper, a CA makes certificates mandatory. HTTP clients never had that protection. */
+    return port != PORT_HTTP && addresses->tls && settings->client_ca ? PROTECTION_CLIENT_CA
+                                                                      : PROTECTION_NONE;
 }
 
 /* Under access control, the etcd port applies the policy `anonymous` as the other ports do. */
