@@ -52,6 +52,8 @@ SETUPS = [
     Setup("admin sasl", (KEYS, ZNODES), {}, ("/cluster", "read")),
     Setup("admin sasl", (ZNODES,), {}, ("/kv/*", "read")),
     Setup("admin sasl", (ZNODES,), {"http": ("zookeeper", POLICY)}, ("/znodes/*", "read")),
+    Setup("admin etcd-users", (KEYS,), {}, ("/locks/*", "read")),
+    Setup("admin etcd-users", (KEYS,), {"http": ("etcd", POLICY), "etcd": ("etcd", POLICY)}, ("*", "read")),
     Setup("admin acls", (ZNODES,), {"http": ("zookeeper", POLICY)}, ("/znodes/*", "read")),
     Setup("admin sasl", (ZNODES,), {"http": ("zookeeper", POLICY), "etcd": ("zookeeper", POLICY)},
           ("/cluster/backup", "operate")),

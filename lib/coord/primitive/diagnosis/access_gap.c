@@ -43,7 +43,7 @@ static enum protection bypassed(const struct access_facts *facts, enum client_po
 {
     if (!(open_data(facts, open) & served_data[port])) return PROTECTION_NONE;
     enum protection found = stronger(access_gap_protection(&facts->settings, port), facts->elsewhere[port]);
-    if (demands_etcd_user(facts, port)) found = stronger(found, PROTECTION_ETCD_USERS);
+    if (port == PORT_ETCD && facts->etcd_auth) found = stronger(found, PROTECTION_ETCD_USERS);
     if (port == PORT_ZOOKEEPER && facts->bypasses_acl[open]) found = stronger(found, PROTECTION_ACLS);
     return found == PROTECTION_CLIENT_CA && facts->access_control ? PROTECTION_NONE : found;
 }
@@ -84,10 +84,10 @@ struct slice access_gap_describe(const struct access_gap *gap, struct arena *are
     static const char *const demands[PROTECTIONS] = {
         [PROTECTION_CLIENT_CA] = "has a CA for client certificates",
         [PROTECTION_ACLS] = "protects the same data with ACLs",
-        [PROTECTION_ETCD_USERS] = "requires a user's login for the same data",
+        [PROTECTION_ETCD_USERS] = "has user authentication enabled",
         [PROTECTION_REQUIRED_AUTH] = "requires authentication for the same data",
         [PROTECTION_CERTIFICATE] = "requires a client certificate for the same data"};
-    bool same_port = gap->open_port == gap->protected_port && gap->protection != PROTECTION_CLIENT_CA;
+    bool same_port = gap->open_port == gap->protected_port && gap->protection >= PROTECTION_REQUIRED_AUTH;
     return arena_printf(arena,
                         "serves clients without credentials on its %s port, although the %s port%s %s. Close "
                         "the gap with %s.",
