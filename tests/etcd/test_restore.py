@@ -149,6 +149,12 @@ def test_users_and_roles_are_imported(etcd, tmp_path):
         assert "user name is empty" in anonymous.error("Range", key=b"/app/a").message
 
 
+@pytest.mark.parametrize("users", [[], [(b"web", snapshots.message(b"web"))]])
+def test_users_without_authentication_cause_a_warning(tmp_path, users):
+    report = restored(written(tmp_path, with_hash(database([], authUsers=users)))).report
+    assert ("warning: etcd had authentication disabled" in report) == bool(users), report
+
+
 def test_names_cannot_control_the_terminal(tmp_path):
     report = restored(written(tmp_path, with_hash(database([], **snapshots.ACCESS)))).report
     assert r'user "eve\x1b[2J\x0a" was not imported' in report and "0 users and 1 role." in report
