@@ -228,9 +228,9 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     call->excess_bytes = excess_bytes(call, info);
     call->request.read_only = txn_is_read_only(operation, call->request.args, call->request.guard);
     call->write_bytes = large_write_bytes(call, info);
-    bool identified = call->request.caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
-    call->request.client = identified ? caller_number(call->request.caller, &connection->dispatcher->digests)
-                                      : connection->address;
+    bool access_on = dispatcher_view(connection->dispatcher)->access_on;
+    uint64_t number = access_on ? caller_number(call->request.caller, &connection->dispatcher->digests) : 0;
+    call->request.client = number ? number : connection->address;
     if (!is_within_limits(connection->dispatcher, call, problem)) return false;
     if (exchange->client) count_combined_calls(exchange, call);
     if (operation == operation_backup) {

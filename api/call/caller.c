@@ -119,7 +119,13 @@ uint64_t caller_number(const struct caller *caller, struct digest_cache *cache)
 {
     uint8_t digest[ACCESS_DIGEST_SIZE];
     uint64_t number;
-    if (caller->kind == CALLER_CERTIFICATE || caller->kind == CALLER_SASL) {
+    struct caller without_sasl;
+    if (caller->kind == CALLER_SASL) {
+        without_sasl = access_without_sasl(caller);
+        caller = &without_sasl;
+    }
+    if (!caller->key.size) return 0;
+    if (caller->kind == CALLER_CERTIFICATE) {
         digest_cache_hash(cache, caller->key, digest);
         memcpy(&number, digest + sizeof number, sizeof number);
     } else {

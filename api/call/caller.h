@@ -26,8 +26,8 @@ const struct caller *caller_of(struct slice authorization, struct slice certific
                                struct digest_cache *cache, struct arena *arena);
 /* Identifies a client that has logged in with SASL. `name` has no zero byte, and `certificate` may be empty. */
 const struct caller *caller_of_sasl(struct slice name, struct slice certificate, struct arena *arena);
-/* Returns the nonzero number under which quotas and fair queues count a caller that has a key. No client can find a
- * credential that has the number of another. */
+/* Returns the number under which quotas and fair queues count a caller, or 0 if its address counts instead. A SASL
+ * login does not change it. No client can find a credential that has the number of another. */
 uint64_t caller_number(const struct caller *caller, struct digest_cache *cache);
 /* Returns a copy of the caller with the details for the audit trail: its address, its reason and a request
  * ID. The ID is the trace ID in `trace` (a W3C traceparent), or else random. `address` is not copied. */

@@ -75,8 +75,9 @@ static void reject(struct dispatcher *dispatcher, const struct quota_answer *ans
 uint64_t client_of(const struct client_connection *connection, const struct caller *caller)
 {
     if (!quota_is_on(quota_of(connection)) || (caller && caller->kind == CALLER_ADMIN)) return 0;
-    bool known = caller && caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
-    return known ? caller_number(caller, &connection->dispatcher->digests) : connection->address;
+    bool known = caller && dispatcher_view(connection->dispatcher)->access_on;
+    uint64_t number = known ? caller_number(caller, &connection->dispatcher->digests) : 0;
+    return number ? number : connection->address;
 }
 
 /* A connection counts against the client that used it last, because a proxy reuses its connections for

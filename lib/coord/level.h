@@ -213,8 +213,7 @@ enum {
     X(BULK_SET_FIXED, 8, "a bulk operation handles each task that matched at its start once")                \
     X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
     X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
-    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
-    X(SASL_NAMES_RESERVED, 9, "the name of a new access token cannot start with sasl:")
+    X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

@@ -12,7 +12,7 @@ from urllib.parse import quote
 import pytest
 
 from tests.support import java
-from tests.support.access import ADMIN, ask, make_token
+from tests.support.access import ADMIN, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.clocks import SHIM, needs_clock_shim
@@ -96,7 +96,16 @@ def test_a_client_has_its_own_policy_or_else_anonymous(own_node: Start, tmp_path
         assert re.search(f'access denied.* by="?sasl:{name}.*/znodes/other', node.log_text())
         client.call(auth("bob:" + make_token(node, "app", ("/znodes/other", "use"))))
         assert writable(client) == ["/other"]
-    assert ask(node, ADMIN, "POST", "/v1/auth/tokens", {"name": f"sasl:{name}"})[0] == 422
+
+
+def test_a_token_with_the_name_of_a_sasl_client_does_not_get_its_policy(own_node: Start, tmp_path: Path) -> None:
+    node = own_node(*admin_token_flags(tmp_path, ADMIN))
+    allow(node, "sasl:bob", "/own")
+    allow(node, "app", "/other")
+    token = as_admin(node, "POST", "/v1/auth/tokens", {"name": "sasl:bob", "policies": ["app"]})["token"]
+    with node.session() as client:
+        client.call(auth(f"bob:{token}"))
+        assert writable(client) == ["/other"]
 
 
 def test_events_follow_the_policy_from_the_login_on(own_node: Start, tmp_path: Path, users: Path) -> None:
@@ -151,6 +160,14 @@ def test_the_policy_applies_when_the_upgrade_is_finished(tmp_path: Path, users: 
             until(lambda: writable(client) == ["/own"], "the policy applies", pause_s=0.1)
             client.call(set_data("/own", b""))
             assert client.next_event().path == "/own"
+
+
+def test_limits_count_a_client_by_its_address(own_node: Start, tmp_path: Path, users: Path) -> None:
+    node = own_node("--zookeeper-users-file", str(users), "--client-connections-max", "1", *admin_token_flags(tmp_path, ADMIN))
+    allow(node, "anonymous", "/public")
+    with node.session() as client:
+        assert log_in(client, **BOB) and writable(client) == ["/public"]
+        assert node.request("GET", "/v1/znodes/public")[0] == 429
 
 
 def test_passwords(own_node: Start, users: Path) -> None:

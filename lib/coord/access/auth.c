@@ -279,11 +279,6 @@ static bool may_create(struct apply *apply, const struct token *args)
         return apply_invalid(apply,
                              SLICE("names that start with jwt: are reserved for the identities of JWTs; "
                                    "choose a different name"));
-    if (rule_holds(apply, RULE_SASL_NAMES_RESERVED) &&
-        slice_starts_with(args->name, SLICE(ACCESS_SASL_PREFIX)))
-        return apply_invalid(
-            apply,
-            SLICE("names that start with sasl: are reserved for SASL clients; choose a different name"));
     if (rows_has(apply->rows, key_slice(&key))) {
         apply_answer(apply, OUTCOME_TOKEN_EXISTS, NULL, NULL);
         return false;
