@@ -119,14 +119,11 @@ uint64_t caller_number(const struct caller *caller, struct digest_cache *cache)
 {
     uint8_t digest[ACCESS_DIGEST_SIZE];
     uint64_t number;
-    struct caller without_sasl;
-    if (caller->kind == CALLER_SASL) {
-        without_sasl = access_without_sasl(caller);
-        caller = &without_sasl;
-    }
-    if (!caller->key.size) return 0;
-    if (caller->kind == CALLER_CERTIFICATE) {
-        digest_cache_hash(cache, caller->key, digest);
+    struct slice key = caller->key;
+    if (caller->kind == CALLER_SASL) slice_take_until(&key, 0); /* The name in its certificate remains. */
+    if (!key.size) return 0;
+    if (caller->kind == CALLER_CERTIFICATE || caller->kind == CALLER_SASL) {
+        digest_cache_hash(cache, key, digest);
         memcpy(&number, digest + sizeof number, sizeof number);
     } else {
         CHECK(caller->kind != CALLER_JWT && caller->key.size >= sizeof number);
