@@ -10,7 +10,9 @@ enum protection access_gap_protection(const struct port_settings *settings, enum
     if (addresses->tls && settings->requires_certificate) return PROTECTION_CERTIFICATE;
     if (port == PORT_ZOOKEEPER && (addresses->plain || addresses->tls) && settings->zookeeper_requires_auth)
         return PROTECTION_REQUIRED_AUTH;
-    return addresses->tls && settings->client_ca ? PROTECTION_CLIENT_CA : PROTECTION_NONE;
+    /* In etcd and ZooKeeper, a CA makes certificates mandatory. HTTP clients never had that protection. */
+    return port != PORT_HTTP && addresses->tls && settings->client_ca ? PROTECTION_CLIENT_CA
+                                                                      : PROTECTION_NONE;
 }
 
 /* Under access control, the etcd port applies the policy `anonymous` as the other ports do. */
@@ -41,7 +43,7 @@ static enum protection bypassed(const struct access_facts *facts, enum client_po
 {
     if (!(open_data(facts, open) & served_data[port])) return PROTECTION_NONE;
     enum protection found = stronger(access_gap_protection(&facts->settings, port), facts->elsewhere[port]);
-    if (demands_etcd_user(facts, port)) found = stronger(found, PROTECTION_ETCD_USERS);
+    if (port == PORT_ETCD && facts->etcd_auth) found = stronger(found, PROTECTION_ETCD_USERS);
     if (port == PORT_ZOOKEEPER && facts->bypasses_acl[open]) found = stronger(found, PROTECTION_ACLS);
     return found == PROTECTION_CLIENT_CA && facts->access_control ? PROTECTION_NONE : found;
 }
@@ -82,10 +84,10 @@ struct slice access_gap_describe(const struct access_gap *gap, struct arena *are
     static const char *const demands[PROTECTIONS] = {
         [PROTECTION_CLIENT_CA] = "has a CA for client certificates",
         [PROTECTION_ACLS] = "protects the same data with ACLs",
-        [PROTECTION_ETCD_USERS] = "requires a user's login for the same data",
+        [PROTECTION_ETCD_USERS] = "has user authentication enabled",
         [PROTECTION_REQUIRED_AUTH] = "requires authentication for the same data",
         [PROTECTION_CERTIFICATE] = "requires a client certificate for the same data"};
-    bool same_port = gap->open_port == gap->protected_port && gap->protection != PROTECTION_CLIENT_CA;
+    bool same_port = gap->open_port == gap->protected_port && gap->protection >= PROTECTION_REQUIRED_AUTH;
     return arena_printf(arena,
                         "serves clients without credentials on its %s port, although the %s port%s %s. Close "
                         "the gap with %s.",
