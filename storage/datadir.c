@@ -88,8 +88,9 @@ static bool take_lock(struct datadir *directory)
     directory->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (directory->lock < 0) return refuse_system(directory, "cannot be used", errno);
     if (flock(directory->lock, LOCK_EX | LOCK_NB) == 0) {
-        /* For people only: when the disk is too full even for this, that is no reason not to start. */
-        int size = snprintf(text, sizeof text, "%-10ld\n", (long)getpid());
+        /* For people only: when the disk is too full even for this, that is no reason not to start.
+         * The bytes after these ten belong to coordd/crash/applied_mark.c. */
+        int size = snprintf(text, sizeof text, "%-9ld\n", (long)getpid());
         (void)!pwrite(directory->lock, text, (size_t)size, 0);
         return true;
     }

@@ -2,10 +2,11 @@
 
 #include "base/min_max.h"
 #include "coordd/crash/line.h"
-#include "coordd/process/run_marker.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define FILE_NAME ".applied"
@@ -21,6 +22,35 @@ static struct applied_mark opened;
 static _Atomic uint64_t own_node, applied;
 static atomic_bool stored, closed;
 
+/* Versions before 0.9 apply entries without removing the mark. They reveal themselves by writing a newline to this
+ * byte of LOCK whenever they open the directory. */
+enum { SEAL_OFFSET = 10, SEAL = ' ' };
+
+static int open_lock(const char *data_dir)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/LOCK", data_dir);
+    return open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+}
+
+static bool is_sealed(const char *data_dir)
+{
+    char byte = 0;
+    int file = open_lock(data_dir);
+    if (file < 0) return false;
+    bool sealed = pread(file, &byte, 1, SEAL_OFFSET) == 1 && byte == SEAL;
+    close(file);
+    return sealed;
+}
+
+static void seal(void)
+{
+    int file = open_lock(directory);
+    if (file < 0) return;
+    (void)!pwrite(file, &(char){SEAL}, 1, SEAL_OFFSET);
+    close(file);
+}
+
 struct applied_mark applied_mark_read(const char *data_dir, uint64_t node, uint64_t state, uint64_t last)
 {
     struct applied_mark mark = {0};
@@ -28,7 +58,7 @@ struct applied_mark applied_mark_read(const char *data_dir, uint64_t node, uint6
     bool found = line_load(data_dir, FILE_NAME, &line) && line_parse(fields, &mark, buffer_slice(&line)) &&
                  mark.node == node;
     buffer_free(&line);
-    if (found && state <= mark.applied && !run_marker_is_of_old_version(data_dir)) return mark;
+    if (found && state <= mark.applied && is_sealed(data_dir)) return mark;
     uint64_t known = found ? larger(state, mark.applied) : state;
     return (struct applied_mark){.node = node, .applied = known, .possibly_applied = larger(known, last)};
 }
@@ -64,6 +94,7 @@ void applied_mark_open(const char *data_dir, struct applied_mark mark)
     stored = true;
     directory = data_dir;
     if (!mark.crashed_at) remove_file();
+    seal();
 }
 
 void applied_mark_advance(uint64_t node, uint64_t index)

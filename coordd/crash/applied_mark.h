@@ -18,7 +18,7 @@ struct applied_mark applied_mark_read(const char *data_dir, uint64_t node, uint6
 void applied_mark_open(const char *data_dir, struct applied_mark mark);
 /* The node thread calls this after each entry, before a client can see its result. */
 void applied_mark_advance(uint64_t node, uint64_t index);
-/* Stores the mark while the node thread is in the slow entry `index`. Only its signal handler may call this. */
+/* Stores the mark while the node thread is in the slow or large entry `index`. Only that thread may call this. */
 void applied_mark_checkpoint(uint64_t index);
 /* Stores the final mark, after which applied_mark_advance never returns. `index` is the entry that has failed,
  * or 0. A signal handler of any thread may call this. */

@@ -2,10 +2,12 @@
 #include "coordd/crash/crash.h"
 
 #include "base/check.h"
+#include "base/memory_alarm.h"
 #include "coordd/crash/applied_mark.h"
 #include "coordd/crash/capture.h"
 #include "coordd/crash/loops.h"
 #include "coordd/crash/threads.h"
+#include "coordd/process/run_marker.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -90,8 +92,36 @@ static void on_tick(int number, siginfo_t *info, void *context)
     abort();
 }
 
+/* Most endless loops allocate memory, so the kernel kills the process long before loops_tick would stop it. */
+static void prepare_for_kill(void)
+{
+    struct crash_record provisional = {.cause = "killed, probably out of memory"};
+    memcpy(provisional.command, record.command, sizeof provisional.command);
+    prctl(PR_GET_NAME, provisional.thread);
+    capture_operation(&provisional);
+    capture_caller(&provisional);
+    capture_stack(&provisional);
+    crash_record_store_provisional(&provisional, directory);
+    if (provisional.index) applied_mark_checkpoint(provisional.index);
+}
+
+static void withdraw_provisional(void)
+{
+    crash_record_withdraw_provisional(directory);
+}
+
+static void watch_memory(const char *data_dir)
+{
+    enum { ALARM_BYTES = 32 << 20 }; /* Even a small node has this much memory left. */
+    struct crash_record killed;
+    if (crash_record_publish_provisional(&killed, data_dir) && strcmp(killed.command, "serve") == 0)
+        run_marker_set_crashed(data_dir);
+    memory_alarm_configure((struct memory_alarm){ALARM_BYTES, prepare_for_kill, withdraw_provisional});
+}
+
 void crash_watch(const char *command, const char *data_dir, void (*last_step)(const char *data_dir))
 {
+    watch_memory(data_dir);
     struct crash_records *records = crash_records_read(data_dir);
     for (const struct crash_record *each = records->items; each < records->items + records->count; each++)
         if (each->loop_s && strcmp(each->command, command) == 0 && crash_record_is_of_this_program(each))

@@ -8,9 +8,11 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 /* All versions ignore the hidden files of a data directory. */
 #define FILE_NAME ".crashes"
+#define PROVISIONAL_NAME ".crash-provisional"
 
 extern const char coordd_commit[];
 
@@ -104,15 +106,19 @@ void crash_record_describe(const struct crash_record *record, char *text, size_t
     buffer_free(&out);
 }
 
-void crash_record_publish(struct crash_record *record, const char *data_dir)
+static void stamp(struct crash_record *record)
+{
+    record->time_ms = wallclock_ms();
+    snprintf(record->version, sizeof record->version, "%s", COORDD_VERSION);
+    snprintf(record->commit, sizeof record->commit, "%s", coordd_commit);
+}
+
+static void publish(struct crash_record *record, const char *data_dir)
 {
     uint8_t space[LINE_SIZE];
     struct buffer line = BUFFER_ON(space);
     struct log_pair pairs[sizeof fields / sizeof *fields] = {{"", ""}};
     unsigned count = 1;
-    record->time_ms = wallclock_ms();
-    snprintf(record->version, sizeof record->version, "%s", COORDD_VERSION);
-    snprintf(record->commit, sizeof record->commit, "%s", coordd_commit);
     line_format(fields, record, &line);
     for (const struct line_field *field = fields + 1; field->name; field++) { /* The log adds the time. */
         const void *value = (const char *)record + field->offset;
@@ -122,4 +128,38 @@ void crash_record_publish(struct crash_record *record, const char *data_dir)
     }
     log_pairs(LOG_ERROR, "crashed", pairs, count);
     line_store(data_dir, FILE_NAME, O_APPEND, buffer_slice(&line));
+    crash_record_withdraw_provisional(data_dir);
+}
+
+void crash_record_publish(struct crash_record *record, const char *data_dir)
+{
+    stamp(record);
+    publish(record, data_dir);
+}
+
+void crash_record_store_provisional(struct crash_record *record, const char *data_dir)
+{
+    uint8_t space[LINE_SIZE];
+    struct buffer line = BUFFER_ON(space);
+    stamp(record);
+    line_format(fields, record, &line);
+    line_store(data_dir, PROVISIONAL_NAME, O_TRUNC, buffer_slice(&line));
+}
+
+void crash_record_withdraw_provisional(const char *data_dir)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/" PROVISIONAL_NAME, data_dir);
+    unlink(path);
+}
+
+bool crash_record_publish_provisional(struct crash_record *record, const char *data_dir)
+{
+    struct buffer line = {0};
+    *record = (struct crash_record){0};
+    bool found =
+        line_load(data_dir, PROVISIONAL_NAME, &line) && line_parse(fields, record, buffer_slice(&line));
+    buffer_free(&line);
+    if (found) publish(record, data_dir);
+    return found;
 }

@@ -42,4 +42,10 @@ void crash_record_describe(const struct crash_record *record, char *text, size_t
  * allocates no memory, so a signal handler can call it. */
 void crash_record_publish(struct crash_record *record, const char *data_dir);
 
+/* SIGKILL has no handler, so a process that expects it stores a provisional record, and withdraws it if it survives. */
+void crash_record_store_provisional(struct crash_record *record, const char *data_dir);
+void crash_record_withdraw_provisional(const char *data_dir);
+/* Publishes the provisional record that a killed process has left. Returns false if there is none. */
+bool crash_record_publish_provisional(struct crash_record *record, const char *data_dir);
+
 #endif

@@ -10,10 +10,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
-
-enum { MODE = 0700 }; /* Versions before 0.9 use 0600. Unlike contents, the mode is set atomically. */
 
 static char running[PATH_MAX], crashed[PATH_MAX];
 static atomic_bool unreported;
@@ -36,10 +33,9 @@ const char *run_marker_create(const char *data_dir)
     snprintf(running, sizeof running, "%s/.running", data_dir);
     snprintf(crashed, sizeof crashed, "%s/.crashed", data_dir);
     unreported = access(crashed, F_OK) == 0;
-    int file = open(running, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, MODE);
+    int file = open(running, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     bool existed = file < 0 && errno == EEXIST;
     if (file >= 0) close(file);
-    if (existed) chmod(running, MODE);
     return existed || unreported ? describe_latest(data_dir) : NULL;
 }
 
@@ -58,12 +54,4 @@ void run_marker_set_crashed(const char *data_dir)
 void run_marker_set_reported(void)
 {
     if (atomic_exchange(&unreported, false)) unlink(crashed);
-}
-
-bool run_marker_is_of_old_version(const char *data_dir)
-{
-    char path[PATH_MAX];
-    struct stat status;
-    snprintf(path, sizeof path, "%s/.running", data_dir);
-    return stat(path, &status) == 0 && !(status.st_mode & S_IXUSR);
 }

@@ -12,7 +12,5 @@ void run_marker_remove(void);
 /* A signal handler may call this. */
 void run_marker_set_crashed(const char *data_dir);
 void run_marker_set_reported(void);
-/* Whether a version that keeps no applied mark (crash/applied_mark.h) has ended without a clean shutdown. */
-bool run_marker_is_of_old_version(const char *data_dir);
 
 #endif

@@ -1,14 +1,17 @@
 /* Injects a bug into the product's objects at link time. TEST_FAULT=KIND:PLACE selects it.
  *
  * KIND is assert, segfault, overflow, loop, hang, or slow, which ends after one and a half times the limit for loops.
+ * The kind large allocates much memory and continues. The kind oom is then killed, as it would be at a memory limit.
  * PLACE is an operation, timer/PRIMITIVE, or thread/NAME. An operation fails after it has changed the state. A thread
  * fails once the file `fault` exists; the name `writer` selects the thread that commits the state. */
 #include "base/check.h"
+#include "base/memory.h"
 #include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/txn/txn_read.h"
 #include "storage/progress.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <time.h>
@@ -80,6 +83,11 @@ __attribute__((noinline)) static void injected_fault(void)
     if (slice_is(kind, "segfault")) *target = 1;
     if (slice_is(kind, "overflow")) injected_recursion();
     while (slice_is(kind, "hang")) pause();
+    if (slice_is(kind, "large") || slice_is(kind, "oom")) {
+        for (int i = 0; i < 300; i++) free(memory_resize(NULL, 1 << 20));
+        if (slice_is(kind, "oom")) raise(SIGKILL);
+        return;
+    }
     hurry();
     for (long end_ms = processor_ms() + SLOW_MS; processor_ms() < end_ms || slice_is(kind, "loop");)
         for (volatile int i = 0; i < 1000000; i++)

@@ -15,6 +15,7 @@ import pytest
 
 from tests.support.crashes import faulty, functions, logged_record, parse, records
 from tests.support.node import BROKEN, Node, binary, until
+from tests.support.releases import RELEASES, needs_released, run
 
 PRODUCT = binary()
 CAUSES = {"assert": "invariant broken at", "segfault": "SIGSEGV", "overflow": "SIGSEGV", "loop": "endless loop"}
@@ -178,8 +179,45 @@ def test_a_loop_that_is_killed_early_leaves_evidence(node: Node) -> None:
     node.kill9()
     evidence = inspect(node)
     assert int(evidence["possibly_applied"]) == int(evidence["crashed_at"]) - 1
-    (node.data / ".running").chmod(0o600)  # This is how an older version leaves its marker.
-    assert int(inspect(node)["possibly_applied"]) >= int(evidence["crashed_at"])
+
+
+@needs_released
+def test_an_older_version_that_responded_and_was_killed_casts_doubt(node: Node) -> None:
+    node.flags += ["--max-level", "8"]
+    crash(node, "assert:counter.add")
+    node.environment["TEST_FAULT"] = "oom:counter.add"
+    assert ended(node.launch()) == -signal.SIGKILL
+    index = int(inspect(node)["crashed_at"])
+    state = {file: file.read_bytes() for file in node.data.glob("state-*/*")}
+    assert run(RELEASES[7], node.start).request("POST", ADD)[2]["value"] == 2
+    node.kill9()
+    for file, contents in state.items():  # The kill must come before a commit of the state.
+        file.write_bytes(contents)
+    node.environment["TEST_FAULT"] = "assert:counter.add"
+    recover(node)
+    assert "--accept-loss n1" in recover(node, f"--before={index}")
+    assert ended(node.launch())
+    assert "--accept-loss n1" in recover(node, f"--before={index}")
+
+
+def test_an_entry_that_exhausts_the_memory_can_be_discarded(node: Node) -> None:
+    crash(node, "oom:counter.add")
+    assert ended(node.launch()) == -signal.SIGKILL
+    record, evidence = logged_record(node), inspect(node)
+    assert "out of memory" in record["cause"] and "injected_fault" in functions(faulty(), record)
+    assert (evidence["crashed_at"], evidence["operation"]) == (record["index"], "counter.add")
+    recover(node, code=-signal.SIGKILL)
+    recover(node, "--before", record["index"], code=0)
+    node.start()
+    until(lambda: "out of memory" in str(node.request("GET", "/v1/events?kind=member")[2]), "the report", pause_s=0.1)
+
+
+def test_a_large_entry_that_completes_leaves_no_record(node: Node) -> None:
+    node.environment["TEST_FAULT"] = "large:counter.add"
+    revision = node.start().request("POST", ADD)[2]["revision"]
+    assert node.request("GET", "/v1/counters")[0] == 200
+    node.kill9()
+    assert int(inspect(node)["possibly_applied"]) >= revision and not (node.data / ".crashes").exists()
 
 
 @pytest.mark.parametrize("options", ["--before", "--before 0", "--before 7x", "--before -1", "--before " + "9" * 20,

@@ -46,7 +46,7 @@ def crash(node: Node, times: int, *request: Any) -> None:
         node.start()
 
 
-@pytest.mark.parametrize("kind", ["assert", "segfault", "loop"])
+@pytest.mark.parametrize("kind", ["assert", "segfault", "loop", "oom"])
 def test_the_read_is_rejected_until_the_version_changes(node: Node, kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     restart(node, TEST_FAULT=f"{kind}:kv.get")
     crash(node, 2, *READ)
