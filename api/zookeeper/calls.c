@@ -106,8 +106,10 @@ void zk_call_report(const struct zk_client *client, const struct problem *proble
 void zk_call_stall(struct zk_client *client)
 {
     if (!client->stalled_ms) client->stalled_ms = zk_now_ms();
-    if (client->session && zk_now_ms() >= client->stalled_ms + client->keepalive.timeout_ms)
-        zk_client_end(client, ZK_END_LIMIT);
+    if (!client->session || zk_now_ms() < client->stalled_ms + client->keepalive.timeout_ms) return;
+    zk_client_report(client, SLICE("a request could not start within the session timeout, because the node "
+                                   "lacks memory, is overloaded, or limits the client's rate"));
+    zk_client_end(client, ZK_END_LIMIT);
 }
 
 bool zk_call_exceeds_attempts(struct zk_client *client)

@@ -133,6 +133,17 @@ def test_requests_that_fill_the_memory_take_turns(own_node: Callable[..., ZooKee
 
 
 @needs_plain_build
+def test_the_log_explains_a_request_that_never_gets_memory(own_node: Callable[..., ZooKeeperNode]) -> None:
+    node = own_node(kind=SmallNode)
+    with contextlib.ExitStack() as stack:
+        for timeout_ms in [40_000] * 40 + [4000]:
+            client = stack.enter_context(node.session(timeout_ms=timeout_ms))
+            client.socket.sendall(client.frame(set_data("/", bytes(1_000_000)))[:100])
+        assert not client.wait_closed()
+        until(lambda: "a request could not start" in node.log_text(), "the node logs the reason", limit_s=60)
+
+
+@needs_plain_build
 @pytest.mark.parametrize("threads", ["1", "8"])
 def test_the_limit_on_watches_is_announced_and_loses_none(own_node: Callable[..., ZooKeeperNode], threads: str) -> None:
     node = own_node("--api-threads", threads, kind=SmallNode)
