@@ -6,6 +6,7 @@
 #include "base/failure.h"
 #include "base/hash.h"
 #include "base/map.h"
+#include "base/min_max.h"
 #include "coord/primitive/znode/znode_transfer.h"
 
 #include <errno.h>
@@ -15,6 +16,8 @@
 #include <zlib.h>
 
 enum { SNAPSHOT_VERSION = 2, FLUSH_BYTES = 256 * 1024 };
+/* ZooKeeper's default limit applies to a whole request, which also contains the znode's path. */
+enum { DEFAULT_MAXBUFFER = 0xfffff, REQUEST_OVERHEAD = 2 * ZNODE_PATH_MAX };
 /* ZooKeeper stores the kind of these znodes in place of the owner's session ID. */
 #define CONTAINER_OWNER (UINT64_C(0x80) << 56)
 #define TTL_OWNER (UINT64_C(0xff) << 56)
@@ -32,6 +35,7 @@ struct snapshot {
     struct map acls; /* By the hash of the encoding, or the next free key after it. */
     struct arena acl_arena;
     uint64_t znodes, ttl_znodes;
+    size_t largest_data;
 };
 
 static bool flush(struct snapshot *snapshot)
@@ -70,6 +74,7 @@ static bool survey_znode(struct snapshot *snapshot, const struct znode_copy *zno
 {
     acl_number(snapshot, znode->acl);
     snapshot->znodes++;
+    snapshot->largest_data = larger(snapshot->largest_data, znode->data.size);
     snapshot->ttl_znodes += znode->kind == ZNODE_IS_TTL;
     return true;
 }
@@ -148,13 +153,19 @@ static void describe(const struct snapshot *snapshot, const struct znode_totals 
         "Wrote %" PRIu64 " znodes.\nLeft out: sessions (%" PRIu64 "), ephemeral znodes (%" PRIu64 "), access "
         "policies, quotas, and all data other than znodes, such as keys and queues.\n"
         "Copy version-2 into the dataDir of every ZooKeeper server, after moving the old version-2 out of "
-        "both dataDir and dataLogDir.\n",
+        "both dataDir and dataLogDir.\n"
+        "That replaces all znodes of the ensemble. If other applications still use it, set up a new one.\n",
         snapshot->znodes, totals->sessions, totals->ephemerals);
     if (snapshot->ttl_znodes)
         buffer_printf(report,
                       "Set extendedTypesEnabled=true in zoo.cfg, or ZooKeeper treats the TTL znodes (%" PRIu64
                       ") as ephemeral and may delete them.\n",
                       snapshot->ttl_znodes);
+    if (snapshot->largest_data + REQUEST_OVERHEAD > DEFAULT_MAXBUFFER)
+        buffer_printf(report,
+                      "The largest znode has %zu bytes. Start ZooKeeper and its clients with "
+                      "-Djute.maxbuffer=%zu or more, or they may fail to load it.\n",
+                      snapshot->largest_data, snapshot->largest_data + REQUEST_OVERHEAD);
 }
 
 bool convert_to_zookeeper(struct conversion *conversion)

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import re
 import select
 import shutil
 import signal
@@ -207,6 +208,20 @@ def test_a_large_znode_is_sent_in_pieces(own_node: NewNode) -> None:
     assert "--zookeeper-request-mb" in output and "Problems: 2." in output
     assert "Imported 5 znodes" in coordd(node, "import-zookeeper", server.hosts)
     assert_same_tree(node, server)
+
+
+def test_a_large_znode_moves_back(own_node: NewNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    node, data = own_node("--zookeeper-request-mb", "4"), bytes(4 << 20)
+    with owner(node) as client:
+        client.call(create("/large", data))
+    coordd(node, "backup", tmp_path / "backup")
+    (tmp_path / "back").mkdir()
+    output = coordd(node, "convert", tmp_path / "backup", tmp_path / "back" / "data", "--to", "zookeeper")
+    monkeypatch.setattr(RealZooKeeper, "jvm_flags", [*RealZooKeeper.jvm_flags, *re.findall(r"-Djute\S+", output)])
+    with RealZooKeeper(tmp_path / "back") as back, owner(back) as returned:
+        assert len(returned.call(wire.get_data("/large"))[0]) == len(data)
+        returned.call(wire.set_data("/large", data))
+    assert "replaces all znodes" in output
 
 
 def test_a_zookeeper_without_batches(own_node: NewNode, tmp_path: Path) -> None:
