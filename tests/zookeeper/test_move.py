@@ -15,6 +15,7 @@ import pytest
 
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
+from tests.support.mounts import mounted
 from tests.support.node import binary, until
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
@@ -346,6 +347,17 @@ def test_the_check_lists_every_problem_and_changes_nothing(own_node: NewNode, tm
         assert "already has the znode /early" in coordd(node, "import-zookeeper", f"{server.hosts}/early", "--check", status=1)
         assert node.request("PUT", "/v1/quotas/a?paths=/znodes/a/*&max_bytes=400000")[0] == 201
         assert "quota" in coordd(node, "import-zookeeper", f"{server.hosts}/a", "--check", status=1)
+
+
+def test_the_check_notices_a_small_disk(own_node: NewNode, tmp_path: Path) -> None:
+    server, data = own_node(), random.Random(1).randbytes(1_000_000)
+    with owner(server) as client:
+        for number in range(40):
+            client.call(create(f"/{number}", data))
+    with mounted(tmp_path / "disk") as disk, ZooKeeperNode(tmp_path / "small", data=disk / "data") as node:
+        until(lambda: node.request("GET", "/v1/cluster")[2]["members"][0]["disk_free_bytes"], "the disk is measured")
+        assert "Problems: 0." in coordd(node, "import-zookeeper", f"{server.hosts}/0", "--check")
+        assert "free disk space, but" in coordd(node, "import-zookeeper", server.hosts, "--check", status=1)
 
 
 def test_a_private_copy_needs_no_credentials(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode,

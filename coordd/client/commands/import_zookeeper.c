@@ -400,6 +400,35 @@ static int report_source_failure(const struct import *import)
     return source->denied ? EXIT_DENIED : EXIT_REJECTED;
 }
 
+/* An import that fills the disks also stops the writes of all other applications. */
+static void check_disks(struct import *import)
+{
+    uint64_t needed = 2 * import->stored_bytes; /* The log or a compaction holds a second copy. */
+    struct response cluster = {0};
+    if (!client_send(import->target.client, &(struct request){.target = "/v1/cluster"}, &cluster))
+        cli_message(&import->args,
+                    "warning: cannot read /v1/cluster; check that each node has %" PRIu64
+                    " bytes of free disk space",
+                    needed);
+    const json_t *members = json_object_get(cluster.json, "members");
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const char *name;
+        json_t *disk, *free_bytes;
+        if (json_unpack(json_array_get(members, i), "{s:s,s:o,s:o}", "name", &name, "disk", &disk,
+                        "disk_free_bytes", &free_bytes) != 0 ||
+            !json_is_string(disk))
+            continue;
+        uint64_t available =
+            strcmp(json_string_value(disk), "full") == 0 ? 0 : (uint64_t)json_integer_value(free_bytes);
+        if (available >= needed) continue;
+        import->problems++;
+        printf("the node %s has %" PRIu64 " bytes of free disk space, but the import needs about %" PRIu64
+               "\n",
+               name, available, needed);
+    }
+    response_free(&cluster);
+}
+
 static int check(struct import *import)
 {
     if (!open_source(import) ||
@@ -410,6 +439,7 @@ static int check(struct import *import)
         return import->status ? import->status : report_source_failure(import);
     fflush(stdout);
     import->problems += !post_begin(import);
+    if (import->status != EXIT_NO_RESPONSE) check_disks(import);
     printf("Checked %" PRIu64 " znodes with %" PRIu64 " bytes of data. Ephemeral znodes: %" PRIu64
            ". Problems: %" PRIu64 ".\n",
            import->copied, import->data_bytes, import->ephemerals, import->problems);
