@@ -168,6 +168,42 @@ static void a_multi_replaces_more_data_than_a_savepoint_may_copy(void **state)
     znode_check(world->rows, &texts);
 }
 
+static size_t data_rows(void)
+{
+    struct key from = key_of(KEY_ZNODE_DATA);
+    size_t count = 0;
+    for (struct slice key, value; rows_next(world->rows, &from, 1, &key, &value);) count++;
+    return count;
+}
+
+static void the_data_of_a_large_deletion_is_freed_in_slices(void **state)
+{
+    (void)state;
+    enum { COUNT = 44 };
+    const char *parts = "", *errors = "0";
+    open_session();
+    for (int i = 0; i < COUNT; i++) {
+        EXPECT("0", CREATE("/%d", ",'data':'%0*d'"), i, ZNODE_DATA_MAX, 0);
+        parts = TEXT("%s%s" REQUEST("delete", "/%d"), parts, i ? "," : "", i);
+        errors = TEXT("%s 0", errors);
+    }
+    EXPECT(errors, "{'verb':'multi','parts':[%s]}", parts);
+    assert_int_equal(totals().data_bytes, 0);
+    assert_int_equal(data_rows(), 12);
+    EXPECT("101 0 0", REQUEST("exists", "/42") "," CREATE("/42", "") "," REQUEST("get_data", "/42"));
+    assert_true(world->answer.size < ZNODE_DATA_MAX);
+    /* Replacing stale data uses up the call's budget, so its second request does not run. */
+    EXPECT("0", CREATE("/43", ",'data':'new'") "," REQUEST("exists", "/43"));
+    znode_check(world->rows, &texts);
+    pass(1);
+    assert_int_equal(data_rows(), 4);
+    pass(1);
+    assert_int_equal(data_rows(), 1);
+    EXPECT("0", REQUEST("get_data", "/43"));
+    SAYS("'data':'new'");
+    znode_check(world->rows, &texts);
+}
+
 static void zxids_rise_after_a_restore(void **state)
 {
     (void)state;
@@ -192,6 +228,7 @@ int main(void)
         TEST(containers_and_ttl_znodes_are_never_deleted_early),
         TEST(large_work_is_split_or_rejected),
         TEST(a_multi_replaces_more_data_than_a_savepoint_may_copy),
+        TEST(the_data_of_a_large_deletion_is_freed_in_slices),
         TEST(zxids_rise_after_a_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

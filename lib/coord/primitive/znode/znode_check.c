@@ -1,6 +1,8 @@
 /* Verifies the invariants in znode_tree.h. */
 #include "coord/primitive/znode/znode_tree.h"
 
+#include "coord/background/timer_line.h"
+
 struct counts {
     uint64_t znodes, children, ephemerals, data_bytes, data_rows, timers, at_risk;
 };
@@ -108,8 +110,9 @@ void znode_check(struct rows *rows, struct arena *arena)
     CHECK(counts.znodes == totals.znodes && counts.data_bytes == totals.data_bytes);
     CHECK(!counts.znodes || counts.children == counts.znodes - 1);
     CHECK(counts.ephemerals == totals.ephemerals && counts.ephemerals == count_rows(rows, KEY_ZNODE_OWNED));
-    CHECK(counts.data_rows == count_rows(rows, KEY_ZNODE_DATA) &&
-          counts.timers == count_rows(rows, KEY_ZNODE_TIMER));
+    CHECK(count_rows(rows, KEY_ZNODE_DATA) - counts.data_rows <= tree.stale_timers);
+    CHECK(counts.timers + tree.stale_timers == count_rows(rows, KEY_ZNODE_TIMER));
+    CHECK(!tree.stale_timers || tree.stale_timers == timer_line_count(rows, ZNODE_CODE, ZNODE_STALE_TAG));
     CHECK(counts.at_risk == count_rows(rows, KEY_ZNODE_AT_RISK));
     check_sessions(rows, &totals);
 }

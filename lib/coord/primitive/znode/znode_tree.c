@@ -2,6 +2,7 @@
 #include "coord/primitive/znode/znode_tree.h"
 
 #include "base/min_max.h"
+#include "coord/background/timer_line.h"
 #include "coord/budget.h"
 #include "coord/event.h"
 #include "coord/object/storage_quota.h"
@@ -21,6 +22,7 @@ static const struct field tree_fields[] = {
     FIELD(9, UINT, znode_tree, valid_import, "valid_import"),
     FIELD(10, UINT, znode_tree, restored_at, "restored_at"),
     FIELD(11, BYTES, znode_tree, import_path, "import_path", .level = 9),
+    FIELD(12, UINT, znode_tree, stale_timers, "stale_timers", .level = 9),
 };
 static const struct record tree_record = RECORD("znode_tree", znode_tree, tree_fields);
 static const uint8_t tree_key[] = {KEY_ZNODE_TREE};
@@ -223,15 +225,54 @@ static void write_data(struct apply *apply, const struct data_write *change)
         row_delete(apply, znode_key(&key, KEY_ZNODE_DATA, change->path));
 }
 
+static void start_stale_timer(struct znode_tree *tree, struct slice path)
+{
+    struct key key = key_of(KEY_ZNODE_TIMER);
+    key_byte(&key, ZNODE_STALE_TAG);
+    key_number(&key, ++tree->last_timer);
+    rows_put(tree->apply->rows, key_slice(&key), path);
+    struct line_timer timer = {
+        .object = SLICE(ZNODE_PREFIX), .tag = slice_skip(key_slice(&key), 1), .primitive = ZNODE_CODE};
+    timer_line_move(tree->apply, &(uint64_t){0}, tree->apply->time_ms, timer);
+    tree->stale_timers++;
+}
+
+/* The path must have no znode with data. */
+static size_t stale_bytes(const struct znode_tree *tree, struct slice path)
+{
+    struct long_key key;
+    struct slice row;
+    return tree->stale_timers && rows_get(tree->apply->rows, znode_key(&key, KEY_ZNODE_DATA, path), &row)
+               ? row.size
+               : 0;
+}
+
+/* A client may have written new data to the path in the meantime. */
+static void run_stale_timer(struct znode_tree *tree, struct slice timer_key, struct slice path)
+{
+    struct znode znode;
+    if (!znode_load(tree->apply, path, &znode) || !znode.stat.data_size) {
+        budget_move(tree->apply, stale_bytes(tree, path));
+        write_data(tree->apply, &(struct data_write){.path = path});
+    }
+    rows_delete(tree->apply->rows, timer_key);
+    tree->stale_timers--;
+    znode_tree_save(tree);
+}
+
 void znode_store_data(struct znode_tree *tree, struct znode *znode, struct slice data)
 {
+    enum { STALE_BYTES_MIN = 4096 }; /* Smaller data costs less than a timer. */
     struct data_write change = {znode->path, data};
     if (!data.size && !znode->stat.data_size) return;
+    size_t old_bytes = znode->stat.data_size ? znode->stat.data_size : stale_bytes(tree, znode->path);
     if (tree->multi.is_open)
-        tree->multi.replaced_bytes += znode->stat.data_size;
+        tree->multi.replaced_bytes += old_bytes;
     else
-        budget_move(tree->apply, znode->stat.data_size); /* The digest of the state reads the old data. */
-    if (tree->multi.replaced_bytes > MOVED_DEFER)
+        budget_move(tree->apply, old_bytes); /* The digest of the state reads the old data. */
+    if (tree->multi.replaced_bytes > MOVED_REJECT && !data.size && old_bytes >= STALE_BYTES_MIN)
+        start_stale_timer(tree, znode->path);
+    else if (tree->multi.replaced_bytes > MOVED_DEFER)
         buffer_add(&tree->multi.postponed, &change, sizeof change);
     else
         write_data(tree->apply, &change);
@@ -314,9 +355,13 @@ void znode_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     struct key key = key_with(KEY_ZNODE_TIMER, tag);
     struct znode znode;
     struct slice path;
-    CHECK(rows_get(apply->rows, key_slice(&key), &path) &&
-          znode_load(apply, arena_copy(apply->arena, path), &znode));
-    CHECK(znode.timer_ms == at_ms);
+    CHECK(rows_get(apply->rows, key_slice(&key), &path));
+    path = arena_copy(apply->arena, path);
+    if (tag.data[0] == ZNODE_STALE_TAG) {
+        run_stale_timer(&tree, key_slice(&key), path);
+        return;
+    }
+    CHECK(znode_load(apply, path, &znode) && znode.timer_ms == at_ms);
     stop_timer(apply, &znode);
     if (!znode.stat.children && znode.expires_ms <= apply->time_ms)
         znode_remove(&tree, &znode, NULL);

@@ -6,7 +6,8 @@
  * 3. An ephemeral znode is in the index of its session. That session is open, or deferred work is deleting its znodes.
  * 4. A znode that can expire has a timer, which is not later than its deadline.
  * 5. KEY_ZNODE_AT_RISK lists exactly the znodes that are at risk.
- * 6. Every session is attached to its lease, and there is no session during an import of the whole tree. */
+ * 6. Every session is attached to its lease, and there is no session during an import of the whole tree.
+ * 7. A row of data that belongs to no znode is stale, and a timer will delete it. */
 #ifndef COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TREE_H
 #define COORDD_COORD_PRIMITIVE_ZNODE_ZNODE_TREE_H
 
@@ -15,10 +16,14 @@
 #include "coord/primitive/znode/znode_transfer.h"
 
 enum { ZNODE_CONTAINER_MS = 60 * 1000 };
+enum { ZNODE_STALE_TAG = 0xff }; /* The first byte in the tag of a timer that deletes stale data. */
 
 /* A savepoint keeps a copy of each row that is deleted or replaced. Once those copies would exceed MOVED_DEFER, a
  * multi therefore postpones its writes of data until it has succeeded. None of its parts reads data. Quotas count
- * a postponed write only then, so one multi can exceed a quota by its own size. */
+ * a postponed write only then, so one multi can exceed a quota by its own size.
+ *
+ * Deleting a row also reads it, which would block every node for seconds. Above MOVED_REJECT, a multi therefore
+ * leaves large deleted data to timers. Quotas count that stale data until its timer has run. */
 struct znode_multi {
     bool is_open;
     uint64_t replaced_bytes;
@@ -29,7 +34,7 @@ struct znode_multi {
 struct znode_tree {
     struct znode_totals totals;
     uint64_t changed_at;
-    uint64_t last_timer;
+    uint64_t last_timer, stale_timers;
     uint64_t valid_import;    /* The last import that began, or 0 if that one has lost znodes. */
     uint64_t restored_at;     /* The revision of the last restore or recovery, or 0. */
     struct slice import_path; /* The root of an unfinished import, unless that is the whole tree. */
