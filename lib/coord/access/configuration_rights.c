@@ -40,6 +40,38 @@ bool configuration_may_enqueue(struct apply *apply, const struct caller *by, str
     return !access_recheck(apply, configuration_caller(apply, by), MAY_USE, (struct list){&path, 1});
 }
 
+enum { RIGHTS_SHOWN_LEVEL = 9 };
+
+struct rights_view {
+    struct slice identity;
+    bool valid;
+};
+static const struct field rights_fields[] = {
+    FIELD(1, TEXT, rights_view, identity, "identity", .flags = FIELD_NULL,
+          .about = "Identity whose permissions apply, or null if its credential is no longer valid. It is "
+                   "`admin` if no restriction applies."),
+    FIELD(2, BOOL, rights_view, valid, "valid",
+          .about = "Whether that identity may still add tasks to the target queue."),
+};
+const struct record configuration_rights_record = RECORD("configuration_rights", rights_view, rights_fields);
+
+struct list configuration_rights_shown(struct apply *apply, const struct caller *by, struct slice queue)
+{
+    if (!queue.size || !apply->checked || apply->is_entry || apply->in_txn ||
+        apply->level < RIGHTS_SHOWN_LEVEL)
+        return (struct list){0};
+    struct rights_view *view = arena_alloc(apply->arena, sizeof *view);
+    *view = (struct rights_view){SLICE("admin"), configuration_may_enqueue(apply, by, queue)};
+    if (by) {
+        struct arena arena = {0};
+        struct apply check = begin_check(apply, &arena, configuration_caller(apply, by));
+        const struct identity *identity = access_identity(&check);
+        view->identity = identity->unknown ? (struct slice){0} : arena_copy(apply->arena, identity->name);
+        arena_free(&arena);
+    }
+    return (struct list){view, 1};
+}
+
 bool configuration_may_run(struct apply *apply, const struct caller *by, struct list operations)
 {
     static const struct caller anonymous = {.kind = CALLER_NOBODY};

@@ -21,4 +21,8 @@ bool configuration_may_run(struct apply *apply, const struct caller *by, struct 
 /* Whether the request stores configuration that stops working when the credential of apply->caller expires. */
 bool configuration_will_expire(struct apply *apply, const struct operation *operation, const void *args);
 
+/* Returns the `rights` field of a view. It is empty in a transaction, whose budget does not cover the check. */
+struct list configuration_rights_shown(struct apply *apply, const struct caller *by, struct slice queue);
+extern const struct record configuration_rights_record;
+
 #endif

@@ -68,6 +68,7 @@ static void learn(struct memory *memory, const struct operation *operation, cons
     for (size_t i = 0; shape && i < shape->field_count; i++) {
         const struct field *field = &shape->fields[i];
         if (field->type != FIELD_LIST || (field->flags & FIELD_HIDDEN)) continue;
+        if (strcmp(field->name, "rights") == 0) continue; /* No request takes its fields as arguments. */
         struct list items = view_list(shape, result, field->name);
         for (size_t k = 0; k < items.count && k < ITEMS; k++) {
             struct fact item = fact;

@@ -2377,31 +2377,37 @@ type QueueCause struct {
 	Detail string `json:"detail"`
 }
 
+type ConfigurationRights struct {
+	Identity string `json:"identity"`
+	Valid    bool   `json:"valid"`
+}
+
 type Queue struct {
-	Queue           string        `json:"queue"`
-	Scheduled       int64         `json:"scheduled"`
-	Blocked         int64         `json:"blocked"`
-	Ready           int64         `json:"ready"`
-	Claimed         int64         `json:"claimed"`
-	Done            int64         `json:"done"`
-	Dead            int64         `json:"dead"`
-	Cancelled       int64         `json:"cancelled"`
-	Expired         int64         `json:"expired"`
-	OldestReadyMs   int64         `json:"oldest_ready_ms"`
-	OldestClaimedMs int64         `json:"oldest_claimed_ms"`
-	Paused          bool          `json:"paused"`
-	Draining        bool          `json:"draining"`
-	WaitingClaims   int64         `json:"waiting_claims"`
-	Length          int64         `json:"length"`
-	Totals          *QueueTotals  `json:"totals"`
-	Rates           *QueueRates   `json:"rates"`
-	Config          *QueueConfig  `json:"config"`
-	Created         string        `json:"created"`
-	Revision        int64         `json:"revision"`
-	Minutes         []QueueMinute `json:"minutes,omitempty"`
-	Causes          []QueueCause  `json:"causes,omitempty"`
-	Overrides       []string      `json:"overrides,omitempty"`
-	Warning         string        `json:"warning,omitempty"`
+	Queue           string                `json:"queue"`
+	Scheduled       int64                 `json:"scheduled"`
+	Blocked         int64                 `json:"blocked"`
+	Ready           int64                 `json:"ready"`
+	Claimed         int64                 `json:"claimed"`
+	Done            int64                 `json:"done"`
+	Dead            int64                 `json:"dead"`
+	Cancelled       int64                 `json:"cancelled"`
+	Expired         int64                 `json:"expired"`
+	OldestReadyMs   int64                 `json:"oldest_ready_ms"`
+	OldestClaimedMs int64                 `json:"oldest_claimed_ms"`
+	Paused          bool                  `json:"paused"`
+	Draining        bool                  `json:"draining"`
+	WaitingClaims   int64                 `json:"waiting_claims"`
+	Length          int64                 `json:"length"`
+	Totals          *QueueTotals          `json:"totals"`
+	Rates           *QueueRates           `json:"rates"`
+	Config          *QueueConfig          `json:"config"`
+	Created         string                `json:"created"`
+	Revision        int64                 `json:"revision"`
+	Minutes         []QueueMinute         `json:"minutes,omitempty"`
+	Causes          []QueueCause          `json:"causes,omitempty"`
+	Overrides       []string              `json:"overrides,omitempty"`
+	Rights          []ConfigurationRights `json:"rights,omitempty"`
+	Warning         string                `json:"warning,omitempty"`
 }
 
 type QueueEnqueueArgs struct {
@@ -2913,36 +2919,37 @@ type ScheduleRun struct {
 }
 
 type Schedule struct {
-	Schedule         string            `json:"schedule"`
-	Queue            string            `json:"queue"`
-	Cron             string            `json:"cron"`
-	EveryMs          *int64            `json:"every_ms"`
-	TimeZone         string            `json:"time_zone"`
-	TimeZoneRule     string            `json:"time_zone_rule"`
-	Payload          json.RawMessage   `json:"payload"`
-	Priority         int64             `json:"priority"`
-	Key              string            `json:"key"`
-	Group            string            `json:"group"`
-	TTLMs            *int64            `json:"ttl_ms"`
-	TimeoutMs        *int64            `json:"timeout_ms"`
-	Overlap          string            `json:"overlap"`
-	Misfire          string            `json:"misfire"`
-	MisfireMax       int64             `json:"misfire_max"`
-	JitterMs         int64             `json:"jitter_ms"`
-	Start            string            `json:"start"`
-	End              string            `json:"end"`
-	Paused           bool              `json:"paused"`
-	Next             string            `json:"next"`
-	Counts           *ScheduleCounts   `json:"counts"`
-	Runs             []ScheduleRun     `json:"runs"`
-	Created          string            `json:"created"`
-	Revision         int64             `json:"revision"`
-	By               string            `json:"by"`
-	Headers          map[string]string `json:"headers,omitempty"`
-	MaxAttempts      *int64            `json:"max_attempts"`
-	PausedByOperator bool              `json:"paused_by_operator"`
-	Upcoming         []string          `json:"upcoming,omitempty"`
-	Warning          string            `json:"warning,omitempty"`
+	Schedule         string                `json:"schedule"`
+	Queue            string                `json:"queue"`
+	Cron             string                `json:"cron"`
+	EveryMs          *int64                `json:"every_ms"`
+	TimeZone         string                `json:"time_zone"`
+	TimeZoneRule     string                `json:"time_zone_rule"`
+	Payload          json.RawMessage       `json:"payload"`
+	Priority         int64                 `json:"priority"`
+	Key              string                `json:"key"`
+	Group            string                `json:"group"`
+	TTLMs            *int64                `json:"ttl_ms"`
+	TimeoutMs        *int64                `json:"timeout_ms"`
+	Overlap          string                `json:"overlap"`
+	Misfire          string                `json:"misfire"`
+	MisfireMax       int64                 `json:"misfire_max"`
+	JitterMs         int64                 `json:"jitter_ms"`
+	Start            string                `json:"start"`
+	End              string                `json:"end"`
+	Paused           bool                  `json:"paused"`
+	Next             string                `json:"next"`
+	Counts           *ScheduleCounts       `json:"counts"`
+	Runs             []ScheduleRun         `json:"runs"`
+	Created          string                `json:"created"`
+	Revision         int64                 `json:"revision"`
+	By               string                `json:"by"`
+	Headers          map[string]string     `json:"headers,omitempty"`
+	MaxAttempts      *int64                `json:"max_attempts"`
+	PausedByOperator bool                  `json:"paused_by_operator"`
+	Upcoming         []string              `json:"upcoming,omitempty"`
+	Rights           []ConfigurationRights `json:"rights,omitempty"`
+	Warning          string                `json:"warning,omitempty"`
 }
 
 type ScheduleListArgs struct {
@@ -3308,6 +3315,7 @@ type ZnodeImportAddArgsZnodesItem struct {
 	Version  *int64                                `json:"version,omitempty"`
 	Aversion *int64                                `json:"aversion,omitempty"`
 	Sequence *int64                                `json:"sequence,omitempty"`
+	Offset   *int64                                `json:"offset,omitempty"`
 }
 
 type ZnodeImportAddArgs struct {
@@ -3325,7 +3333,11 @@ type ZnodeTotals struct {
 	Warning    string `json:"warning,omitempty"`
 }
 
-type ZnodeImportBeginArgs struct{}
+type ZnodeImportBeginArgs struct {
+	Path   string `json:"path,omitempty"`
+	DryRun *bool  `json:"dry_run,omitempty"`
+	Bytes  *int64 `json:"bytes,omitempty"`
+}
 
 type ZnodeImportFinishArgs struct {
 	ID   int64  `json:"id"`

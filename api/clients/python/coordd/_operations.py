@@ -177,7 +177,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'znode.get': ('GET', '/v1/znodes/{name}', False, '', False, 0, {'name': 'bytes', 'since_time': 'time', 'wait': 'duration'}),
     'znode.import_abort': ('DELETE', '/v1/zookeeper/import', True, '', False, 0, {}),
     'znode.import_add': ('POST', '/v1/zookeeper/import/add', True, '', False, 0, {'znodes': {'path': 'bytes', 'data': 'bytes', 'acl': {'scheme': 'bytes', 'id': 'bytes'}}}),
-    'znode.import_begin': ('POST', '/v1/zookeeper/import', True, '', False, 0, {}),
+    'znode.import_begin': ('POST', '/v1/zookeeper/import', True, '', False, 0, {'path': 'bytes'}),
     'znode.import_finish': ('POST', '/v1/zookeeper/import/finish', True, '', False, 0, {}),
     'znode.list': ('GET', '/v1/znodes', False, '', False, 0, {'since_time': 'time', 'wait': 'duration'}),
     'znode.sessions': ('GET', '/v1/zookeeper/sessions', False, '', False, 0, {}),

@@ -175,7 +175,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["znode.get", { method: "GET", path: "/v1/znodes/{name}", conversions: {"name": "bytes", "since_time": "time", "wait": "duration"} }],
   ["znode.import_abort", { method: "DELETE", path: "/v1/zookeeper/import", keyed: true }],
   ["znode.import_add", { method: "POST", path: "/v1/zookeeper/import/add", keyed: true, conversions: {"znodes": {"path": "bytes", "data": "bytes", "acl": {"scheme": "bytes", "id": "bytes"}}} }],
-  ["znode.import_begin", { method: "POST", path: "/v1/zookeeper/import", keyed: true }],
+  ["znode.import_begin", { method: "POST", path: "/v1/zookeeper/import", keyed: true, conversions: {"path": "bytes"} }],
   ["znode.import_finish", { method: "POST", path: "/v1/zookeeper/import/finish", keyed: true }],
   ["znode.list", { method: "GET", path: "/v1/znodes", conversions: {"since_time": "time", "wait": "duration"} }],
   ["znode.sessions", { method: "GET", path: "/v1/zookeeper/sessions" }],

@@ -1,6 +1,7 @@
 /* What is shown of queues and of workers. */
 #include "base/check.h"
 #include "base/min_max.h"
+#include "coord/access/configuration_rights.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/object/page.h"
@@ -144,6 +145,7 @@ struct queue_view {
     struct list minutes;   /* struct minute_view */
     struct list causes;    /* struct queue_cause */
     struct list overrides; /* struct slice */
+    struct list rights;
 };
 #define COUNT(position, state, text, phrase)                                                                 \
     FIELD(position, UINT, queue_view, row.counts[state], text, .about = phrase)
@@ -198,6 +200,10 @@ static const struct field view_fields[] = {
     FIELD(23, TEXTS, queue_view, overrides, "overrides", .flags = FIELD_ON_REQUEST, .level = 8,
           .about = "Which of `retain_done`, `retain_cancelled`, `retain_max` and `group_order` were set "
                    "explicitly. Present only with `overrides=true`, and only if there is one."),
+    FIELD(24, LIST, queue_view, rights, "rights", .flags = FIELD_ON_REQUEST, .level = 9,
+          .record = &configuration_rights_record,
+          .about = "A list with one item: the permissions with which dead tasks are copied, if `dead_letter` "
+                   "is set. Present only in the response to a `GET` while access control is on."),
 };
 const struct record queue_view_record = RECORD("queue", queue_view, view_fields);
 
@@ -275,6 +281,7 @@ void queue_get(struct apply *apply, const void *arguments)
     struct queue queue;
     if (!queue_require(&queue, apply, args->queue)) return;
     struct queue_view *view = queue_shown(&queue);
+    view->rights = configuration_rights_shown(apply, queue.row.dead_letter_by, queue.config.dead_letter);
     if (args->minutes) view->minutes = minutes_of(&queue);
     if (args->overrides) view->overrides = overrides_of(&queue);
     if (args->causes) view->causes = queue_causes(&queue);

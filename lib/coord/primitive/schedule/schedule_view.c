@@ -1,4 +1,5 @@
 /* Schedules: what is shown of them, and events. */
+#include "coord/access/configuration_rights.h"
 #include "coord/level.h"
 #include "coord/object/page.h"
 #include "coord/primitive/schedule/schedule.h"
@@ -70,7 +71,7 @@ struct view {
     struct run last; /* zero: none */
     struct slice time_zone_rule;
     const struct schedule_row *counts;
-    struct list runs, upcoming;
+    struct list runs, upcoming, rights;
 };
 static const struct field view_fields[] = {
     FIELD(1, NAME, view, config.schedule, "schedule", .about = "Name of the schedule."),
@@ -130,6 +131,10 @@ static const struct field view_fields[] = {
                    "`paused` does not resume it."),
     FIELD(34, TEXTS, view, upcoming, "upcoming", .flags = FIELD_ON_REQUEST, .level = 8,
           .about = "The next five scheduled times, without jitter. The field is omitted if `next` is null."),
+    FIELD(35, LIST, view, rights, "rights", .flags = FIELD_ON_REQUEST, .level = 9,
+          .record = &configuration_rights_record,
+          .about = "A list with one item: the permissions with which the schedule runs. Present only in the "
+                   "response to a `GET` while access control is on."),
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
 
@@ -163,6 +168,7 @@ const void *schedule_view(const struct schedule *schedule)
     view->counts = &view->row;
     view->runs = view_runs(schedule);
     if (rule_holds(schedule->apply, RULE_UPCOMING_SHOWN)) view->upcoming = upcoming_times(*schedule);
+    view->rights = configuration_rights_shown(schedule->apply, view->row.caller, view->config.queue);
     if (schedule->changed) view->row.revision = schedule->apply->index;
     return view;
 }

@@ -2913,6 +2913,10 @@ public final class Api {
             String code,
             String detail) {}
 
+    public record ConfigurationRights(
+            String identity,
+            boolean valid) {}
+
     public record Queue(
             String queue,
             long scheduled,
@@ -2937,8 +2941,10 @@ public final class Api {
             List<QueueMinute> minutes,
             List<QueueCause> causes,
             List<String> overrides,
+            List<ConfigurationRights> rights,
             String warning) {
-        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, null, warning); }
+        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, null, null, warning); }
+        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, List<String> overrides, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, overrides, null, warning); }
     }
 
     /** The operation {@code queue.enqueue}. */
@@ -3571,8 +3577,10 @@ public final class Api {
             @JsonName("max_attempts") Long maxAttempts,
             @JsonName("paused_by_operator") boolean pausedByOperator,
             List<String> upcoming,
+            List<ConfigurationRights> rights,
             String warning) {
-        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, false, null, warning); }
+        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, false, null, null, warning); }
+        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, boolean pausedByOperator, List<String> upcoming, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, pausedByOperator, upcoming, null, warning); }
     }
 
     /** The operation {@code schedule.list}. */
@@ -4031,6 +4039,7 @@ public final class Api {
         public ZnodeImportAddArgsZnodesItem version(long version) { return with("version", version); }
         public ZnodeImportAddArgsZnodesItem aversion(long aversion) { return with("aversion", aversion); }
         public ZnodeImportAddArgsZnodesItem sequence(long sequence) { return with("sequence", sequence); }
+        public ZnodeImportAddArgsZnodesItem offset(long offset) { return with("offset", offset); }
     }
 
     /** The operation {@code znode.import_add}. */
@@ -4058,6 +4067,10 @@ public final class Api {
         private ZnodeImportBeginArgs() {}
         @Override public String operationName() { return "znode.import_begin"; }
         @Override public Class<ZnodeImport> resultType() { return ZnodeImport.class; }
+        public ZnodeImportBeginArgs path(String path) { return with("path", path); }
+        public ZnodeImportBeginArgs path(Bytes path) { return with("path", path); }
+        public ZnodeImportBeginArgs dryRun(boolean dryRun) { return with("dry_run", dryRun); }
+        public ZnodeImportBeginArgs bytes(long bytes) { return with("bytes", bytes); }
     }
 
     /** The operation {@code znode.import_finish}. */
