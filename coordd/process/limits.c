@@ -116,6 +116,14 @@ void limits_size_memory(void)
     tune_allocator(limit, address_space);
 }
 
+uint64_t limits_of_command_memory(void)
+{
+    uint64_t limit = find_memory_limit();
+    struct rlimit space;
+    if (getrlimit(RLIMIT_AS, &space) == 0) lower_limit(&limit, space.rlim_cur);
+    return limit;
+}
+
 /* --- clients --- */
 
 struct quota_limits limits_of_clients(const struct config *config)

@@ -9,6 +9,8 @@
  * stacks and the allocator to fit. Call it
  * before any thread starts. */
 void limits_size_memory(void);
+/* Returns how much memory a client command may use. */
+uint64_t limits_of_command_memory(void);
 
 /* Returns the configured per-client quotas. */
 struct quota_limits limits_of_clients(const struct config *config);

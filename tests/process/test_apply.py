@@ -9,9 +9,11 @@ from typing import Any
 
 import pytest
 
+from tests.clients.relay import PASS, Relay, Request
 from tests.support.access import ADMIN, ask, make_token
 from tests.support.node import Node, binary
 
+OWNER = ("--owner", "shop")
 FILE = """\
 x-retries: &retries {max_attempts: 3, backoff: 90s}
 queues:
@@ -45,13 +47,15 @@ policies:
 class Site:
     def __init__(self, directory: Path, *flags: str) -> None:
         self.node = Node(directory, *flags)
+        self.relay_url = ""
         self.token = ADMIN if "--admin-token-file" in flags else ""
 
     def run(self, *arguments: str, data: bytes = b"") -> tuple[int, str, str]:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("COORD")}
         if self.token:
             environment["COORDD_ACCESS_TOKEN"] = self.token
-        done = subprocess.run([binary(), *arguments, "--endpoints", f"http://127.0.0.1:{self.node.port}"], input=data,
+        endpoint = self.relay_url or f"http://127.0.0.1:{self.node.port}"
+        done = subprocess.run([binary(), *arguments, "--endpoints", endpoint], input=data,
                               env=environment, capture_output=True, timeout=120, check=False)
         return done.returncode, done.stdout.decode(), done.stderr.decode()
 
@@ -124,7 +128,7 @@ def test_an_error_names_its_line_and_changes_nothing(site: Site) -> None:
             ('"30 2 * * mon"', "*/5 * * * *", 14, "in quotes"), ("* * mon", "30 2 *", 14, "cron"),
             ("*retries", "*other", 4, "anchor"), ("010: {}", "010: &a {x: *a}", 10, "anchor"),
             ("010: {}", "010:", 10, "write {}"), ("010: {}", "010: " + "[" * 99, 10, "nested"),
-            ("groups:", "group:", 19, "unknown section"), ("groups:", "---\ngroups:", 20, "second YAML document"),
+            ("groups:", "group:", 19, "unknown section"), ("groups:", "---\ngroup:", 20, "unknown section"),
             ("{team: shop}", "team:\xa0shop", 18, "no-break"), ("x-retries", "```yaml\nx-retries", 1, "Markdown"),
             ("!!str", "!env", 17, "tags"), ("may: [read]", "can: [read]", 26, "can"),
             ("headers: {team: shop}", "every: 1h", 12, "one of cron and every"), ("path: /*", "path: /*/x", 24, "path")):
@@ -213,3 +217,166 @@ def test_the_callers_permissions_apply(tmp_path: Path) -> None:
         site.token = ADMIN
         site.token = site.call("POST", "auth/tokens", {"name": "brief", "policies": ["first"], "ttl": "1h"})["token"]
         assert "stops working" in site.apply(text)
+
+
+def test_an_owner_prunes_only_its_own_objects(site: Site) -> None:
+    site.apply(FILE, *OWNER, "--diff", status=1)
+    assert site.call("GET", "kv")["keys"] == []
+    site.apply(FILE, *OWNER)
+    site.apply("queues: {shop-team: {}}", "--owner", "team")
+    site.call("PUT", "schedules/shop-program", {"queue": "shop-implicit", "every": "1h"})
+    site.call("POST", "schedules/shop-program/run")
+    assert site.apply(FILE, *OWNER, "--prune", "*") == "0 changed, 6 unchanged\n"
+    site.call("DELETE", "quotas/shop-keys")
+    site.apply('queues: {"shop-é/a?b": {}}', *OWNER, "--prune", "shop-")
+    assert site.apply('queues: {"shop-é/a?b": {}}', *OWNER, "--prune", "shop-", "--diff") == ""
+    assert [name for section in json.loads(site.export()).values() for name in section] == \
+        ["010", "shop-implicit", "shop-team", "shop-é/a?b", "shop-program"]
+    assert [entry["key"] for entry in site.call("GET", "kv")["keys"]] == \
+        [f"_coordd/apply/queues/{name}" for name in ("010", "shop-team", "shop-é/a?b")]
+
+
+def test_an_object_has_one_owner(site: Site) -> None:
+    text, key = "queues:\n  new: {}\n  mail: {}", "kv/_coordd/apply/queues/mail"
+    site.apply("queues: {mail: {}}", "--owner", "team")
+    assert "-:3: queue mail belongs to the owner team" in site.apply(text, *OWNER, status=1)
+    site.apply(text, *OWNER, "--diff", status=2)
+    for record in ([], {"format": 2, "owner": "shop", "settings": []}, {"format": 1, "owner": "shop", "settings": [1]}):
+        site.call("PUT", key, record)
+        assert "not an ownership record" in site.apply(text, *OWNER, status=1)
+    for name in ("", "a\nb", "a" * 256):
+        site.apply(text, "--owner", name, status=2)
+    assert list(json.loads(site.export())["queues"]) == ["mail"]
+    site.call("DELETE", key)
+    assert "adopted by the owner shop" in site.apply(text, *OWNER)
+    site.apply(text, "--owner", "team", status=1)
+
+
+@pytest.mark.parametrize(("path", "body"), [("queues/q", {"concurrency": 3}),
+                                            ("kv/_coordd/apply/queues/q", {"format": 1, "owner": "team", "settings": []})])
+def test_an_owner_does_not_overwrite_a_concurrent_change(site: Site, path: str, body: Any) -> None:
+    def interfere(request: Request) -> str:
+        if request.target == "/v1/txn" and len(relay.matching("/txn")) == 2:  # The first one is the rehearsal.
+            site.call("PUT", path, body)
+        return PASS
+
+    site.call("PUT", "queues/q", {})
+    with Relay(site.node.port, interfere) as relay:
+        site.relay_url = relay.url
+        assert "another client has just changed" in site.apply("queues: {q: {max_attempts: 7}}", *OWNER, status=1)
+        assert "max_attempts" not in site.export()
+
+
+def test_an_owner_resets_only_the_settings_that_it_applied(site: Site) -> None:
+    bare = "queues: {shop-mail: {%s}}\ngroups: {shop-web: {%s}}\npolicies: {shop-read: {}}\n" \
+           "schedules: {shop-nightly: {queue: shop-reports, every: 1h}}"
+    site.apply(FILE)
+    expected = json.loads(site.export())
+    assert "keeps its backoff" in site.apply(bare % ("max_attempts: 7", "panic: 9"), *OWNER)
+    site.apply(bare % ("max_attempts: 7, dedup: off", "panic: 9"), *OWNER)
+    site.apply(bare % ("", ""), *OWNER)
+    site.apply(bare % ("", ""), *OWNER, "--diff")
+    queue, schedule = expected["queues"]["shop-mail"], expected["schedules"]["shop-nightly"]
+    del queue["max_attempts"], queue["dedup"], schedule["cron"], expected["groups"]["shop-web"]["panic"]
+    schedule["every"] = "1h"
+    assert json.loads(site.export()) == expected
+
+
+@pytest.mark.parametrize(("section", "state", "verb"),
+                         [("queues", "paused", "pause"), ("queues", "draining", "drain"), ("schedules", "paused", "pause")])
+def test_an_owner_ends_only_its_own_pause(site: Site, section: str, state: str, verb: str) -> None:
+    body: dict[str, Any] = {"queue": "q", "every": "1h"} if section == "schedules" else {}
+    plain, paused, running = (json.dumps({section: {"a": body | more}}) for more in ({}, {state: True}, {state: False}))
+    site.apply(paused, *OWNER)
+    assert f"{state}: true -> false" in site.apply(plain, *OWNER, "--diff", status=1)
+    assert "stays" not in site.apply(plain, *OWNER)
+    assert not site.call("GET", f"{section}/a")[state]
+    site.apply(running, *OWNER)
+    site.call("POST", f"{section}/a/{verb}")
+    for options in (OWNER, (), ("--diff",)):
+        assert f"a stays {state}" in site.apply(plain, *options)
+    assert site.call("GET", f"{section}/a")[state]
+
+
+def test_an_owner_can_need_several_transactions(site: Site) -> None:
+    text = "queues:\n" + "".join(f"  q{i}: {{}}\n" for i in range(1010))
+    assert "-:1012: queue last: " in site.apply(text + "  last: {dead_letter: last}", *OWNER, status=2)
+    site.apply(text, *OWNER)
+    quotas = "quotas: {a: {paths: [/kv/%s], max_bytes: 9}, b: {paths: [/kv/%s], max_bytes: 9}}"
+    site.apply(quotas % ("x", "y"), *OWNER)
+    assert site.apply(quotas % ("y", "x"), *OWNER, "--prune", "*").endswith("1012 changed, 0 unchanged\n")
+    assert site.call("GET", "queues")["queues"] == []
+
+
+@pytest.mark.parametrize("level", [8, 9])
+def test_an_owned_object_keeps_valid_permissions(tmp_path: Path, level: int) -> None:
+    (tmp_path / "admin").write_text(ADMIN)
+    site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"), "--max-level", str(level))
+    text, paths = "schedules: {s: {queue: q, every: 1h}}\nqueues: {q: {dead_letter: dead}}", ("schedules/s", "queues/q")
+    rules = [(path, "read use manage") for path in ("/schedules/*", "/queues/*")]
+    records = [(f"/kv/_coordd/apply/{path}", "read use") for path in paths]
+    with site.node:
+        site.token = make_token(site.node, "plain", *rules)
+        assert "--owner needs read and use" in site.apply(text, *OWNER, status=4)
+        site.token = make_token(site.node, "pipeline", *rules, *records)
+        site.apply(text)
+        site.token = make_token(site.node, "developer", *rules, *records)
+        adoption = site.apply(text, *OWNER)
+        if level == 8:
+            assert "permissions of developer instead of pipeline" in adoption
+            return
+        assert site.apply(text, *OWNER, "--prune", "*") == "0 changed, 2 unchanged\n"
+        assert all(site.call("GET", path)["rights"] == [{"identity": "pipeline", "valid": True}] for path in paths)
+        ask(site.node, ADMIN, "DELETE", "/v1/auth/tokens/pipeline")
+        assert site.apply(text, *OWNER, "--diff", status=1).count("has lost access") == 2
+        site.apply(text, *OWNER)
+        assert all(site.call("GET", path)["rights"] == [{"identity": "developer", "valid": True}] for path in paths)
+        site.token = ADMIN
+        for options in (("--diff",), ()):
+            assert site.apply(text, *options).count("permissions of admin instead of developer") == 2
+        assert site.apply(text) == "0 changed, 2 unchanged\n"
+
+
+def test_files_directories_and_documents_form_one_set(site: Site, tmp_path: Path) -> None:
+    top = tmp_path / "settings"
+    (top / "more").mkdir(parents=True)
+    rest = "queues: {e: {}}"
+    assert "nothing was pruned" in site.apply(rest, str(top), "--prune", "*", status=2)
+    for name, text in (("a.yaml", '{"queues": {"a": {}}}\n---\n---\nqueues: {b: {}}'), ("c.json", '{"queues": {"c": {}}}'),
+                       ("more/d.yml", "queues: {d: {}}"), ("README.md", "["), (".hidden.yaml", "[")):
+        (top / name).write_text(text)
+    for text, cause in (("queues: {b: {}}", f"z.yaml:1: queue b is also declared in {top}/a.yaml:4"),
+                        ("\nqueues: {z: {dead_letter: z}}", "z.yaml:2: queue z: "), ("", "z.yaml is empty")):
+        (top / "z.yaml").write_text(text)
+        assert cause in site.apply(rest, str(top), "--prune", "*", status=2)
+    assert "missing.yaml" in site.apply(rest, str(top / "missing.yaml"), status=2)
+    assert site.apply(rest, str(top)) == "".join(f"+ queue {name}\n" for name in "eabcd") + "5 changed, 0 unchanged\n"
+    (top / "0").symlink_to(".")
+    assert "loop of symbolic links" in site.apply(rest, str(top), status=2)
+
+
+def test_the_limit_on_schedules_is_checked_first(site: Site) -> None:
+    body = {"queue": "q", "every": "1d"}
+
+    def schedules(count: int) -> str:
+        return json.dumps({"schedules": {f"new{i}": body for i in range(count)}})
+
+    assert "10001 schedules" in site.apply(schedules(10001), status=1)
+    for batch in range(49):
+        site.call("POST", "txn", {"then": [{"op": "schedule.put", "schedule": f"old{batch}-{i}", **body} for i in range(200)]})
+    assert "10001 schedules" in site.apply(schedules(201), status=1)
+    assert site.call("GET", "schedules?prefix=new")["schedules"] == []
+    site.apply(schedules(201), "--prune", "old0-199")
+
+
+@pytest.mark.skipif(bool(os.environ.get("TEST_SANITIZE")), reason="a sanitizer needs more memory than the limit allows")
+@pytest.mark.parametrize("limit", ["--as", "--data"])
+def test_an_oversized_file_is_rejected(site: Site, tmp_path: Path, limit: str) -> None:
+    path = tmp_path / "large"
+    for text in ("#" * 33_000_000, '{"x-a": [' + "0," * 5_000_000 + "0]}",
+                 "x-a: " + "[" * 30 + '"' + "a" * 9_000_000 + '"' + "]" * 30,
+                 json.dumps({"queues": {f"q{i}": {} for i in range(500_000)}})):
+        path.write_text(text)
+        done = subprocess.run(["prlimit", f"{limit}={256 << 20}", binary(), "apply", str(path), "--endpoints",
+                               f"http://127.0.0.1:{site.node.port}"], capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 2 and "available memory" in done.stderr, done.stderr

@@ -1,4 +1,5 @@
-/* coordd apply: declares the settings in a file. */
+/* coordd apply: declares the settings in files. */
+#include "coordd/client/settings/files.h"
 #include "coordd/client/settings/transactions.h"
 #include "coordd/commands.h"
 
@@ -6,27 +7,43 @@
 
 static const struct usage usage = {
     .name = "apply",
-    .operands = "FILE",
+    .operands = "FILE...",
     .min_operands = 1,
-    .max_operands = 1,
-    .text = "Declares the settings in a JSON or YAML file, or in standard input for -. The file has the "
-            "sections queues, schedules, groups, quotas and policies. Each maps a name to the body of its "
-            "PUT, so omitted settings return to their defaults.\n\n"
-            "The whole file is checked before anything changes. coordd export --settings prints such a file.",
+    .max_operands = OPERANDS_MAX,
+    .text = "Declares the settings in JSON or YAML files, in directories of such files, or in standard input "
+            "for -. A file has the sections queues, schedules, groups, quotas and policies. Each maps a name "
+            "to the body of its PUT, so omitted settings return to their defaults.\n\n"
+            "All files are checked before anything changes. coordd export --settings prints such a file.",
     .options = {
+        {"owner", "NAME",
+         "Record what is applied under this name, reset and prune only what this owner applied, and reject "
+         "the objects of other owners (recommended)",
+         true},
         {"diff", NULL,
          "Only print the differences; exit with 1 if there are any, and with 2 or more on an error", true},
         {"prune", "PREFIX",
-         "In the sections that the file has, delete undeclared objects whose names start with PREFIX; '*' "
-         "matches all names",
+         "Delete undeclared objects whose names start with PREFIX; '*' matches all names. Without --owner, "
+         "this covers all objects in the sections that the files have",
          true},
         {"force", NULL,
          "Also prune groups with live members, and queues that have tasks or are paused or draining", true}}};
+
+static bool is_owner_name(const char *name)
+{
+    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/@");
+    return size && size <= 255 && !name[size];
+}
 
 static bool read_options(const struct cli_args *args, struct arena *arena, struct plan *plan)
 {
     const char *prefix = cli_option(args, "prune");
     plan->force = cli_option(args, "force") != NULL;
+    plan->owner = cli_option(args, "owner");
+    if (plan->owner && !is_owner_name(plan->owner)) {
+        cli_message(
+            args, "--owner needs a name such as shop, with 1 to 255 letters, digits or characters of -_.:/@");
+        return false;
+    }
     if (!prefix) {
         if (plan->force) cli_message(args, "--force needs --prune");
         return !plan->force;
@@ -43,24 +60,21 @@ static bool read_options(const struct cli_args *args, struct arena *arena, struc
     return true;
 }
 
-static int run(struct objects *objects, struct plan *plan)
+static int run(struct objects *objects, struct files *files, struct plan *plan)
 {
     struct cli_args *args = objects->args;
-    struct document document = {.args = args, .name = args->operands[0], .arena = objects->arena};
-    struct declarations declarations = {0};
-    if (!read_options(args, objects->arena, plan) || !document_read(&document) ||
-        !declarations_read(&document, &declarations))
-        return EXIT_USAGE;
-    if (!declarations.count) {
-        cli_message(args, "%s is empty or declares no object, so nothing was %s", document.name,
-                    plan->prune ? "pruned" : "changed");
+    if (!read_options(args, objects->arena, plan) || !files_read(files)) return EXIT_USAGE;
+    /* An empty file often comes from a template that failed to render. */
+    if (!files->declarations.count || (files->empty && plan->prune)) {
+        cli_message(args, "%s is empty or declares no object, so nothing was %s",
+                    files->empty ? files->empty : args->operands[0], plan->prune ? "pruned" : "changed");
         return plan->prune ? EXIT_USAGE : EXIT_DONE;
     }
     objects->client = cli_client(args);
     if (!objects->client) return EXIT_NO_RESPONSE;
-    if (!plan_build(plan, objects, &declarations)) return cli_failed(args, &objects->response);
-    if (cli_option(args, "diff")) return transactions_preview(plan, objects, &document);
-    int code = transactions_commit(plan, objects, &document);
+    if (!plan_build(plan, objects, &files->declarations)) return cli_failed(args, &objects->response);
+    if (cli_option(args, "diff")) return transactions_preview(plan, objects);
+    int code = transactions_commit(plan, objects);
     if (code == EXIT_DONE) printf("%zu changed, %zu unchanged\n", plan->changed, plan->unchanged);
     return code;
 }
@@ -73,11 +87,13 @@ int apply_command(int argc, char **argv)
     struct arena arena = {0};
     struct objects objects = {.args = &args, .arena = &arena};
     struct plan plan = {0};
-    code = run(&objects, &plan);
+    struct files files = {.args = &args, .arena = &arena};
+    code = run(&objects, &files, &plan);
     if (cli_option(&args, "diff")) { /* As with diff(1), status 1 means only that there are differences. */
         if (code == EXIT_REJECTED) code = EXIT_USAGE;
         if (code == EXIT_DONE && plan.changed) code = EXIT_REJECTED;
     }
+    declarations_free(&files.declarations);
     buffer_free(&plan.changes);
     buffer_free(&plan.renewals);
     response_free(&objects.response);

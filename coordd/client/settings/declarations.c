@@ -1,9 +1,11 @@
 #include "coordd/client/settings/declarations.h"
 
 #include "api/call/body.h"
+#include "base/blake2b.h"
 #include "coord/codec/record_field.h"
 
 enum { ENVELOPE_MAX = 2048 }; /* What a transaction adds to one body. */
+enum { PLAN_BYTES = 4096 }; /* The memory that the plan needs for an object, apart from copies of its body. */
 
 /* Returns the line of the part of `value` that a path such as "rules[2].may" names. */
 static size_t line_of(const struct document_value *value, struct slice path)
@@ -37,8 +39,9 @@ static bool check_unambiguous(const struct document *document, const struct reco
         SLICE_ARGS(json_unquote(entry->ambiguous->json, document->arena)));
 }
 
-static bool parse(const struct document *document, enum section section, struct declaration *declaration)
+bool declaration_parse(enum section section, struct declaration *declaration, bool prints_warning)
 {
+    const struct document *document = declaration->document;
     const struct operation *put = section_operation(section, "put");
     const struct document_value *source = declaration->source;
     struct slice label =
@@ -64,11 +67,33 @@ static bool parse(const struct document *document, enum section section, struct 
         !body_parse(source->json, &argument) || !argument_done(&argument))
         return document_report(document, line_of(source, problem.field), "%.*s: %.*s", SLICE_ARGS(label),
                                SLICE_ARGS(problem.detail));
-    if (problem.warning.size)
+    if (problem.warning.size && prints_warning)
         document_report(document, source->line, "warning: %.*s: %.*s", SLICE_ARGS(label),
                         SLICE_ARGS(problem.warning));
     declaration->put = argument.setting;
     return true;
+}
+
+static bool add(const struct document *document, enum section section, const struct document_value *source,
+                struct declarations *declarations)
+{
+    uint64_t id = blake2b_number(source->key) | 1;
+    const struct declaration *earlier = map_get(&declarations->by_name[section], id);
+    if (earlier)
+        return document_report(document, source->line,
+                               "%s %.*s is also declared in %s:%zu; remove one of the two",
+                               section_names[section].singular, SLICE_ARGS(source->key),
+                               earlier->document->name, earlier->source->line);
+    struct declaration *added = arena_alloc(document->arena, sizeof *added);
+    *added = (struct declaration){.document = document, .source = source};
+    if (declarations->last[section])
+        declarations->last[section]->next = added;
+    else
+        declarations->first[section] = added;
+    declarations->last[section] = added;
+    map_put(&declarations->by_name[section], id, added);
+    declarations->count++;
+    return declaration_parse(section, added, true);
 }
 
 static bool read_section(const struct document *document, const struct document_value *map,
@@ -84,22 +109,17 @@ static bool read_section(const struct document *document, const struct document_
         return document_report(document, map->line, "%.*s must be a map from names to settings",
                                SLICE_ARGS(map->key));
     declarations->has_section[section] = true;
-    struct declaration **last = &declarations->first[section];
     bool valid = true;
     for (const struct document_value *source = map->first; source; source = source->next) {
-        *last = arena_alloc(document->arena, sizeof **last);
-        **last = (struct declaration){.source = source};
-        valid &= parse(document, section, *last);
-        last = &(*last)->next;
-        declarations->count++;
+        if (!document_reserve(document, source->line, PLAN_BYTES + 3 * source->json.size)) return false;
+        valid &= add(document, section, source, declarations);
     }
     return valid;
 }
 
-bool declarations_read(const struct document *document, struct declarations *declarations)
+static bool read_root(const struct document *document, const struct document_value *root,
+                      struct declarations *declarations)
 {
-    const struct document_value *root = document->root;
-    if (!root) return true;
     if (!document_is_map(root))
         return document_report(document, root->line,
                                "the file must be a map with queues, schedules, groups, quotas or policies");
@@ -107,6 +127,23 @@ bool declarations_read(const struct document *document, struct declarations *dec
     for (const struct document_value *map = root->first; map; map = map->next)
         if (!slice_starts_with(map->key, SLICE("x-"))) valid &= read_section(document, map, declarations);
     return valid;
+}
+
+bool declarations_read(const struct document *document, struct declarations *declarations)
+{
+    for (const struct document_value *root = document->root; root; root = root->next)
+        if (!read_root(document, root, declarations)) return false;
+    return true;
+}
+
+void declarations_free(struct declarations *declarations)
+{
+    for (enum section section = 0; section < SECTIONS; section++) map_free(&declarations->by_name[section]);
+}
+
+bool declaration_sets(const struct declaration *declaration, const struct field *field)
+{
+    return declaration->put.given >> (field - declaration->put.record->fields) & 1;
 }
 
 struct slice declaration_target(enum section section, const struct declaration *declaration)

@@ -145,6 +145,9 @@ static bool merge(struct reader *reader, const struct document_value *sources, s
             return document_report(reader->document, sources->line, "<< needs a map or a list of maps");
         for (const struct document_value *entry = source->first; entry; entry = entry->next) {
             if (map_get(keys, name_id(entry->key))) continue;
+            if (!document_reserve(reader->document, sources->line,
+                                  sizeof *entry + entry->key.size + entry->json.size))
+                return false;
             struct document_value *copy = arena_alloc(reader->document->arena, sizeof *copy);
             reader->expanded += sizeof *copy;
             *copy = *entry;
@@ -228,22 +231,23 @@ static struct document_value *read_value(struct reader *reader, unsigned depth)
         map_free(&keys);
         if (read) join_children(reader->document->arena, value, is_map);
     }
+    /* The enclosing value copies this value's JSON, and a map also indexes its key. */
+    read = read && document_reserve(reader->document, value->line, 2 * sizeof *value + value->json.size);
     if (anchor) map_put(&reader->anchors, anchor, value);
     return read ? value : NULL;
 }
 
 static bool read_stream(struct reader *reader)
 {
+    struct document_value **last = &reader->document->root;
     while (advance(reader)) {
         if (reader->event.type == YAML_STREAM_END_EVENT) return true;
         if (reader->event.type != YAML_DOCUMENT_START_EVENT) continue;
-        const struct document_value *root = advance(reader) ? read_value(reader, 0) : NULL;
+        struct document_value *root = advance(reader) ? read_value(reader, 0) : NULL;
         if (!root) break;
         if (document_is_null(root)) continue;
-        if (reader->document->root)
-            return document_report(reader->document, root->line,
-                                   "the file has a second YAML document; merge it into the first");
-        reader->document->root = root;
+        *last = root;
+        last = &root->next;
     }
     return false;
 }

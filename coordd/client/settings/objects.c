@@ -19,8 +19,7 @@ const struct operation *section_operation(enum section section, const char *verb
     return operation_by_name(slice_text(name));
 }
 
-/* Frees the target. */
-static bool get(struct objects *objects, struct buffer *target)
+bool objects_fetch(struct objects *objects, struct buffer *target)
 {
     struct response *response = &objects->response;
     bool found = client_send(objects->client, &(struct request){.target = target_text(target)}, response);
@@ -38,7 +37,7 @@ bool objects_get(struct objects *objects, enum section section, struct slice nam
     target_add_bytes(&target, name);
     if (overrides) buffer_add_text(&target, "?overrides=true");
     *view = (struct slice){0};
-    if (get(objects, &target)) {
+    if (objects_fetch(objects, &target)) {
         *view = arena_copy(objects->arena, json_trim(buffer_slice(&objects->response.body)));
         return true;
     }
@@ -73,7 +72,7 @@ bool objects_list(struct objects *objects, enum section section, const char *pre
         buffer_printf(&target, "%s?limit=200", section_operation(section, "list")->path);
         if (*prefix) target_add(&target, "&prefix=%s", prefix);
         if (*cursor) target_add(&target, "&cursor=%s", cursor);
-        listed = get(objects, &target);
+        listed = objects_fetch(objects, &target);
         if (listed) add_names(objects, section, &found);
         cursor = response_string(&objects->response, "cursor");
     } while (listed && *cursor);

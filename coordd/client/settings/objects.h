@@ -31,6 +31,8 @@ struct objects {
 
 /* These return false if a request has failed, and `response` then has the cause. */
 
+/* Sends a GET whose response must be a JSON object, and frees the target. */
+bool objects_fetch(struct objects *objects, struct buffer *target);
 /* Sets *view to the response to a GET, or to an empty slice if the object does not exist. */
 bool objects_get(struct objects *objects, enum section section, struct slice name, struct slice *view);
 /* Lists the names (struct slice) with this prefix, except for etcd roles, which only the etcd API can change. */

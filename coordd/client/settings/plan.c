@@ -2,7 +2,10 @@
 
 #include "base/blake2b.h"
 #include "base/map.h"
+#include "coord/codec/number_text.h"
+#include "coord/codec/record_field.h"
 #include "coord/primitive/schedule/schedule.h"
+#include "coordd/client/settings/merge.h"
 #include "coordd/client/settings/values.h"
 #include "coordd/client/table.h"
 
@@ -25,27 +28,21 @@ static void add_change(struct plan *plan, struct arena *arena, struct plan_step 
     plan->changed++;
 }
 
-/* Whether the view has a field that is true or a positive number. */
-static bool has(struct arena *arena, struct slice view, const char *name)
-{
-    struct slice value = json_member(view, name, arena);
-    return slice_is(value, "true") || (slice_starts_with_digit(value) && !slice_is(value, "0"));
-}
-
 /* --- declared objects --- */
 
 /* Whether a PUT that omits the setting leaves it as it is. */
 static bool is_kept(struct arena *arena, const struct field *field, struct slice view)
 {
     if (field->type == FIELD_CHOICE && !field->initial) return !value_is_override(arena, field, view);
-    return strcmp(field->name, "paused") == 0 && has(arena, view, "paused_by_operator");
+    return strcmp(field->name, "paused") == 0 && view_has(arena, view, "paused_by_operator");
 }
 
-static void report_setting(const struct objects *objects, const struct setting *put,
+static void report_setting(const struct objects *objects, const struct declaration *declaration,
                            const struct field *field, struct slice view, struct buffer *report)
 {
     struct arena *arena = objects->arena;
-    bool given = put->given >> (field - put->record->fields) & 1;
+    const struct setting *put = &declaration->put;
+    bool given = declaration_sets(declaration, field);
     if (!value_is_setting(field) || (!given && (!view.size || is_kept(arena, field, view)))) return;
     struct slice wanted = value_in_args(arena, field, put->data), current = {0};
     const char *note = "";
@@ -88,35 +85,155 @@ static void release_paths(struct plan *plan, struct arena *arena, struct plan_st
         return;
     size_t size = plan->changes.size;
     step.deletes = true;
+    step.record = (struct ownership){0};
     buffer_add(&plan->changes, &step, sizeof step);
     memmove(plan->changes.data + sizeof step, plan->changes.data, size);
     memcpy(plan->changes.data, &step, sizeof step);
+}
+
+/* `merged` is the declaration that is sent, and step->declaration is the one in the file. */
+static void mention_kept_states(const struct objects *objects, const struct plan_step *step,
+                                const struct declaration *merged, struct slice view)
+{
+    static const char *const states[] = {"paused", "draining"};
+    struct arena *arena = objects->arena;
+    for (size_t i = 0; view.size && i < sizeof states / sizeof *states; i++) {
+        const struct field *field = record_field(merged->put.record, slice_text(states[i]));
+        if (!field || !view_has(arena, view, states[i]) || declaration_sets(step->declaration, field))
+            continue;
+        if (declaration_sets(merged, field) ? slice_is(value_in_args(arena, field, merged->put.data), "true")
+                                            : is_kept(arena, field, view))
+            cli_message(objects->args, "the %s %.*s stays %s; to resume it, set %s: false",
+                        section_names[step->section].singular, SLICE_ARGS(step->name), states[i], states[i]);
+    }
+}
+
+static bool read_identity(struct plan *plan, struct objects *objects)
+{
+    if (plan->knows_identity) return true;
+    struct buffer target = {0};
+    buffer_add_text(&target, "/v1/auth/me");
+    if (!objects_fetch(objects, &target)) return false;
+    if (view_has(objects->arena, json_trim(buffer_slice(&objects->response.body)), "access_control"))
+        plan->identity =
+            arena_copy(objects->arena, slice_text(response_string(&objects->response, "identity")));
+    plan->knows_identity = true;
+    return true;
+}
+
+enum rights { RIGHTS_UNUSED, RIGHTS_UNKNOWN, RIGHTS_VALID, RIGHTS_LOST };
+
+/* Also sets the note that applies if the step sets the object. A cluster below level 9 reports no `rights`. */
+static enum rights inspect_rights(const struct plan *plan, struct arena *arena, struct slice view,
+                                  struct plan_step *step)
+{
+    if (!plan->identity.size) return RIGHTS_UNUSED;
+    struct slice list = json_member(view, "rights", arena), by = json_member(view, "by", arena);
+    enum rights rights = RIGHTS_UNKNOWN;
+    if (slice_starts_with(list, SLICE("[{"))) {
+        struct slice inside = json_inside(list), item;
+        json_next(&inside, NULL, &item);
+        rights = view_has(arena, item, "valid") ? RIGHTS_VALID : RIGHTS_LOST;
+        if (!by.size) by = json_member(item, "identity", arena);
+    }
+    by = slice_starts_with(by, SLICE("\"")) ? json_unquote(by, arena) : SLICE("");
+    if (!slice_equal(by, plan->identity))
+        step->note = arena_printf(arena, "applying gives the %s %.*s the permissions of %.*s%s%.*s",
+                                  section_names[step->section].singular, SLICE_ARGS(step->name),
+                                  SLICE_ARGS(plan->identity), by.size ? " instead of " : "", SLICE_ARGS(by));
+    return rights;
+}
+
+static bool check_owner(const struct plan *plan, const struct plan_step *step)
+{
+    const struct ownership *record = &step->record;
+    const struct declaration *declaration = step->declaration;
+    if (!record->revision || slice_is(record->owner, plan->owner)) return true;
+    if (!record->owner.size)
+        return document_report(declaration->document, declaration->source->line,
+                               "the key %.*s is not an ownership record that this version can read; upgrade "
+                               "coordd, or delete the key",
+                               SLICE_ARGS(record->key));
+    return document_report(declaration->document, declaration->source->line,
+                           "%s %.*s belongs to the owner %.*s; to transfer it, remove it from that owner's "
+                           "files and delete the key %.*s",
+                           section_names[step->section].singular, SLICE_ARGS(step->name),
+                           SLICE_ARGS(record->owner), SLICE_ARGS(record->key));
+}
+
+/* Completes the step's body and `merged` with the settings that the owner keeps or resets. */
+static bool merge(struct arena *arena, struct plan_step *step, struct slice view, struct declaration *merged)
+{
+    if (!view.size || step->section == SECTION_QUOTAS) return true; /* A quota has no optional settings. */
+    struct document_value *source = arena_alloc(arena, sizeof *source);
+    step->body = merge_body(step->section, step->declaration, step->record.settings, view);
+    *source = (struct document_value){.key = step->name, .json = step->body, .line = merged->source->line};
+    merged->source = source;
+    if (!number_from_text(json_member(view, "revision", arena), &step->if_match)) step->if_match = 0;
+    return declaration_parse(step->section, merged, false);
+}
+
+static void update_record(const struct plan *plan, struct plan_step *step, bool exists, struct buffer *report)
+{
+    struct ownership *record = &step->record;
+    struct slice settings = merge_owned_settings(step->declaration);
+    if (exists && !record->revision)
+        buffer_printf(report, "    # adopted by the owner %s\n", plan->owner);
+    else if (step->record_only && !slice_equal(settings, record->settings))
+        buffer_printf(report, "    # the owner now applies %.*s\n", SLICE_ARGS(settings));
+    record->owner = slice_text(plan->owner);
+    record->settings = settings;
+}
+
+static void compare(struct plan *plan, struct objects *objects, struct plan_step step,
+                    const struct declaration *merged, struct slice view, enum rights rights)
+{
+    const struct setting *put = &merged->put;
+    struct buffer report = {0};
+    begin_report(&report, view.size ? '~' : '+', &step);
+    size_t heading = report.size;
+    for (size_t i = 0; i < put->record->field_count; i++)
+        report_setting(objects, merged, &put->record->fields[i], view, &report);
+    if (plan->owner && rights == RIGHTS_LOST)
+        buffer_add_text(&report, "    # its credential has lost access\n");
+    bool differs = !view.size || report.size > heading;
+    bool renews = plan->owner ? rights == RIGHTS_UNKNOWN : rights != RIGHTS_UNUSED;
+    step.record_only = !differs && !renews;
+    if (differs && step.section == SECTION_SCHEDULES) report_times(put->data, &report);
+    if (differs && step.section == SECTION_QUOTAS && view.size && plan->changes.size)
+        release_paths(plan, objects->arena, step, view);
+    if (plan->owner) update_record(plan, &step, view.size != 0, &report);
+    if (differs || report.size > heading) {
+        add_change(plan, objects->arena, step, &report);
+    } else {
+        plan->unchanged++;
+        if (renews) buffer_add(&plan->renewals, &step, sizeof step);
+    }
+    buffer_free(&report);
 }
 
 static bool declare(struct plan *plan, struct objects *objects, enum section section,
                     const struct declaration *declaration)
 {
     const struct document_value *source = declaration->source;
-    const struct setting *put = &declaration->put;
     struct plan_step step = {
-        .section = section, .name = source->key, .body = source->json, .line = source->line};
-    struct buffer report = {0};
+        .section = section, .name = source->key, .body = source->json, .declaration = declaration};
+    struct declaration merged = *declaration;
     struct slice view;
+    if (plan->owner && !ownership_get(objects, section, step.name, &step.record)) return false;
     if (!objects_get(objects, section, step.name, &view)) return false;
-    begin_report(&report, view.size ? '~' : '+', &step);
-    size_t heading = report.size;
-    for (size_t i = 0; i < put->record->field_count; i++)
-        report_setting(objects, put, &put->record->fields[i], view, &report);
-    if (!view.size || report.size > heading) {
-        if (section == SECTION_SCHEDULES) report_times(put->data, &report);
-        if (section == SECTION_QUOTAS && view.size && plan->changes.size)
-            release_paths(plan, objects->arena, step, view);
-        add_change(plan, objects->arena, step, &report);
-    } else {
-        plan->unchanged++;
-        if (declaration_target(section, declaration).size) buffer_add(&plan->renewals, &step, sizeof step);
+    if (plan->owner && !(check_owner(plan, &step) && merge(objects->arena, &step, view, &merged))) {
+        plan->blocked = true;
+        return true;
     }
-    buffer_free(&report);
+    enum rights rights = RIGHTS_UNUSED;
+    if (view.size && declaration_target(section, &merged).size) {
+        if (!read_identity(plan, objects)) return false;
+        rights = inspect_rights(plan, objects->arena, view, &step);
+    }
+    plan->schedules_created += section == SECTION_SCHEDULES && !view.size;
+    mention_kept_states(objects, &step, &merged, view);
+    compare(plan, objects, step, &merged, view, rights);
     return true;
 }
 
@@ -127,26 +244,30 @@ static bool declare(struct plan *plan, struct objects *objects, enum section sec
 static const char *protection(struct arena *arena, enum section section, struct slice view)
 {
     static const char *const tasks[] = {"length", "claimed", "done", "dead", "cancelled", "expired"};
-    if (section == SECTION_GROUPS && (has(arena, view, "alive") || has(arena, view, "suspect")))
+    if (section == SECTION_GROUPS && (view_has(arena, view, "alive") || view_has(arena, view, "suspect")))
         return "has live members";
     if (section != SECTION_QUEUES) return NULL;
     for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
-        if (has(arena, view, tasks[i])) return "has tasks";
-    return has(arena, view, "paused") || has(arena, view, "draining") ? "is paused or draining" : NULL;
+        if (view_has(arena, view, tasks[i])) return "has tasks";
+    return view_has(arena, view, "paused") || view_has(arena, view, "draining") ? "is paused or draining"
+                                                                                : NULL;
 }
 
 static bool prune_object(struct plan *plan, struct objects *objects, enum section section, struct slice name)
 {
     struct slice view;
+    struct plan_step step = {.section = section, .deletes = true, .name = name};
+    if (plan->owner && !ownership_get(objects, section, name, &step.record)) return false;
+    if (plan->owner && !slice_is(step.record.owner, plan->owner)) return true;
     if (!objects_get(objects, section, name, &view)) return false;
-    if (!view.size) return true;
-    struct plan_step step = {.section = section,
-                             .deletes = true,
-                             .name = name,
-                             .body = objects_body(objects->arena, section, view)};
+    if (!view.size && !plan->owner) return true;
+    step.record_only = !view.size;
+    if (view.size) step.body = objects_body(objects->arena, section, view);
+    plan->schedules_deleted += section == SECTION_SCHEDULES && view.size;
     struct buffer report = {0};
-    const char *why = protection(objects->arena, section, view);
+    const char *why = view.size ? protection(objects->arena, section, view) : NULL;
     begin_report(&report, '-', &step);
+    if (!view.size) buffer_add_text(&report, "    # only its ownership record was left\n");
     if (why) buffer_printf(&report, "    # %s\n", why);
     if (why && !plan->force) {
         cli_message(objects->args,
@@ -170,28 +291,51 @@ static bool prune(struct plan *plan, struct objects *objects, const struct decla
             if (section == SECTION_QUEUES && target.size) map_put(&used, blake2b_number(target) | 1, each);
         }
     struct list names;
-    bool read = objects_list(objects, section, plan->prune, &names);
+    struct buffer owned = {0};
+    bool read;
+    if (plan->owner) {
+        /* A caller needs no permission for the records of a kind that its files do not use. */
+        read = ownership_list(objects, section, plan->prune, plan->owner, &owned) ||
+               (objects->response.status == 403 && !declarations->has_section[section]);
+        names = (struct list){owned.data, owned.size / sizeof(struct slice)};
+    } else {
+        read = objects_list(objects, section, plan->prune, &names);
+    }
     for (size_t i = 0; read && i < names.count; i++) {
         struct slice name = ((const struct slice *)names.items)[i];
         if (!map_get(&used, blake2b_number(name) | 1)) read = prune_object(plan, objects, section, name);
     }
+    buffer_free(&owned);
     map_free(&used);
     return read;
 }
 
+/* --- the whole plan --- */
+
+/* Only schedules have a maximum count. A rehearsal cannot check it, because it rolls each transaction back. */
+static bool check_schedule_count(struct plan *plan, const struct objects *objects, size_t count)
+{
+    if (count <= SCHEDULES_MAX) return true;
+    cli_message(objects->args,
+                "the cluster would have at least %zu schedules, but the limit is %d; declare fewer, or "
+                "delete unused ones",
+                count, SCHEDULES_MAX);
+    plan->blocked = true;
+    return false;
+}
+
 bool plan_build(struct plan *plan, struct objects *objects, const struct declarations *declarations)
 {
+    if (!check_schedule_count(plan, objects, declarations->by_name[SECTION_SCHEDULES].count)) return true;
     for (enum section section = 0; section < SECTIONS; section++) {
-        if (plan->prune && declarations->has_section[section] && !prune(plan, objects, declarations, section))
-            return false;
+        bool prunes = plan->prune && (plan->owner || declarations->has_section[section]);
+        if (prunes && !prune(plan, objects, declarations, section)) return false;
         for (const struct declaration *each = declarations->first[section]; each; each = each->next)
             if (!declare(plan, objects, section, each)) return false;
     }
-    if (!plan->renewals.size) return true;
-    if (!client_send(objects->client, &(struct request){.target = "/v1/auth/me"}, &objects->response))
-        return false;
-    if (objects->response.json &&
-        !has(objects->arena, json_trim(buffer_slice(&objects->response.body)), "access_control"))
-        plan->renewals.size = 0;
+    if (plan->schedules_created <= plan->schedules_deleted) return true;
+    struct list existing;
+    if (!objects_list(objects, SECTION_SCHEDULES, "", &existing)) return objects->response.status == 403;
+    check_schedule_count(plan, objects, existing.count + plan->schedules_created - plan->schedules_deleted);
     return true;
 }

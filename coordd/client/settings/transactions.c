@@ -48,6 +48,33 @@ static bool has_code(const struct response *response, const char *code)
     return strcmp(response_string(response, "code"), code) == 0;
 }
 
+static size_t operation_count(const struct plan_step *step)
+{
+    return step->record.key.size && !step->record_only ? 2 : 1;
+}
+
+static void add_step(const struct batches *batches, const struct plan_step *step, struct buffer *body)
+{
+    if (step->record.key.size) ownership_write(&step->record, step->deletes, body);
+    if (step->record_only) return;
+    if (step->record.key.size) buffer_add_byte(body, ',');
+    bool can_force = step->section == SECTION_QUEUES || step->section == SECTION_GROUPS;
+    open_operation(batches->objects->arena, step, step->deletes, body);
+    if (step->if_match) buffer_printf(body, ",\"if_match\":%llu", (unsigned long long)step->if_match);
+    buffer_add_text(body, step->deletes && can_force && batches->plan->force ? ",\"force\":true}" : "}");
+}
+
+/* Returns the step whose operation the response has rejected, or NULL if that operation follows all steps. */
+static const struct plan_step *failed_step(const struct batches *batches)
+{
+    uint64_t position = response_number(&batches->objects->response, "position"), count = 0;
+    for (size_t i = batches->start; i < batches->end; i++) {
+        count += operation_count(step_at(batches->plan, i));
+        if (position < count) return step_at(batches->plan, i);
+    }
+    return NULL;
+}
+
 /* A rehearsal ends with an operation whose condition cannot hold, so the cluster rolls the transaction back. That
  * operation names an object of the batch, so it needs no further permission. */
 static bool send_batch(const struct batches *batches, bool rehearses)
@@ -56,16 +83,19 @@ static bool send_batch(const struct batches *batches, bool rehearses)
     struct buffer body = {0};
     buffer_add_text(&body, "{\"then\":[");
     for (size_t i = batches->start; i < batches->end; i++) {
-        const struct plan_step *step = step_at(batches->plan, i);
-        bool can_force = step->section == SECTION_QUEUES || step->section == SECTION_GROUPS;
         if (i > batches->start) buffer_add_byte(&body, ',');
-        open_operation(objects->arena, step, step->deletes, &body);
-        buffer_add_text(&body, step->deletes && can_force && batches->plan->force ? ",\"force\":true}" : "}");
+        add_step(batches, step_at(batches->plan, i), &body);
     }
     if (rehearses) {
+        const struct plan_step *first = step_at(batches->plan, batches->start);
         buffer_add_byte(&body, ',');
-        open_operation(objects->arena, step_at(batches->plan, batches->start), false, &body);
-        buffer_printf(&body, ",\"if_match\":%lld}", (long long)FIELD_SIGNED_MAX);
+        if (first->record.key.size) {
+            ownership_write(&(struct ownership){.key = first->record.key, .revision = FIELD_SIGNED_MAX}, true,
+                            &body);
+        } else {
+            open_operation(objects->arena, first, false, &body);
+            buffer_printf(&body, ",\"if_match\":%lld}", (long long)FIELD_SIGNED_MAX);
+        }
     }
     buffer_add_text(&body, "]}");
     struct request request = {
@@ -73,8 +103,7 @@ static bool send_batch(const struct batches *batches, bool rehearses)
     bool committed = client_send(objects->client, &request, &objects->response);
     buffer_free(&body);
     if (!rehearses) return committed;
-    return has_code(&objects->response, "txn_refused") &&
-           response_number(&objects->response, "position") == batches->end - batches->start;
+    return has_code(&objects->response, "txn_refused") && !failed_step(batches);
 }
 
 static size_t batch_end(const struct batches *batches)
@@ -87,10 +116,14 @@ static size_t batch_end(const struct batches *batches)
     return end;
 }
 
-static void print_steps(const struct plan *plan, size_t start, size_t end)
+static void print_steps(const struct batches *batches, size_t start, size_t end)
 {
-    for (size_t i = start; i < end; i++)
-        if (step_at(plan, i)->report.size) printf("%.*s", SLICE_ARGS(step_at(plan, i)->report));
+    for (size_t i = start; i < end; i++) {
+        const struct plan_step *step = step_at(batches->plan, i);
+        if (step->report.size) printf("%.*s", SLICE_ARGS(step->report));
+        if (step->note.size && !step->record_only)
+            cli_message(batches->objects->args, "%.*s", SLICE_ARGS(step->note));
+    }
 }
 
 static bool send_all(struct batches *batches, bool rehearses)
@@ -100,7 +133,7 @@ static bool send_all(struct batches *batches, bool rehearses)
         batches->end = batch_end(batches);
         if (!send_batch(batches, rehearses)) return false;
         if (rehearses) continue;
-        print_steps(batches->plan, batches->start, batches->end);
+        print_steps(batches, batches->start, batches->end);
         /* All other warnings were printed with their lines when the file was read. */
         if (batches->warned || !strstr(response_string(response, "warning"), CONFIGURATION_EXPIRY_WARNING))
             continue;
@@ -120,45 +153,48 @@ static bool rehearse(struct batches *batches)
     return true;
 }
 
-static int report_failure(const struct batches *batches, const struct document *document)
+static int report_failure(const struct batches *batches)
 {
     const struct response *response = &batches->objects->response;
     const char *code = json_string_value(table_value(response->json, "refused.0.code"));
     const char *detail = json_string_value(table_value(response->json, "refused.0.detail"));
-    uint64_t position = response_number(response, "position");
-    if (!code || position >= batches->end - batches->start) return cli_failed(document->args, response);
-    const struct plan_step *step = step_at(batches->plan, batches->start + position);
+    const struct plan_step *step = failed_step(batches);
+    if (!code || !step) return cli_failed(batches->objects->args, response);
     const char *kind = section_names[step->section].singular;
     if (!detail) detail = code;
-    if (step->line)
-        document_report(document, step->line, "%s %.*s: %s", kind, SLICE_ARGS(step->name), detail);
+    if (strcmp(code, "precondition_failed") == 0)
+        detail = "another client has just changed it or its owner; run the command again";
+    if (step->declaration)
+        document_report(step->declaration->document, step->declaration->source->line, "%s %.*s: %s", kind,
+                        SLICE_ARGS(step->name), detail);
     else
-        cli_message(document->args, "cannot prune the %s %.*s: %s", kind, SLICE_ARGS(step->name), detail);
+        cli_message(batches->objects->args, "cannot prune the %s %.*s: %s", kind, SLICE_ARGS(step->name),
+                    detail);
     if (strcmp(code, "forbidden") == 0) return EXIT_DENIED;
     return strcmp(code, "senseless") == 0 ? EXIT_USAGE : EXIT_REJECTED;
 }
 
-int transactions_preview(const struct plan *plan, struct objects *objects, const struct document *document)
+int transactions_preview(const struct plan *plan, struct objects *objects)
 {
     struct batches batches = {objects, plan, count_of(&plan->changes), .steps_max = BATCH_STEPS};
-    print_steps(plan, 0, batches.count);
+    print_steps(&batches, 0, batches.count + count_of(&plan->renewals));
     if (plan->blocked) return EXIT_REJECTED;
     if (rehearse(&batches)) return EXIT_DONE;
-    if (objects->response.status != 401 && objects->response.status != 403)
-        return report_failure(&batches, document);
+    if (objects->response.status != 401 && objects->response.status != 403) return report_failure(&batches);
     cli_message(objects->args, "the cluster has not checked these changes, because you may not make them");
     return EXIT_DONE;
 }
 
-int transactions_commit(const struct plan *plan, struct objects *objects, const struct document *document)
+int transactions_commit(const struct plan *plan, struct objects *objects)
 {
     struct batches batches = {objects, plan, count_of(&plan->changes) + count_of(&plan->renewals),
                               .steps_max = BATCH_STEPS};
     bool rehearsed = !plan->blocked && rehearse(&batches);
     if (rehearsed && send_all(&batches, false)) return EXIT_DONE;
-    int code = plan->blocked ? EXIT_REJECTED : report_failure(&batches, document);
+    int code = plan->blocked ? EXIT_REJECTED : report_failure(&batches);
     if (rehearsed && (batches.start || code == EXIT_NO_RESPONSE))
-        cli_message(objects->args, "some changes may have been made; run the command again to finish");
+        cli_message(objects->args,
+                    "some changes may have been made; fix the cause, and run the command again to finish");
     else
         cli_message(objects->args, "nothing was changed");
     return code;

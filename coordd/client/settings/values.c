@@ -40,7 +40,18 @@ struct slice value_in_view(struct arena *arena, const struct field *field, struc
 
 bool value_is_override(struct arena *arena, const struct field *field, struct slice view)
 {
-    struct slice names = json_member(view, "overrides", arena), name;
+    return value_is_listed(arena, field, json_member(view, "overrides", arena));
+}
+
+bool view_has(struct arena *arena, struct slice view, const char *name)
+{
+    struct slice value = json_member(view, name, arena);
+    return slice_is(value, "true") || (slice_starts_with_digit(value) && !slice_is(value, "0"));
+}
+
+bool value_is_listed(struct arena *arena, const struct field *field, struct slice names)
+{
+    struct slice name;
     if (!names.size) return false;
     for (names = json_inside(names); json_next(&names, NULL, &name);)
         if (slice_is(json_unquote(name, arena), field->name)) return true;

@@ -1,0 +1,19 @@
+/* Reads the files and directories that the operands of coordd apply name. */
+#ifndef COORDD_CLIENT_SETTINGS_FILES_H
+#define COORDD_CLIENT_SETTINGS_FILES_H
+
+#include "coordd/client/settings/declarations.h"
+
+struct files {
+    const struct cli_args *args;
+    struct arena *arena;
+    uint64_t memory_left;
+    const char *empty; /* The name of a file or a directory operand that has no content, or NULL. */
+    size_t count;
+    struct declarations declarations;
+};
+
+/* The caller sets the first two members. Prints an error and returns false at the first invalid file. */
+bool files_read(struct files *files);
+
+#endif
