@@ -1,6 +1,9 @@
 # coordd in a container: docker build -f deploy/Dockerfile -t coordd .
 # It needs no more of a builder than Docker 20.10 has. --build-arg COMMIT=... is what `coordd version` says of the sources.
 FROM debian:bookworm-slim AS run
+# Compose builds an image that is missing. That build must not get the name of a published image.
+ARG COORDD_IMAGE
+RUN [ -z "$COORDD_IMAGE" ] || { echo "COORDD_IMAGE is set, so nothing is built; run: docker pull $COORDD_IMAGE" >&2; exit 1; }
 COPY deploy/setup.sh deploy/packages.txt /usr/share/coordd/
 # --build-arg PACKAGES="run backup" adds age and rclone, for off-site backups.
 ARG PACKAGES=run

@@ -5,15 +5,18 @@
 #
 # Other services of the same network use http://n1:7400, http://n2:7400 and http://n3:7400.
 # Where a port is taken, choose another: N1_PORT=7500 docker compose ...
+# To use a ready image instead of building one, pull it and set COORDD_IMAGE to its name.
 # docker-compose.secure.yml adds TLS and access control, and docker-compose.zookeeper.yml the port for ZooKeeper clients.
 
 x-node: &node
-  image: coordd # built, not pulled
+  image: "${COORDD_IMAGE:-coordd}"
   pull_policy: never
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  healthcheck: # Not every engine reads the health check of an OCI image.
+    {test: [CMD, coordd, health], interval: 5s, timeout: 5s, start_period: 60s, retries: 3}
   stop_grace_period: 60s
   logging: {driver: json-file, options: {max-size: 10m, max-file: "3"}}
   depends_on:
@@ -26,7 +29,7 @@ x-settings: &settings
   COORDD_SUSPEND: "${COORDD_SUSPEND:-}"
 
 x-helper: &helper
-  image: coordd
+  image: "${COORDD_IMAGE:-coordd}"
   pull_policy: never
   network_mode: none
   read_only: true
@@ -38,7 +41,7 @@ services:
   # Makes the secret that the nodes share, once, and ends.
   secret:
     <<: *helper
-    build: {context: .., dockerfile: deploy/Dockerfile, args: {COMMIT: "${COMMIT:-}"}}
+    build: {context: .., dockerfile: deploy/Dockerfile, args: {COMMIT: "${COMMIT:-}", COORDD_IMAGE: "${COORDD_IMAGE:-}"}}
     entrypoint: [sh, -euc]
     command:
       - |

@@ -188,6 +188,16 @@ archive_static_files() {
     pack "$name" >"$files/$name.tar"
 }
 
+package_image() {
+    local architecture roots=()
+    for architecture in "${architectures[@]}"; do
+        local root=$work/image-$architecture
+        [ -d "$root" ] || quietly bash "$top/deploy/release/image-root.sh" "$architecture" "$root"
+        roots+=("$architecture=$root")
+    done
+    python3 "$top/deploy/release/image.py" "$files" "$version" "${roots[@]}"
+}
+
 echo "release: packaging the client libraries"
 [ -z "$go_module" ] || quietly bash "$top/deploy/release/go-module.sh" "$go_module" "$files"
 quietly bash "$top/deploy/release/libraries.sh" "$files"
@@ -220,6 +230,7 @@ for architecture in "${architectures[@]}"; do
         quietly bash "$top/deploy/release/symbols.sh" "$work/$architecture" "coordd$kind" "$files/coordd-$version-linux-$architecture$kind.debug"
     done
 done
+package_image
 archive_static_files
 python3 "$top/deploy/static/packages.py" "$files" "$version" "$scratch/coordd-$version"-linux-*-static
 cp -r "$work/amd64/guide/site" "$scratch/coordd-$version-manual"

@@ -64,7 +64,7 @@ run() {
 # Debian starts what it installs. Tests and benchmarks start their own and want no others, but those that were there stay.
 services=()
 if [ -d /run/systemd/system ]; then
-    for service in beanstalkd prometheus redis-server docker.socket docker containerd etcd patroni postgresql apache2 caddy haproxy nginx; do
+    for service in beanstalkd prometheus redis-server docker.socket docker docker-registry containerd etcd patroni postgresql apache2 caddy haproxy nginx; do
         systemctl cat "$service" >"$output" 2>&1 || services+=("$service")
     done
 fi

@@ -221,13 +221,13 @@ static const char *without_quotes(struct reading *reading, const char *value)
     return (const char *)arena_printf(&reading->config->texts, "%.*s", (int)size - 2, value + 1).data;
 }
 
-/* What the commands that are clients read (coordd/client/cli_args.c), and the libraries. */
+/* What the commands that are clients read (coordd/client/cli_args.c), the libraries and the Compose file. */
 static bool is_of_clients(const char *variable, size_t size)
 {
     static const char *const names[] = {"COORDD_ENDPOINTS",    "COORDD_CA",          "COORDD_CERT",
                                         "COORDD_KEY",          "COORDD_TOKEN_FILE",  "COORDD_TOKEN",
                                         "COORDD_ACCESS_TOKEN", "COORDD_BACKUP_NAME", "COORDD_SPREAD",
-                                        "COORDD_SANDBOX_URL"};
+                                        "COORDD_SANDBOX_URL",  "COORDD_IMAGE"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strlen(names[i]) == size && strncmp(names[i], variable, size) == 0) return true;
     return false;

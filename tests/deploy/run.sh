@@ -79,6 +79,8 @@ use_cache() {
     local cache builds=$PWD/build-release
     cache=~/.cache/coordd-tests/deploy/$({
         cat tests/deploy/bare.sh deploy/{h2o,static}/{download.sh,SHA256SUMS} deploy/static/libraries.txt
+        cat deploy/release/image-root.sh
+        grep -E '^(run|image) ' deploy/packages.txt
         dpkg-query --show '*-dev' tzdata
         apt-config dump Acquire # The bare system has copies of these settings.
         apt-get indextargets --no-release-info | grep '^Repo-URI' | sort -u
@@ -90,9 +92,10 @@ use_cache() {
         ENGINE_DIR=$cache bare trixie
         step "downloading h2o" bash deploy/h2o/download.sh "$cache/h2o"
         step "downloading the static libraries" bash deploy/static/download.sh amd64 "$cache/static-files"
+        [ -d "$cache/image-amd64" ] || step "downloading the image's packages" bash deploy/release/image-root.sh amd64 "$cache/image-amd64"
     } 9>"$cache.lock"
     cp -a "$cache/trixie" "$ENGINE_DIR"
-    cp -a "$cache"/{h2o,static-files} "$builds"
+    cp -a "$cache"/{h2o,static-files,image-amd64} "$builds"
     ln -s "$builds" "$ENGINE_DIR/builds"
 }
 
@@ -157,7 +160,7 @@ if [ "$mode" = full ]; then
     [ "$kept" ] || use_cache
     bare trixie
     release --amd64-only
-    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,static,static_files,monitoring}.py
+    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,publish,static,static_files,monitoring}.py
     exit $failed
 fi
 
@@ -167,7 +170,7 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,static,static_files,fresh_clone,installation_lines}.py
+run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,publish,static,static_files,fresh_clone,installation_lines}.py
 step "building the fake node" fake_node
 # The deselected case expects that Asia/Gaza is rejected. The static program knows that zone, as test_static.py checks.
 run_tests env "TEST_COORDD=$static_binary" "TEST_FAKE_NODE=$ENGINE_DIR/builds/amd64/tests/api/fake_node" \

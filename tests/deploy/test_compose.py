@@ -5,7 +5,8 @@ import signal
 
 import pytest
 
-from tests.deploy.conftest import IMAGE, PORTS, PROJECT, docker, inspect
+from tests.deploy.conftest import IMAGE, PORTS, PROJECT, docker, inspect, run
+from tests.support.bare_system import RELEASE, VERSION, needs_release
 from tests.support.node import until
 
 NETWORK = f"{PROJECT}_default"
@@ -179,3 +180,17 @@ def test_down_and_up_at_other_addresses(compose, load, kept, tmp_path):
     compose.files.append(other)
     compose.up()
     assert docker("exec", compose.container("n1"), "hostname", "-I").startswith("10.77.0.")
+
+
+@needs_release
+@pytest.mark.campaign
+def test_a_node_runs_from_the_image_of_the_release(compose, kept, monkeypatch, tmp_path):
+    ready, archive = f"coordd:{VERSION}", tmp_path / "image.tar"
+    run("skopeo", "copy", f"oci-archive:{RELEASE}/coordd-{VERSION}-image.oci.tar", f"docker-archive:{archive}:{ready}")
+    docker("load", "-i", str(archive))
+    with monkeypatch.context() as patch:
+        patch.setenv("COORDD_IMAGE", ready)
+        pytest.raises(AssertionError, compose, "build").match(f"docker pull {ready}")
+        compose.up("n1")
+        assert inspect(compose.container("n1"), ".Config.Image") == ready
+    compose.up("n1")

@@ -3,6 +3,7 @@
 run.sh builds the release into TEST_MACHINES/release and creates the systems TEST_MACHINES/bookworm and TEST_MACHINES/trixie.
 """
 
+import gzip
 import hashlib
 import json
 import re
@@ -12,6 +13,7 @@ import subprocess
 import tarfile
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 from urllib.parse import unquote
 
 import pytest
@@ -22,6 +24,7 @@ from tests.support.node import TOP, Node, Patient
 
 H2O_FILES = (TOP / "deploy" / "h2o" / "SHA256SUMS").read_text(encoding="ascii").splitlines()
 NOTICES = "THIRD-PARTY-NOTICES.txt"
+IMAGE = f"coordd-{VERSION}-image.oci.tar"
 MACHINES = {"amd64": "X86-64", "arm64": "AArch64"}
 
 each_architecture = pytest.mark.parametrize("architecture", ["amd64", pytest.param("arm64", marks=pytest.mark.campaign)])
@@ -44,7 +47,7 @@ def test_every_file_has_its_checksum():
     expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in H2O_FILES)}
     expected |= {f"coordd-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom", "-manual.tar.gz")}
     expected |= {f"coordd-spring-boot-starter-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
-    expected |= {f"coordd-server-{VERSION}.tgz", f"coordd-{VERSION}-static-inputs.tar"}
+    expected |= {f"coordd-server-{VERSION}.tgz", f"coordd-{VERSION}-static-inputs.tar", IMAGE}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
         expected |= {package(architecture), *(stem(architecture) + kind + end for kind in ("", "-static")
                                               for end in (".tar.gz", ".debug", ".cdx.json", ".openvex.json"))}
@@ -177,10 +180,11 @@ def system():
 @pytest.fixture
 def grants_a_lock(tmp_path, monkeypatch):
     """Starts a node inside the system, and takes one lock over HTTP and one with the client command."""
-    def check(system, command):
+    def check(system, command, user="0:0"):
         directory = Path(tempfile.mkdtemp(dir=tmp_path))
         wrapper = directory / "coordd"
-        wrapper.write_text(f'#!/bin/sh\nexec chroot {shlex.quote(str(system.root))} {command} "$@"\n', encoding="utf-8")
+        root = shlex.quote(str(system.root))
+        wrapper.write_text(f'#!/bin/sh\nexec chroot --userspec={user} {root} {command} "$@"\n', encoding="utf-8")
         wrapper.chmod(0o755)
         monkeypatch.setenv("TEST_COORDD", str(wrapper))
         assert run(str(wrapper), "version").split()[:2] == ["coordd", VERSION]
@@ -228,6 +232,54 @@ def test_the_arm64_files_grant_a_lock_under_qemu(system, grants_a_lock):
     grants_a_lock(debian, "qemu-aarch64 /usr/bin/coordd")
     debian.install_archive("arm64")
     grants_a_lock(debian, "qemu-aarch64 /usr/local/bin/coordd")
+
+
+@pytest.fixture
+def image(architecture, tmp_path):
+    """Unpacks the image as a container engine would. skopeo selects the architecture and verifies the digests."""
+    def blob(descriptor):
+        return (tmp_path / "blobs" / descriptor["digest"].removeprefix("sha256:")).read_bytes()
+
+    run("skopeo", "--override-arch", architecture, "copy", f"oci-archive:{RELEASE / IMAGE}", f"dir:{tmp_path}/blobs")
+    manifest = json.loads((tmp_path / "blobs/manifest.json").read_bytes())
+    config = json.loads(blob(manifest["config"]))
+    with tempfile.TemporaryDirectory(dir=TREES) as root:
+        Path(root).chmod(0o755)
+        for layer, digest in zip(manifest["layers"], config["rootfs"]["diff_ids"], strict=True):
+            content = gzip.decompress(blob(layer))
+            assert digest == f"sha256:{hashlib.sha256(content).hexdigest()}"
+            subprocess.run(["tar", "-x", "-C", root], input=content, check=True)
+        run("cp", "-a", "/dev/null", "/dev/urandom", f"{root}/dev")
+        yield SimpleNamespace(root=Path(root), config=config["config"])
+
+
+@needs_release
+@each_architecture
+def test_the_image_has_the_binary_of_the_package_and_the_settings_of_the_dockerfile(image, architecture, tmp_path):
+    run("cmp", str(unpack_package(architecture, tmp_path / "package") / "bin/coordd"), str(image.root / "usr/bin/coordd"))
+    assert MACHINES[architecture] in run("readelf", "--file-header", str(image.root / "bin/bash"))
+    assert {path.name for path in (image.root / "usr/share/doc/coordd").iterdir()} == {
+        "LICENSE", NOTICES, "coordd.cdx.json", "coordd.openvex.json"}
+    stage, config = (TOP / "deploy/Dockerfile").read_text(encoding="utf-8").rpartition("\nFROM ")[2], image.config
+    assert dict(re.findall(r"^(?!RUN|HEALTHCHECK)([A-Z]+) (.*)$", stage, re.M)) == {
+        "USER": config["User"], "WORKDIR": config["WorkingDir"], "ENV": " ".join(config["Env"][1:]),
+        "VOLUME": " ".join(config["Volumes"]), "EXPOSE": " ".join(config["ExposedPorts"]).replace("/tcp", ""),
+        "ENTRYPOINT": json.dumps(config["Entrypoint"]), "CMD": json.dumps(config["Cmd"])}
+
+
+@needs_release
+@pytest.mark.parametrize("architecture", ["amd64"])
+def test_the_image_grants_a_lock_and_has_what_compose_and_kubernetes_run(image, grants_a_lock):
+    grants_a_lock(image, "/usr/bin/coordd", image.config["User"])
+    script = """
+        head -c 32 /dev/urandom | base64 >/etc/coordd/cluster-secret
+        touch /data/file /tmp/file
+        for program in bash cmp find getent grep install sed sha256sum sleep sync tar timeout; do $program --version; done
+        openssl verify /usr/share/ca-certificates/mozilla/ISRG_Root_X1.crt
+        test "$(TZ=Asia/Tokyo date +%z)" = +0900
+        for plugin in /usr/lib/*/sasl2/libgssapiv2.so /usr/lib/*/sasl2/libdigestmd5.so; do ldd $plugin; done"""
+    assert "not found" not in run("chroot", f"--userspec={image.config['User']}", str(image.root),
+                                  "/usr/bin/env", "-i", *image.config["Env"], "sh", "-ec", script)
 
 
 @needs_release
