@@ -11,6 +11,7 @@
 #include "coordd/process/serving.h"
 #include "coordd/process/zones.h"
 #include "coordd/sandbox/control.h"
+#include "coordd/sandbox/fixture.h"
 #include "storage/pages/lmdb_version.h"
 
 #include <fnmatch.h>
@@ -25,8 +26,10 @@ static const char help[] =
     "usage: coordd sandbox [--listen HOST:PORT] [--SETTING VALUE]...\n\n"
     "Runs a throw-away node for tests. Its data is in a new directory below $TMPDIR, and is deleted when\n"
     "it stops. Any client that can reach the node may send these requests:\n\n"
-    "  POST /v1/sandbox/reset                  Delete all data, and return to the real time\n"
+    "  POST /v1/sandbox/reset[?time=TIME]      Delete all data, and set the clock (default: the real time)\n"
     "  POST /v1/sandbox/advance?by=DURATION    Move the clock, and run everything that becomes due\n"
+    "  POST /v1/sandbox/drain?queues=NAME      Skip the waits of ready tasks, and report whether work "
+    "remains\n"
     "  POST /v1/sandbox/outage?for=DURATION    Reject requests with 503; for=0 ends the outage\n\n"
     "  --listen HOST:PORT    Address of the HTTP API (default: $COORDD_LISTEN, or 127.0.0.1:7400)\n\n"
     "The other flags of `coordd serve` are accepted too, except --suspend and those for a data directory,\n"
@@ -64,6 +67,7 @@ static bool read_config(struct config *config, int argc, char **argv, char *erro
             (int)strcspn(forbidden, "="), forbidden);
         return false;
     }
+    fixture_detect();
     ignore_variables();
     if (!config_read(config, argc, argv, error, error_size)) return false;
     if (config->suspend) {
@@ -89,26 +93,26 @@ static bool open_ports(struct sandbox_node *sandbox)
     return true;
 }
 
-static bool is_signalled(const sigset_t *signals)
+static bool must_stop(const sigset_t *signals)
 {
-    return sigtimedwait(signals, NULL, &(struct timespec){0}) > 0;
+    return sigtimedwait(signals, NULL, &(struct timespec){0}) > 0 || fixture_has_ended();
 }
 
-/* Returns true if a signal has ended the sandbox, and false after a failure. */
+/* Returns true if a signal or the end of the test run has ended the sandbox, and false after a failure. */
 static bool serve(struct sandbox_node *sandbox, const sigset_t *signals)
 {
     struct control control = {.sandbox = sandbox};
     bool healthy = true;
     if (!sandbox_node_start(sandbox)) return false;
     while (!skipping_settle(sandbox->node)) {
-        if (is_signalled(signals)) return true;
+        if (must_stop(signals)) return true;
         sandbox_node_turn(sandbox);
     }
     if (!open_ports(sandbox)) return false;
     struct config shown = *sandbox->config;
     shown.data_dir = sandbox->directory;
     serving_announce("ready", &shown, sandbox->api);
-    for (uint64_t tick_ms = 0; healthy && !is_signalled(signals);) {
+    for (uint64_t tick_ms = 0; healthy && !must_stop(signals);) {
         sandbox_node_turn(sandbox);
         healthy = control_step(&control);
         if (boottime_ms() < tick_ms) continue;
@@ -133,6 +137,7 @@ static bool run(const struct config *config, const struct secret_set *admin)
     api_free_thread_caches();
     mailbox_free(sandbox.mailbox);
     zones_close();
+    fixture_clean_up();
     return served;
 }
 

@@ -5,10 +5,16 @@
 #include "api/metrics/node_view.h"
 #include "base/min_max.h"
 #include "coordd/process/clock.h"
+#include "coordd/sandbox/backlog.h"
 
 #include <stdio.h>
 
-enum { RESERVATION_MS = 30000 };
+enum {
+    RESERVATION_MS = 30000,
+    DRAIN_GAP_MS =
+        500, /* After a longer pause between drain calls, the test may have stalled its own workers. */
+    DRAIN_MEMORY_MS = 4000, /* How long a renewal proves to a drain that its client is alive. */
+};
 
 static void respond(struct control *control, struct call *call, enum outcome outcome, struct slice detail)
 {
@@ -18,6 +24,7 @@ static void respond(struct control *control, struct call *call, enum outcome out
     call->response = (struct call_response){.outcome = outcome, .detail = detail};
     if (outcome == OUTCOME_OK) {
         struct sandbox_result *result = arena_alloc(&call->arena, sizeof *result);
+        *result = control->result;
         result->time_ms = wallclock_ms();
         call->response.shape = call->request.operation->result;
         call->response.result = result;
@@ -72,7 +79,14 @@ static void take_calls(struct control *control)
 static void set_skipped(struct control *control, uint64_t skipped_ms)
 {
     control->skipped_ms = skipped_ms;
-    wallclock_set_skipped(skipped_ms);
+    wallclock_set_skipped(control->start_offset_ms + skipped_ms);
+}
+
+static void restart_clock(struct control *control, uint64_t time_ms)
+{
+    wallclock_set_skipped(0);
+    control->start_offset_ms = time_ms ? time_ms - wallclock_ms() : 0;
+    set_skipped(control, 0);
 }
 
 static uint64_t outage_left_ms(const struct control *control)
@@ -90,15 +104,59 @@ static void skip_outage(struct control *control)
 }
 
 /* Returns false when the skip has ended. */
-static bool skip_to_next_event(struct control *control)
+static bool skip_to_next_event(struct control *control, struct skip *skip)
 {
     struct node *node = control->sandbox->node;
     uint64_t jump_ms;
-    if (!node || !skipping_step(node, &control->skip, &jump_ms)) return false;
+    if (!node || !skipping_step(node, skip, &jump_ms)) return false;
     if (!jump_ms) return true;
     set_skipped(control, control->skipped_ms + jump_ms);
     skipping_follow_clock(node);
     return true;
+}
+
+static bool may_skip(struct control *control, struct call *call, uint64_t duration_ms)
+{
+    if (control->skipped_ms + duration_ms <= SANDBOX_SKIP_MAX_MS) return true;
+    respond(control, call, OUTCOME_SENSELESS,
+            SLICE("a sandbox can be at most 36500 days ahead; reset it, or advance by less"));
+    return false;
+}
+
+/* --- draining --- */
+
+static void begin_drain(struct control *control)
+{
+    uint64_t now_ms = control->skip.began_ms;
+    if (now_ms > control->drained_ms + DRAIN_GAP_MS) control->drain = control->skip;
+    if (now_ms > control->drain.began_ms + DRAIN_MEMORY_MS)
+        control->drain.began_ms = now_ms - DRAIN_MEMORY_MS;
+}
+
+/* The caller may run its handlers between the calls, so a drain responds where an advance would wait for a client. */
+static void continue_drain(struct control *control, struct call *call)
+{
+    const struct sandbox_args *args = call->request.args;
+    struct node *node = control->sandbox->node;
+    if (!node) {
+        respond(control, call, OUTCOME_NO_LEADER, SLICE("the sandbox is imitating an outage"));
+        return;
+    }
+    if (!skipping_settle(node)) return;
+    uint64_t wait_ms = backlog_wait_ms(node, &control->drain, args->queues), before_ms = control->skipped_ms;
+    control->result.empty = wait_ms == BACKLOG_EMPTY;
+    control->drain.left_ms = control->result.empty ? 0 : wait_ms;
+    if (!may_skip(control, call, control->drain.left_ms)) return;
+    if (control->drain.left_ms)
+        skip_to_next_event(control, &control->drain);
+    else
+        control->drain.settled_ms = 0;
+    if (control->skipped_ms > before_ms) {
+        control->result.advanced = true;
+        return;
+    }
+    control->drained_ms = control->result.empty ? 0 : boottime_ms();
+    respond(control, call, OUTCOME_OK, (struct slice){0});
 }
 
 /* --- the queue --- */
@@ -107,21 +165,20 @@ static void begin(struct control *control, struct call *call)
 {
     const struct sandbox_args *args = call->request.args;
     enum sandbox_action action = sandbox_action_of(call->request.operation);
-    if (action == SANDBOX_ADVANCE && control->skipped_ms + args->duration_ms > SANDBOX_SKIP_MAX_MS) {
-        respond(control, call, OUTCOME_SENSELESS,
-                SLICE("a sandbox can be at most 36500 days ahead; reset it, or advance by less"));
-        return;
-    }
+    if (action == SANDBOX_ADVANCE && !may_skip(control, call, args->duration_ms)) return;
+    control->result = (struct sandbox_result){0};
     control->begun = true;
     control->skip = (struct skip){.left_ms = action == SANDBOX_ADVANCE ? args->duration_ms : 0,
                                   .began_ms = boottime_ms(),
                                   .serves_etcd = control->sandbox->config->etcd_listen != NULL};
     if (action == SANDBOX_RESET) {
         sandbox_node_discard(control->sandbox);
-        set_skipped(control, 0);
-        control->outage_end_ms = 0;
+        restart_clock(control, args->time_ms);
+        control->outage_end_ms = control->drained_ms = 0;
         snprintf(control->owner, sizeof control->owner, "%.*s", SLICE_ARGS(args->owner));
         reserve_for(control, RESERVATION_MS);
+    } else if (action == SANDBOX_DRAIN) {
+        begin_drain(control);
     } else if (action == SANDBOX_OUTAGE) {
         if (args->duration_ms) sandbox_node_stop(control->sandbox);
         control->outage_end_ms = boottime_ms() + control->skipped_ms + args->duration_ms;
@@ -145,13 +202,15 @@ static void finish(struct control *control, struct call *call)
 
 static void continue_call(struct control *control, struct call *call)
 {
-    bool skips = control->skip.left_ms > 0;
+    bool skips = control->skip.left_ms > 0 || control->result.advanced;
     if (skips && (call->hung_up || call->abandoned))
         respond(control, call, OUTCOME_OUTCOME_UNKNOWN,
                 SLICE("the client closed its side of the connection"));
-    else if (!skip_to_next_event(control))
+    else if (sandbox_action_of(call->request.operation) == SANDBOX_DRAIN)
+        continue_drain(control, call);
+    else if (!skip_to_next_event(control, &control->skip))
         finish(control, call);
-    else if (mailbox_view(control->sandbox->mailbox).storage_full)
+    if (control->begun && mailbox_view(control->sandbox->mailbox).storage_full)
         respond(control, call, OUTCOME_STORAGE_FULL, SLICE("the sandbox's temporary directory is full"));
 }
 

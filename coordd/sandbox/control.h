@@ -16,6 +16,10 @@ struct control {
         outage_end_ms; /* on the monotonic clock plus skipped_ms; it matters only while the node is stopped */
     char owner[SANDBOX_OWNER_MAX + 1]; /* of the last reset */
     uint64_t reserved_until_ms;
+    uint64_t start_offset_ms;     /* the starting time minus the real time, modulo 2^64 */
+    struct sandbox_result result; /* of the call that is being executed */
+    struct skip drain;            /* It lasts through a series of drain calls. */
+    uint64_t drained_ms;          /* when the last call of that series ended, or 0 */
 };
 
 /* Call this after each turn. Returns false if the node could not be started again. */

@@ -1,8 +1,10 @@
 """The test fixtures of all libraries: their own cases, and the manual's examples with each kind of server."""
 
 import contextlib
+import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -100,6 +102,28 @@ def test_the_cases_pass(language, tmp_path):
 def test_the_example_passes_with_a_local_program_and_leaves_no_data(language, examples, tmp_path):
     status, output = run(*examples[language], TMPDIR=str(tmp_path), JAVA_TOOL_OPTIONS=f"-Djava.io.tmpdir={tmp_path}")
     assert status == 0 and not list(tmp_path.iterdir()), output
+
+
+def test_a_killed_run_leaves_no_sandbox(language, examples, tmp_path):
+    def has_exited(pid):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return ") Z " in Path(f"/proc/{pid}/stat").read_text()
+        return True
+
+    wrapper, pids = tmp_path / "coordd", tmp_path / "pids"  # It hides the log, so the fixture keeps waiting for its node.
+    wrapper.write_text(f'#!/bin/sh\necho $PPID $$ >"{pids}"\nexec "{binary()}" "$@" 9>&2 2>/dev/null\n')
+    wrapper.chmod(0o755)
+    with started(*examples[language], COORD_BINARY=str(wrapper), TMPDIR=str(tmp_path),
+                 JAVA_TOOL_OPTIONS=f"-Djava.io.tmpdir={tmp_path}"):
+        eventually(lambda: any("coordd-sandbox-" in path for path, _, _ in os.walk(tmp_path)), "the sandbox has data")
+        test_run, sandbox = map(int, pids.read_text().split())
+        os.kill(test_run, signal.SIGKILL)
+        try:
+            eventually(lambda: has_exited(sandbox), "the sandbox exits")
+        finally:
+            if not has_exited(sandbox):
+                os.kill(sandbox, signal.SIGKILL)
+    assert not list(tmp_path.rglob("coordd-sandbox-*"))
 
 
 def test_with_an_older_program_only_the_test_that_needs_a_sandbox_fails(language, examples, tmp_path):

@@ -13,7 +13,7 @@ from tests.clients.drivers.register_python import LIBRARY
 from tests.support import pip
 from tests.support.access import ADMIN, make_token
 from tests.support.cluster import free_ports
-from tests.support.node import TOP, Node, until
+from tests.support.node import TOP, Node, binary, until
 from tests.support.toolchains import PYTHON_PACKAGES, directory_of
 
 SETTINGS = """
@@ -34,6 +34,16 @@ def site(tmp_path):
     documented = re.search(r"(?ms)^```py\n(.*?)^```$", (TOP / "api/clients/python/django.md").read_text())[1]
     (site / "settings.py").write_text(SETTINGS + documented)
     return site
+
+
+def test_the_recipe_for_tests_passes(python, site):
+    recipe = re.search(r"(?ms)^## Testing.*?^```py\n(.*?)^```$", (LIBRARY / "django.md").read_text())[1]
+    (site / "recipe.py").write_text(recipe)
+    variables = environment(COORD_BINARY=binary(), COORDD_ENDPOINTS=f"unix:{site}/absent", DJANGO_SETTINGS_MODULE="settings",
+                            PYTHONPATH=str(LIBRARY))
+    done = subprocess.run([python, "-B", "-m", "django", "test", "recipe"], cwd=site, env=variables,
+                          capture_output=True, text=True, timeout=200, check=False)
+    assert done.returncode == 0 and "Ran 1 test" in done.stderr, done.stderr
 
 
 def test_an_outage_does_not_repeat_a_running_task(python, site, tmp_path):

@@ -156,3 +156,14 @@ void skipping_follow_clock(struct node *node)
 {
     wall_clocks_refresh(node, entry_time_wall_ms(node));
 }
+
+uint64_t skipping_expiry_in_ms(struct node *node, const struct skip *skip, uint64_t lease)
+{
+    struct lease_pace pace;
+    for (size_t place = 0; lease_clock_next_pace(node->leases, &place, &pace);)
+        if (pace.lease == lease)
+            return holder_of(node, skip, &pace) == HOLDER_GONE
+                       ? larger(pace.over_ms, node->now_ms) - node->now_ms
+                       : 0;
+    return 0;
+}

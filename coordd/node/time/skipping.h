@@ -27,5 +27,7 @@ bool skipping_settle(struct node *node);
  * and the caller must move wallclock_ms forward by that much and then call skipping_follow_clock. */
 bool skipping_step(struct node *node, struct skip *skip, uint64_t *jump_ms);
 void skipping_follow_clock(struct node *node);
+/* Returns the time until an abandoned lease runs out, or 0 if its client may be alive. */
+uint64_t skipping_expiry_in_ms(struct node *node, const struct skip *skip, uint64_t lease);
 
 #endif

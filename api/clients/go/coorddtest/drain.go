@@ -13,7 +13,8 @@ import (
 )
 
 // Drain serves the handlers until their queues have no ready or claimed task. That includes the tasks that the handlers
-// enqueue. It does not wait for tasks that are delayed, such as a retry after a failure; Advance skips a delay.
+// enqueue. It moves the clock if ready tasks wait only for time, as under a rate limit.
+// It does not wait for tasks that are delayed, such as a retry after a failure; Advance skips a delay.
 //
 // It then fails the test with the first panic or error of a handler, unless a later attempt of that task has succeeded.
 // Retry, Release and Permanent do not count as errors.
@@ -34,13 +35,13 @@ func (n *Node) DrainWith(worker func(context.Context) error, queues ...string) {
 	defer stop()
 	result := make(chan error, 1)
 	go func() { result <- worker(ctx) }()
-	// A task can move on to a queue that was already inspected, so two passes in a row must agree.
-	for previous := int64(busy); ; n.settle() {
-		claims := n.claimsIfEmpty(queues)
-		if claims != busy && claims == previous {
+	advanced := false
+	for {
+		state, known := n.drainState(queues)
+		advanced = advanced || state.Advanced
+		if state.Empty || !known && n.lookEmpty(queues) {
 			break
 		}
-		previous = claims
 		select {
 		case err := <-result:
 			n.t.Fatalf("coorddtest: the worker ended before the queues were empty: %v", err)
@@ -49,6 +50,9 @@ func (n *Node) DrainWith(worker func(context.Context) error, queues ...string) {
 	}
 	stop()
 	n.check(<-result)
+	if advanced {
+		n.eachClient(hooks.RenewNow)
+	}
 	failed.Lock()
 	defer failed.Unlock()
 	if len(failed.list) > 0 && !n.AllowTaskErrors {
@@ -77,6 +81,14 @@ func (f *failures) observe(task string, err error) {
 }
 
 const busy = -1
+
+// lookEmpty inspects the queues twice, because a task can move on to a queue that was already inspected.
+func (n *Node) lookEmpty(queues []string) bool {
+	n.t.Helper()
+	claims := n.claimsIfEmpty(queues)
+	n.settle()
+	return claims != busy && claims == n.claimsIfEmpty(queues)
+}
 
 // claimsIfEmpty returns how many claims the queues have ever had, or busy.
 func (n *Node) claimsIfEmpty(queues []string) (claims int64) {

@@ -3,10 +3,12 @@ package coorddtest
 
 import (
 	"context"
+	"net/url"
 	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"coordd"
 	"coordd/internal/hooks"
@@ -31,11 +33,21 @@ type Node struct {
 // or else coordd from PATH. The flags are those of "coordd serve".
 func Start(t testing.TB, flags ...string) *Node {
 	t.Helper()
+	return StartAt(t, time.Time{}, flags...)
+}
+
+// StartAt is like Start, but the node's clock starts at the given time. The zero time means the real time.
+func StartAt(t testing.TB, start time.Time, flags ...string) *Node {
+	t.Helper()
 	n := &Node{t: t}
 	if shared := os.Getenv("COORDD_SANDBOX_URL"); shared != "" && len(flags) == 0 {
 		n.reserve(shared)
 	} else {
 		n.startProgram(flags)
+	}
+	if !start.IsZero() {
+		_, err := n.control("reset", url.Values{"time": {start.UTC().Format(time.RFC3339Nano)}})
+		n.check(err)
 	}
 	n.Client = n.Connect(coordd.Config{})
 	if n.settle(); n.noSandbox == "" {

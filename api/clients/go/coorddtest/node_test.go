@@ -228,3 +228,18 @@ func TestTheWaitIsBounded(t *testing.T) {
 	Start(t)
 	r.expect("only one at a time", func() { Start(r) })
 }
+
+func TestADrainSkipsARateLimitFromTheChosenTime(t *testing.T) {
+	start, rate, per := time.Date(2020, 1, 3, 0, 0, 0, 1, time.UTC), int64(1), time.Hour
+	n, task := StartAt(t, start), coordd.NamedTask[int, int]{Name: "a", Queue: "a,b"}
+	_, err := coordd.Call(ctx, n.Client, api.QueuePutArgs{Queue: task.Queue, Rate: &rate, RatePer: &per})
+	n.check(err)
+	for i := 0; i < 3; i++ {
+		_, err = task.Enqueue(ctx, n.Client, i)
+		n.check(err)
+	}
+	ran := 0
+	n.Drain(task.Handler(func(context.Context, *coordd.Task[int]) (int, error) { ran++; return 0, nil }))
+	passed := n.Advance(0).Sub(start)
+	require(t, ran == 3 && passed.Round(per) == 2*per, ran, passed)
+}

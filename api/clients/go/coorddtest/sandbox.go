@@ -1,6 +1,7 @@
 package coorddtest
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -30,10 +31,10 @@ var (
 	reserved  sync.Map                                   // The name of the test that has reserved each URL.
 )
 
-func (n *Node) exchange(method, path string, limit time.Duration) (*http.Response, []byte, error) {
+func (n *Node) exchange(method, path string, content []byte, limit time.Duration) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, n.URL+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, n.URL+path, bytes.NewReader(content))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -49,28 +50,50 @@ func (n *Node) exchange(method, path string, limit time.Duration) (*http.Respons
 // header returns a header that the node sends with every response.
 func (n *Node) header(name string) string {
 	n.t.Helper()
-	response, _, err := n.exchange("GET", "/livez", responseLimit)
+	response, _, err := n.exchange("GET", "/livez", nil, responseLimit)
 	n.check(err)
 	return response.Header.Get(name)
 }
 
+type controlResult struct {
+	Time            time.Time
+	Empty, Advanced bool
+	Status          int
+	Code, Detail    string
+}
+
 // control calls an operation of the sandbox, and returns the sandbox's time.
 func (n *Node) control(operation string, arguments url.Values) (time.Time, error) {
-	var result struct {
-		Time         time.Time
-		Code, Detail string
+	result, err := n.call(operation, arguments, nil)
+	return result.Time, err
+}
+
+// drainState skips the waits of the queues' ready tasks. The state is not known during an outage, or if the program is too old.
+func (n *Node) drainState(queues []string) (state controlResult, known bool) {
+	n.t.Helper()
+	content, err := json.Marshal(map[string][]string{"queues": append([]string{}, queues...)})
+	n.check(err)
+	state, err = n.call("drain", url.Values{}, content)
+	if n.noSandbox != "" || state.Status == http.StatusNotFound || state.Status == http.StatusServiceUnavailable {
+		return state, false
 	}
+	n.check(err)
+	return state, true
+}
+
+func (n *Node) call(operation string, arguments url.Values, content []byte) (controlResult, error) {
+	var result controlResult
 	if n.noSandbox != "" {
-		return result.Time, fmt.Errorf("%s needs a sandbox, but %s", operation, n.noSandbox)
+		return result, fmt.Errorf("%s needs a sandbox, but %s", operation, n.noSandbox)
 	}
 	if n.owner != "" {
 		arguments.Set("owner", n.owner)
 	}
 	limit := responseLimit
-	if operation == "advance" {
+	if operation == "advance" || operation == "drain" {
 		limit = advanceLimit
 	}
-	response, body, err := n.exchange("POST", "/v1/sandbox/"+operation+"?"+arguments.Encode(), limit)
+	response, body, err := n.exchange("POST", "/v1/sandbox/"+operation+"?"+arguments.Encode(), content, limit)
 	switch {
 	case err != nil:
 	case json.Unmarshal(body, &result) == nil && response.StatusCode == http.StatusOK:
@@ -81,7 +104,7 @@ func (n *Node) control(operation string, arguments url.Values) (time.Time, error
 	default:
 		err = fmt.Errorf("another run has taken the sandbox at %s, so this test's result is invalid: %s", n.URL, result.Detail)
 	}
-	return result.Time, err
+	return result, err
 }
 
 // reserve empties a shared sandbox, and keeps other tests out until the end of this one.

@@ -46,14 +46,17 @@ def start(binary: str, stack: ExitStack) -> tuple[str, bool]:
 
 def _run(command: list[str], directory: Path, stack: ExitStack) -> str:
     variables = {name: value for name, value in os.environ.items() if not name.startswith("COORDD_")}
+    if command[1] == "sandbox":
+        variables["COORDD_SANDBOX_FIXTURE"] = "1"  # If this process is killed, the sandbox exits and deletes the directory.
     with open(directory / "log", "wb") as output:
         process = stack.enter_context(subprocess.Popen(
             [*command, "--listen", "127.0.0.1:0", "--log-format", "json"], env=variables | {"TMPDIR": str(directory)},
-            stdin=subprocess.DEVNULL, stdout=output, stderr=output))
+            stdin=subprocess.PIPE, stdout=output, stderr=output))
     stack.callback(process.kill)
     end = now() + START_LIMIT
     while process.poll() is None and now() < end:
         if ready := READY.search((directory / "log").read_text(errors="replace")):
+            (directory / "log").unlink()
             return f"http://{ready[1]}"
         time.sleep(POLL)
     kind = _Rejected if process.poll() == USAGE_ERROR else Error

@@ -6,10 +6,10 @@ import os
 import random
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import datetime
-from typing import ClassVar
+from typing import Any, ClassVar
 from urllib.parse import urlencode
 
 from ._config import Endpoint
@@ -35,12 +35,12 @@ class Sandbox:
         self.endpoint = Endpoint(url)
         self._owner: dict[str, str] = {}
 
-    def _exchange(self, method: str, path: str, limit: float) -> tuple[http.client.HTTPResponse, str]:
+    def _exchange(self, method: str, path: str, limit: float, body: str | None = None) -> tuple[http.client.HTTPResponse, str]:
         node = self.endpoint
         kind = http.client.HTTPSConnection if node.tls else http.client.HTTPConnection
         try:
             with closing(kind(node.host, node.port, timeout=limit)) as connection:
-                connection.request(method, node.prefix + path)
+                connection.request(method, node.prefix + path, body)
                 node.address = connection.sock.getpeername()[0]  # Redirected clients do not resolve the name themselves.
                 response = connection.getresponse()
                 return response, response.read().decode(errors="replace")
@@ -51,8 +51,17 @@ class Sandbox:
         """Returns the sandbox's time."""
         limit = ADVANCE_LIMIT if operation == "advance" else RESPONSE_LIMIT
         response, body = self._exchange("POST", f"/v1/sandbox/{operation}?{urlencode(arguments | self._owner)}", limit)
+        return datetime.fromisoformat(self._result_of(operation, response, body)["time"])
+
+    def drain(self, queues: Sequence[str]) -> dict[str, Any] | None:
+        """Skips the waits of the queues' ready tasks. Returns None during an outage, or if the sandbox is too old."""
+        arguments = json.dumps({"queues": list(queues), **self._owner})
+        response, body = self._exchange("POST", "/v1/sandbox/drain", ADVANCE_LIMIT, arguments)
+        return None if response.status in (404, 503) else self._result_of("drain", response, body)
+
+    def _result_of(self, operation: str, response: http.client.HTTPResponse, body: str) -> dict[str, Any]:
         if response.status == 200:
-            return datetime.fromisoformat(json.loads(body)["time"])
+            return dict(json.loads(body))
         code, detail = "", body
         with suppress(ValueError, KeyError, TypeError):
             code, detail = json.loads(body)["code"], json.loads(body)["detail"]

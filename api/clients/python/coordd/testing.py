@@ -1,31 +1,25 @@
 """A real node for the tests of an application. With pytest, use the fixture `coordd_node`."""
 
-import asyncio
-import concurrent.futures
 import os
-import queue
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import datetime
 from typing import Any, overload
 
-from . import _background as background
 from . import _test_grants as grants
 from . import _test_program as program
-from . import _threads as threads
+from . import aio
 from ._app import App
 from ._blocking import Client, Task, _clients
 from ._config import Endpoint, FilePath
-from ._grants import BaseGrant, BaseMember, Tenure
+from ._grants import BaseGrant, BaseMember
 from ._retry import Nodes
-from ._signals import reraise_signal, suppress
+from ._test_drain import Drain
 from ._test_sandbox import Sandbox
-from ._time import Duration, milliseconds, now, seconds
-from ._worker import Worker
-from .errors import Error, Permanent, Refused, Release, Retry
+from ._time import Duration, milliseconds, seconds
+from .errors import Error
 
 __all__ = ["Node"]
-POLL = 0.005
 SANDBOX_URL = "COORDD_SANDBOX_URL"
 ENDLESS = "36500d"
 
@@ -34,12 +28,13 @@ class Node:
     """Provides an empty node for a `with` block. Meanwhile, every client in this process uses it, whatever its endpoints are.
 
     It runs `binary`, or else uses the sandbox at $COORDD_SANDBOX_URL. Without both, it runs $COORD_BINARY, or else the program
-    of the package coordd-server, or else `coordd` on the PATH."""
+    of the package coordd-server, or else `coordd` on the PATH. Its clock starts at `time`, which needs a time zone."""
 
     url: str
     client: Client
 
-    def __init__(self, binary: FilePath | None = None) -> None:
+    def __init__(self, binary: FilePath | None = None, *, time: datetime | str | None = None) -> None:
+        self._time = time
         self._shared_url = "" if binary else os.environ.get(SANDBOX_URL, "")
         self._binary = "" if self._shared_url else program.find(binary)
         self._sandbox: Sandbox | None = None
@@ -53,6 +48,8 @@ class Node:
             else:
                 self.url, is_sandbox = program.start(self._binary, stack)
                 self._sandbox = Sandbox(self.url) if is_sandbox else None
+            if self._time is not None:
+                self._control("reset", {"time": self._time if isinstance(self._time, str) else self._time.isoformat()})
             # These variables would send child processes to a real cluster.
             names = [name for name in os.environ if name.startswith("COORDD_") and name != SANDBOX_URL]
             stack.callback(os.environ.update, {name: os.environ.pop(name) for name in names})
@@ -126,17 +123,33 @@ class Node:
                         raise_errors: bool = True, timeout: Duration = 60) -> None:
         """Runs the tasks of an App, or of queues with `handler`, in this thread until none is ready or claimed.
 
-        Use `advance` to skip delays and backoffs. It raises the first exception other than Retry, Release or Permanent."""
+        It skips the waits of ready tasks, such as rate limits. Use `advance` to skip delays and backoffs.
+        It raises the first exception other than Retry, Release or Permanent."""
+        drain = self._new_drain(tasks, handler, timeout)
         if isinstance(tasks, App):
             with tasks._handler() as handler:
-                errors = _drain(tasks.client, tasks.queues, handler, timeout)
+                drain.run(handler)
         elif handler:
-            errors = _drain(self.client, [tasks] if isinstance(tasks, str) else tasks, handler, timeout)
-        else:
+            drain.run(handler)
+        drain.finish(raise_errors)
+
+    async def arun_until_empty(self, tasks: App | str | Sequence[str], handler: Callable[[aio.Task], Any] | None = None, *,
+                               raise_errors: bool = True, timeout: Duration = 60) -> None:
+        """Like `run_until_empty`, but `handler` and the coroutine functions of an App run on the caller's event loop."""
+        drain = self._new_drain(tasks, handler, timeout)
+        if isinstance(tasks, App):
+            await drain.run_app(tasks)
+        elif handler:
+            async with aio.Client(self.url) as client:
+                await drain.run_coroutines(client, handler)
+        drain.finish(raise_errors)
+
+    def _new_drain(self, tasks: App | str | Sequence[str], handler: object, timeout: Duration) -> Drain:
+        if isinstance(tasks, App):
+            return Drain(tasks.client, self._sandbox, tasks.queues, timeout)
+        if not handler:
             raise TypeError("run_until_empty needs an App, or a queue and a handler")
-        for error in errors:
-            if raise_errors and not isinstance(error, (Retry, Release, Permanent)):
-                raise error
+        return Drain(self.client, self._sandbox, [tasks] if isinstance(tasks, str) else tasks, timeout)
 
 
 def _redirect(node: Endpoint | None) -> None:
@@ -149,45 +162,3 @@ def _disconnect() -> None:
     grants.signal(lambda _: True, "the test node has stopped")
     for client in list(_clients):
         client.close()  # It connects again at its next use.
-
-
-def _has_work(client: Client, name: str) -> bool:
-    try:
-        state = client.call("queue.get", {"queue": name})
-    except Refused as error:
-        if error.code != "queue_not_found":
-            raise
-        return False
-    return bool(state and (state["claimed"] or state["ready"] and not state["paused"]))
-
-
-def _drain(client: Client, queues: Sequence[str], handler: Callable[[Task], Any], timeout: Duration) -> list[Exception]:
-    """Handlers run in the caller's thread, where they see the test's mocks and its database transaction."""
-    async def handle(tenure: Tenure) -> Any:
-        future: concurrent.futures.Future[Any] = concurrent.futures.Future()
-        jobs.put((tenure, future))
-        return await asyncio.wrap_future(future)
-
-    jobs: queue.Queue[tuple[Tenure, concurrent.futures.Future[Any]]] = queue.Queue()
-    engine, errors, end = client._engine, [], now() + seconds(timeout)
-    worker, stopped = Worker(engine, queues, handle, 1, None, None, 0, "wait"), threads.event()
-    remote = background.Remote(engine.loop, worker.run(lambda: background.until_set(None)), stopped.set)
-    try:
-        remote.start()
-        # A task that finishes during the first pass can unblock a task in a queue that was already checked.
-        while not jobs.empty() or any(_has_work(client, name) for name in [*queues, *queues]):
-            if now() > end:
-                raise TimeoutError(f"the queues {', '.join(queues)} still have tasks after {seconds(timeout):g} s")
-            with suppress(queue.Empty):
-                tenure, future = jobs.get(timeout=POLL)
-                try:
-                    future.set_result(client._handle(handler, tenure))
-                except Exception as error:
-                    reraise_signal()
-                    errors.append(error)
-                    future.set_exception(threads.raisable(error))
-    finally:
-        remote.cancel()
-        stopped.wait()
-        background.wait(engine.loop, engine.settle())  # Undoing the last claims must not touch the test's next tasks.
-    return errors

@@ -28,6 +28,8 @@ export interface TestNodeOptions extends Pick<ClientOptions, "middleware" | "onW
    * the package coordd-server, or else `coordd` on the PATH.
    */
   binary?: string | undefined;
+  /** The time at which the node's clock starts. A string is in RFC 3339 format (default: the real time). */
+  time?: Date | string | undefined;
 }
 
 export interface DrainOptions {
@@ -56,7 +58,7 @@ export interface TestNode extends AsyncDisposable {
   lose(kind: GrantKind, name: string): Promise<void>;
   /** Breaks a lock. When this returns, its holders in this process have received their stop signal. */
   loseLock(name: string): Promise<void>;
-  /** Runs tasks one at a time until none is ready or claimed. Use `advance` to skip a delay or a backoff. */
+  /** Runs tasks one at a time until none is ready or claimed, and skips rate limits. Use `advance` to skip a delay or a backoff. */
   drain(tasks: readonly NamedTask[], options?: DrainOptions): Promise<void>;
   drain<Payload>(queue: string, handler: (task: Task<Payload>) => unknown, options?: DrainOptions): Promise<void>;
   /** Closes the client, and ends the node or releases the shared sandbox. */
@@ -96,17 +98,24 @@ function recordFailures(drains: Set<Failures>): Middleware {
   };
 }
 
-async function runUntilEmpty(client: Coordd, queues: string[], work: Worker): Promise<void> {
+/** Returns whether the clock has moved. */
+async function runUntilEmpty({ sandbox }: Server, client: Coordd, queues: string[], work: Worker): Promise<boolean> {
+  let advanced = false;
   const stop = new AbortController();
   const watch = async () => {
-    // Two equal rounds prove that no handler has enqueued a task into a queue that had already been read.
     for (let previous; !stop.signal.aborted; await sleep(DRAIN_INTERVAL)) {
+      const state = await sandbox?.drain(queues);
+      if (state?.advanced) advanced = true;
+      if (state?.empty) return;
+      if (state) continue;
+      // Two equal rounds prove that no handler has enqueued a task into a queue that had already been read.
       const states = await Promise.all(queues.map((queue) => restingState(client, queue)));
       if (states.every(Boolean) && states.join() === previous) return;
       previous = states.join();
     }
   };
   await Promise.all([work(stop.signal), watch()].map((each) => each.finally(() => stop.abort())));
+  return advanced;
 }
 
 interface Server extends Pick<Program, "url" | "end"> {
@@ -128,18 +137,19 @@ async function obtainServer({ binary, onWarning }: TestNodeOptions): Promise<Ser
   return { url, nodes, sandbox: isSandbox ? new Sandbox(url, nodes) : undefined, end };
 }
 
+async function control({ sandbox }: Server, operation: string, args: Record<string, string>): Promise<Date> {
+  if (!sandbox) throw new Error(`${operation} needs a sandbox, but the program has rejected "coordd sandbox"; use a newer coordd`);
+  return sandbox.call(operation, args);
+}
+
 /** The methods that control time and failures. */
-function controls({ sandbox }: Server, client: Coordd, holders: Holders) {
+function controls(server: Server, client: Coordd, holders: Holders) {
   /** The current outage, and how far the clock has been advanced during it. */
   let outage: { length: number } | undefined;
-  const control = async (operation: string, args: Record<string, string>) => {
-    if (!sandbox) throw new Error(`${operation} needs a sandbox, but the program has rejected "coordd sandbox"; use a newer coordd`);
-    return sandbox.call(operation, args);
-  };
   const endOutage = async (which = outage) => {
     if (!outage || which !== outage) return;
     outage = undefined;
-    await control("outage", { for: "0" });
+    await control(server, "outage", { for: "0" });
   };
   const requireService = () => {
     if (outage) throw new Error("lose cannot reach the node during an outage; advance the clock by the grant's TTL instead");
@@ -147,14 +157,14 @@ function controls({ sandbox }: Server, client: Coordd, holders: Holders) {
   const methods: Pick<TestNode, "advance" | "outage" | "lose" | "loseLock"> = {
     async advance(duration) {
       const length = milliseconds(duration, "the duration");
-      const time = await control("advance", { by: `${length}ms` });
+      const time = await control(server, "advance", { by: `${length}ms` });
       if (outage) holders.signalOutlasted((outage.length += length));
       else await holders.signalEnded();
       return time;
     },
     async outage() {
       if (outage) throw new Error("an outage is already in progress");
-      await control("outage", { for: ENDLESS });
+      await control(server, "outage", { for: ENDLESS });
       const started = (outage = { length: 0 });
       const end = () => endOutage(started);
       return { end, [Symbol.asyncDispose]: end };
@@ -177,9 +187,10 @@ function controls({ sandbox }: Server, client: Coordd, holders: Holders) {
  * Provides an empty node. The node and its client ignore the COORDD_* variables of real clusters. Until the node is stopped,
  * it also serves all clients of this process that were created without endpoints.
  */
-export async function startNode({ binary, ...options }: TestNodeOptions = {}): Promise<TestNode> {
+export async function startNode({ binary, time, ...options }: TestNodeOptions = {}): Promise<TestNode> {
   const server = await obtainServer({ binary, ...options });
   try {
+    if (time !== undefined) await control(server, "reset", { time: typeof time === "string" ? time : time.toISOString() });
     return await attach(server, options);
   } catch (error) {
     await server.end();
@@ -208,7 +219,7 @@ async function attach(server: Server, options: TestNodeOptions): Promise<TestNod
   const drain = async (queues: string[], work: Worker, { raiseErrors = true }: DrainOptions = {}) => {
     const failures: Failures = { queues, errors: new Map() };
     drains.add(failures);
-    await runUntilEmpty(client, queues, work).finally(() => drains.delete(failures));
+    if (await runUntilEmpty(server, client, queues, work).finally(() => drains.delete(failures))) await holders.signalEnded();
     if (raiseErrors && failures.errors.size) throw failures.errors.values().next().value;
   };
   return {

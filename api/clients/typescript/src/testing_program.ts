@@ -41,8 +41,9 @@ async function launch(binary: string, isSandbox: boolean): Promise<Program> {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("COORDD_")));
   const command = isSandbox ? ["sandbox"] : ["serve", "--data-dir", join(directory, "data")];
   const args = [...command, "--listen", "127.0.0.1:0", "--log-format", "json"];
-  const child = spawn(binary, args, { env: { ...env, TMPDIR: directory }, stdio: ["ignore", "ignore", "pipe"] });
-  const handles = [child, child.stderr as Socket];
+  if (isSandbox) env.COORDD_SANDBOX_FIXTURE = "1"; // If this process is killed, the sandbox exits and deletes the directory.
+  const child = spawn(binary, args, { env: { ...env, TMPDIR: directory }, stdio: ["pipe", "ignore", "pipe"] });
+  const handles = [child, child.stdin as Socket, child.stderr as Socket];
   const closed = new Promise<undefined>((resolve) => child.once("close", () => resolve(undefined)));
   const remove = () => {
     if (child.pid) child.kill("SIGKILL");

@@ -14,17 +14,23 @@ const ADVANCE_LIMIT = 3_600_000;
 
 class InUse extends Error {}
 
-export async function exchange(nodes: Nodes, method: string, target: string, limit = RESPONSE_LIMIT): Promise<Response> {
+export async function exchange(nodes: Nodes, method: string, target: string, limit = RESPONSE_LIMIT, body = ""): Promise<Response> {
+  const headers = `Content-Length: ${Buffer.byteLength(body)}\r\n`;
   for (let attempt = 1; ; attempt++) {
     const node = nodes.current;
-    const outcome = await node.exchange({ method, target, headers: "Content-Length: 0\r\n", body: "" }, 0, limit);
+    const outcome = await node.exchange({ method, target, headers, body }, 0, limit);
     if ("status" in outcome) return outcome;
     if (outcome.sent || attempt >= nodes.all.length) throw new Error(`cannot reach the sandbox at ${node.label}: ${outcome.cause}`);
     nodes.router.choice.leave(node, "call"); // A name such as localhost has several addresses.
   }
 }
 
-function parse(body: string): { time?: string; code?: string; detail?: string } {
+export interface DrainState {
+  empty?: boolean;
+  advanced?: boolean;
+}
+
+function parse(body: string): DrainState & { time?: string; code?: string; detail?: string } {
   try {
     return { ...JSON.parse(body) };
   } catch {
@@ -43,9 +49,20 @@ export class Sandbox {
   async call(operation: string, args: Record<string, string> = {}): Promise<Date> {
     const target = `/v1/sandbox/${operation}?${new URLSearchParams({ ...args, ...this.#owner })}`;
     const response = await exchange(this.nodes, "POST", target, operation === "advance" ? ADVANCE_LIMIT : RESPONSE_LIMIT);
+    return this.#resultOf(operation, response).time;
+  }
+
+  /** Skips the waits of the queues' ready tasks. Returns nothing during an outage, or if the sandbox is too old. */
+  async drain(queues: string[]): Promise<DrainState | undefined> {
+    const body = JSON.stringify({ queues, ...this.#owner });
+    const response = await exchange(this.nodes, "POST", "/v1/sandbox/drain", ADVANCE_LIMIT, body);
+    return [404, 503].includes(response.status) ? undefined : this.#resultOf("drain", response);
+  }
+
+  #resultOf(operation: string, response: Response): DrainState & { time: Date } {
     const body = response.take().toString();
-    const { time, code, detail = body } = parse(body);
-    if (response.status === 200 && time) return new Date(time);
+    const { time, code, detail = body, ...state } = parse(body);
+    if (response.status === 200 && time) return { ...state, time: new Date(time) };
     if (code !== "sandbox_in_use") {
       throw new Error(`${operation} failed with status ${response.status} at the sandbox ${this.url}: ${detail}`);
     }

@@ -3,6 +3,7 @@ package coordd.testing;
 import coordd.Client;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.time.Instant;
 import java.util.List;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
@@ -13,6 +14,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
  * If a BeforeAll method or the constructor has such a parameter, the whole class shares that node.
  */
 public final class CoorddExtension implements ParameterResolver {
+    private final Instant time;
     private final String[] flags;
 
     private record Resource(TestNode node) implements ExtensionContext.Store.CloseableResource, AutoCloseable {
@@ -29,7 +31,17 @@ public final class CoorddExtension implements ParameterResolver {
 
     /** Creates the extension for {@code @RegisterExtension}. The flags are those of {@code coordd serve}. */
     public CoorddExtension(String... flags) {
+        this(flags, null);
+    }
+
+    private CoorddExtension(String[] flags, Instant time) {
         this.flags = flags.clone();
+        this.time = time;
+    }
+
+    /** Creates an extension for {@code @RegisterExtension} that starts the clock of each node at the given time. */
+    public static CoorddExtension startingAt(Instant time, String... flags) {
+        return new CoorddExtension(flags, time);
     }
 
     @Override
@@ -46,7 +58,7 @@ public final class CoorddExtension implements ParameterResolver {
 
     private Resource start() {
         try {
-            return new Resource(TestNode.start(flags));
+            return new Resource(TestNode.startAt(time, flags));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         } catch (InterruptedException e) {

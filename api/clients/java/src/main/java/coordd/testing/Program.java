@@ -40,6 +40,9 @@ final class Program {
         builder.command().addAll(List.of(flags));
         builder.environment().keySet().removeIf(name -> name.startsWith("COORDD_"));
         builder.environment().put("TMPDIR", directory.toString());
+        if (rejection == null) { // If this process is killed, the sandbox exits and deletes the directory.
+            builder.environment().put("COORDD_SANDBOX_FIXTURE", "1");
+        }
         try {
             process = builder.redirectErrorStream(true).start();
         } catch (IOException e) {

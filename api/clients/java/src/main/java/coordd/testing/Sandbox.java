@@ -5,12 +5,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import coordd.Json;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.Proxy;
 import java.net.URI;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
@@ -48,11 +50,13 @@ final class Sandbox {
 
     private record Response(int status, String body, HttpURLConnection headers) {}
 
+    record DrainState(boolean empty, boolean advanced) {}
+
     Sandbox(String address) {
         url = (address.contains("://") ? address : "http://" + address).replaceAll("/+$", "");
     }
 
-    private Response exchange(String method, String path, int limit) throws IOException {
+    private Response exchange(String method, String path, String content, int limit) throws IOException {
         try {
             HttpURLConnection connection = (HttpURLConnection) URI.create(url + path).toURL().openConnection(Proxy.NO_PROXY);
             connection.setRequestMethod(method);
@@ -63,8 +67,12 @@ final class Sandbox {
             connection.setReadTimeout(limit);
             if (method.equals("POST")) { // Java would otherwise repeat a request that got no response.
                 connection.setDoOutput(true);
-                connection.setFixedLengthStreamingMode(0);
-                connection.getOutputStream().close();
+                connection.setRequestProperty("Content-Type", "application/json");
+                byte[] bytes = content.getBytes(UTF_8);
+                connection.setFixedLengthStreamingMode(bytes.length);
+                try (OutputStream output = connection.getOutputStream()) {
+                    output.write(bytes);
+                }
             }
             int status = connection.getResponseCode();
             try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
@@ -77,20 +85,37 @@ final class Sandbox {
 
     /** Returns a header that the node sends with every response, or null. */
     String header(String name) throws IOException {
-        return exchange("GET", "/livez", RESPONSE_MILLIS).headers.getHeaderField(name);
+        return exchange("GET", "/livez", "", RESPONSE_MILLIS).headers.getHeaderField(name);
     }
 
     /** Returns the sandbox's time. */
     Instant call(String operation, String query) {
+        Response response = post(operation, query, "", operation.equals("advance") ? ADVANCE_MILLIS : RESPONSE_MILLIS);
+        return Instant.parse(resultOf(operation, response).get("time").as(String.class));
+    }
+
+    /** Skips the waits of the queues' ready tasks. Returns null during an outage, or if the sandbox is too old. */
+    DrainState drain(String... queues) {
+        Response response = post("drain", "", Json.of(Map.of("queues", List.of(queues))).toString(), ADVANCE_MILLIS);
+        if (response.status == 404 || response.status == 503) {
+            return null;
+        }
+        Json result = resultOf("drain", response);
+        return new DrainState(result.get("empty").as(Boolean.class), result.get("advanced").as(Boolean.class));
+    }
+
+    private Response post(String operation, String query, String content, int limit) {
         String path = "/v1/sandbox/" + operation + "?" + query + (query.isEmpty() || owner.isEmpty() ? "" : "&") + owner;
-        Response response;
         try {
-            response = exchange("POST", path, operation.equals("advance") ? ADVANCE_MILLIS : RESPONSE_MILLIS);
+            return exchange("POST", path, content, limit);
         } catch (IOException e) {
             throw new UncheckedIOException(e.getMessage(), e);
         }
+    }
+
+    private Json resultOf(String operation, Response response) {
         if (response.status == 200) {
-            return Instant.parse(Json.parse(response.body).get("time").as(String.class));
+            return Json.parse(response.body);
         }
         if (response.status != 409 || !response.body.contains("\"sandbox_in_use\"")) {
             throw new IllegalStateException(

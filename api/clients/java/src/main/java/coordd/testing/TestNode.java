@@ -65,6 +65,11 @@ public final class TestNode implements AutoCloseable {
 
     /** Provides a node, and waits until it accepts writes. The flags are those of {@code coordd serve}. */
     public static TestNode start(String... flags) throws IOException, InterruptedException {
+        return startAt(null, flags);
+    }
+
+    /** Like {@link #start}, but the node's clock starts at the given time. Null means the real time. */
+    public static TestNode startAt(Instant time, String... flags) throws IOException, InterruptedException {
         String shared = System.getenv().getOrDefault("COORDD_SANDBOX_URL", "");
         TestNode node;
         if (shared.isEmpty() || flags.length > 0) {
@@ -77,6 +82,9 @@ public final class TestNode implements AutoCloseable {
         }
         boolean started = false;
         try {
+            if (time != null) {
+                node.control("reset", "time=" + time);
+            }
             node.connect(Client.builder().token(""));
             node.settle();
             node.cluster = node.rejection == null ? node.sandbox.header("Coord-Cluster") : null;
@@ -209,6 +217,7 @@ public final class TestNode implements AutoCloseable {
 
     /**
      * Serves the handlers until their queues have no ready or claimed task. Use {@link #advance} to skip a delay.
+     * It moves the clock itself if ready tasks wait only for time, as under a rate limit.
      * It then throws the {@linkplain Running#firstTaskError first error} of a handler, a checked one inside an AssertionError.
      */
     public void drain(NamedTask.Handler... handlers) throws InterruptedException {
@@ -219,26 +228,42 @@ public final class TestNode implements AutoCloseable {
     /** Closes your own worker when the queues have no ready or claimed task, and throws the first error of a handler. */
     public void drain(Running worker, String... queues) throws InterruptedException {
         CompletableFuture<Void> end = worker.onEnd();
+        boolean advanced = false;
         try (worker) {
-            // A task can move on to a queue that was already inspected, so two passes in a row must agree.
-            long previous = BUSY;
-            for (long claims = claimsIfEmpty(queues); claims == BUSY || claims != previous; claims = claimsIfEmpty(queues)) {
+            while (true) {
+                Sandbox.DrainState state = drainState(queues);
+                advanced |= state.advanced();
+                if (state.empty()) {
+                    break;
+                }
                 if (end.isDone()) {
                     worker.await();
                     throw new IllegalStateException("the worker ended before the queues were empty");
                 }
-                previous = claims;
                 Thread.sleep(5);
-                settle();
             }
         }
         worker.await();
+        if (advanced) {
+            uninterrupted(this::signalEnded);
+        }
         Throwable failure = allowTaskErrors ? null : worker.firstTaskError().orElse(null);
         if (failure instanceof RuntimeException unchecked) {
             throw unchecked;
         } else if (failure != null) {
             throw failure instanceof Error error ? error : new AssertionError("a task failed: " + failure, failure);
         }
+    }
+
+    private Sandbox.DrainState drainState(String... queues) throws InterruptedException {
+        Sandbox.DrainState state = rejection == null ? sandbox.drain(queues) : null;
+        if (state != null) {
+            return state;
+        }
+        // A task can move on to a queue that was already inspected, so two passes in a row must agree.
+        long claims = claimsIfEmpty(queues);
+        settle();
+        return new Sandbox.DrainState(claims != BUSY && claims == claimsIfEmpty(queues), false);
     }
 
     /** Returns how many claims the queues have ever had, or BUSY. */
