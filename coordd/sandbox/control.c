@@ -9,6 +9,9 @@
 
 #include <stdio.h>
 
+#define YEAR_1980_MS 315532800000ULL
+#define YEAR_2200_MS 7258118400000ULL
+
 enum {
     RESERVATION_MS = 30000,
     DRAIN_GAP_MS =
@@ -166,6 +169,10 @@ static void begin(struct control *control, struct call *call)
     const struct sandbox_args *args = call->request.args;
     enum sandbox_action action = sandbox_action_of(call->request.operation);
     if (action == SANDBOX_ADVANCE && !may_skip(control, call, args->duration_ms)) return;
+    if (args->time_ms && (args->time_ms < YEAR_1980_MS || args->time_ms >= YEAR_2200_MS)) {
+        respond(control, call, OUTCOME_BAD_FIELD, SLICE("time must be in the years 1980 to 2199"));
+        return;
+    }
     control->result = (struct sandbox_result){0};
     control->begun = true;
     control->skip = (struct skip){.left_ms = action == SANDBOX_ADVANCE ? args->duration_ms : 0,

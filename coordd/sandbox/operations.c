@@ -6,14 +6,11 @@
 #define DURATION(name_)                                                                                      \
     FIELD(2, DURATION, sandbox_args, duration_ms, name_, .flags = FIELD_REQUIRED, .max = SANDBOX_SKIP_MAX_MS)
 
-#define YEAR_1980_MS 315532800000ULL
-#define YEAR_2200_MS 7258118400000ULL
 enum { DRAIN_QUEUES_MAX = 1000 };
 
 static const struct field reset_fields[] = {
     OWNER(0),
-    FIELD(2, TIME, sandbox_args, time_ms, "time", .flags = FIELD_WALL_TIME, .min = YEAR_1980_MS,
-          .max = YEAR_2200_MS),
+    FIELD(2, TIME, sandbox_args, time_ms, "time", .flags = FIELD_WALL_TIME, .min = 1),
 };
 static const struct field reserve_fields[] = {OWNER(FIELD_REQUIRED), DURATION("for")};
 static const struct field advance_fields[] = {OWNER(0), DURATION("by")};
