@@ -18,7 +18,7 @@ MEDIA = "application/vnd.oci.image."
 EPOCH = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
 USER = 7400
 SECOND = 10**9
-CONFIG = {  # It corresponds to the last stage of the Dockerfile.
+CONFIG: Json = {  # It corresponds to the last stage of the Dockerfile.
     "User": f"{USER}:{USER}",
     "WorkingDir": "/data",
     "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "COORDD_DATA_DIR=/data", "COORDD_LISTEN=:7400"],
@@ -87,10 +87,11 @@ def program_layer(files: Path, stem: str) -> bytes:
 
 
 def add_image(archive: tarfile.TarFile, version: str, architecture: str, layers: list[bytes]) -> Json:
-    platform = {"architecture": architecture, "os": "linux"}
+    platform: Json = {"architecture": architecture, "os": "linux"}
     labels = {"org.opencontainers.image.title": "coordd", "org.opencontainers.image.version": version}
-    config = {**platform, "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(EPOCH)),
-              "config": {**CONFIG, "Labels": labels}, "rootfs": {"type": "layers", "diff_ids": list(map(digest, layers))}}
+    config: Json = {**platform, "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(EPOCH)),
+                    "config": {**CONFIG, "Labels": labels},
+                    "rootfs": {"type": "layers", "diff_ids": list(map(digest, layers))}}
     manifest = document("manifest.v1+json", config=add_blob(archive, "config.v1+json", json.dumps(config).encode()),
                         layers=[add_blob(archive, "layer.v1.tar+gzip", gzip.compress(each, 6, mtime=0)) for each in layers])
     return add_blob(archive, "manifest.v1+json", manifest) | {"platform": platform}
