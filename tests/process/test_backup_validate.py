@@ -48,10 +48,11 @@ def test_a_failed_validation_keeps_the_file_and_all_older_backups(tmp_path, rota
         contents = older.read_bytes()
         put(node, "newer", "value")
         for _ in range(2):  # The backup fits within this file size, but a data directory does not.
-            done = back_up(node, *target, "--pipe", f"cat >{directory}/sent", launcher=("prlimit", "--fsize=8000"))
+            done = back_up(node, *target, "--pipe", f"cat >{tmp_path}/sent", launcher=("prlimit", "--fsize=8000"))
             (kept,) = set(directory.iterdir()) - {older}
             assert done.returncode == 1 and "validation failed" in done.stderr and str(kept) in done.stderr
         assert older.read_bytes() == contents and kept.suffix == ".unvalidated"
+        assert (tmp_path / "sent").read_bytes() == kept.read_bytes()
         assert "validation failed" in str(node.request("GET", "/v1/events")[2])
         coordd("restore", kept, "--data-dir", tmp_path / "restored")
         assert back_up(node, *target).returncode == 0

@@ -238,24 +238,33 @@ static bool delete_oldest(struct backup *backup, unsigned long long cluster)
     return good;
 }
 
+static bool send_to_pipe(const struct backup *backup, char *reason, size_t size)
+{
+    const char *slash = strrchr(backup->target, '/');
+    return !backup->pipe ||
+           backup_pipe(backup->pipe, backup->part, slash ? slash + 1 : backup->target, reason, size);
+}
+
 /* If the command of --pipe fails, the backup is still valid, so it is kept under the name `unsent`. */
 static bool pipe_and_commit(struct backup *backup, const char *unsent)
 {
     char reason[256];
-    const char *slash = strrchr(backup->target, '/');
-    if (!backup->pipe ||
-        backup_pipe(backup->pipe, backup->part, slash ? slash + 1 : backup->target, reason, sizeof reason))
-        return commit_file(backup);
+    if (send_to_pipe(backup, reason, sizeof reason)) return commit_file(backup);
     memmove(backup->target, unsent, strlen(unsent) + 1);
     return commit_file(backup) && FAILURE(backup->error, sizeof backup->error,
                                           "%s; the backup is only in %.1500s", reason, backup->target);
 }
 
-/* A backup that fails is still the newest copy of the data, so it is kept under the name `unvalidated`. */
+/* A backup that fails is still the newest copy of the data, so it is kept under the name `unvalidated`.
+ * A machine that is too small for the checks must not stop the off-site copies. */
 static bool validate(struct backup *backup, const char *unvalidated)
 {
-    char reason[512];
-    if (!backup->validates || backup_validate(backup->part, reason, sizeof reason)) return true;
+    char reason[512], unsent[256];
+    enum validation result =
+        backup->validates ? backup_validate(backup->part, reason, sizeof reason) : VALIDATION_PASSED;
+    if (result == VALIDATION_PASSED) return true;
+    if (result == VALIDATION_IMPOSSIBLE && !send_to_pipe(backup, unsent, sizeof unsent))
+        fprintf(stderr, "warning: %s\n", unsent);
     memcpy(backup->target, unvalidated, strlen(unvalidated) + 1);
     return commit_file(backup) &&
            FAILURE(backup->error, sizeof backup->error,

@@ -23,13 +23,18 @@
 #include <unistd.h>
 
 static char *cause; /* OFFLINE_ERROR bytes that are shared with the child */
+static char
+    *checking; /* The shared byte after them is set while only the backup's records can cause a failure. */
+
+static bool interrupted;
 
 static void end_child(const char *reason)
 {
-    if (strstr(reason, "out of memory"))
-        snprintf(cause, OFFLINE_ERROR, "the checks need more memory than this process may use");
-    else
-        snprintf(cause, OFFLINE_ERROR, "%s", reason);
+    if (strstr(reason, "out of memory")) {
+        reason = "the checks need more memory than this process may use";
+        *checking = false;
+    }
+    snprintf(cause, OFFLINE_ERROR, "%s", reason);
     _exit(1);
 }
 
@@ -62,15 +67,17 @@ static _Noreturn void unpack_and_check(const char *path, const char *scratch)
         !datadir_open(directory, &(struct datadir_settings){0}, &arena, &contents, cause, OFFLINE_ERROR))
         _exit(1);
     struct next_state *next = backup_file_load(&file, directory);
-    if (next) coord_check(state_rows(next->state), &arena);
-    _exit(!next);
+    if (!next) _exit(1);
+    *checking = true;
+    coord_check(state_rows(next->state), &arena);
+    _exit(0);
 }
 
 static bool run_child(const char *path, const char *scratch, char *error, size_t error_size)
 {
     const sigset_t *signals = signals_block();
-    bool interrupted = false;
     int status = -1;
+    checking = cause + OFFLINE_ERROR;
     pid_t child = fork();
     if (child < 0) return FAILURE(error, error_size, "no process can be started: %s", strerror(errno));
     if (!child) unpack_and_check(path, scratch);
@@ -100,14 +107,20 @@ static bool create_scratch(const char *path, char *scratch, size_t size)
     return mkdir(scratch, 0700) == 0;
 }
 
-bool backup_validate(const char *path, char *error, size_t error_size)
+static bool passes(const char *path, char *error, size_t error_size)
 {
     char scratch[PATH_MAX + 32];
     if (!create_scratch(path, scratch, sizeof scratch))
         return FAILURE(error, error_size, "%s cannot be created: %s", scratch, strerror(errno));
-    cause = mmap(NULL, OFFLINE_ERROR, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    cause = mmap(NULL, OFFLINE_ERROR + 1, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     bool good = cause == MAP_FAILED ? FAILURE(error, error_size, "%s", strerror(errno))
                                     : run_child(path, scratch, error, error_size);
     if (disk_remove_tree(scratch)) fprintf(stderr, "warning: %s could not be deleted\n", scratch);
     return good;
+}
+
+enum validation backup_validate(const char *path, char *error, size_t error_size)
+{
+    if (passes(path, error, error_size)) return VALIDATION_PASSED;
+    return interrupted || (checking && *checking) ? VALIDATION_FAILED : VALIDATION_IMPOSSIBLE;
 }

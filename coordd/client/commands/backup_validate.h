@@ -2,11 +2,15 @@
 #ifndef COORDD_CLIENT_COMMANDS_BACKUP_VALIDATE_H
 #define COORDD_CLIENT_COMMANDS_BACKUP_VALIDATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
-/* Returns false, with the cause in `error`, if the backup is invalid or the checks could not finish. No other
- * process may validate `path` at the same time. */
-bool backup_validate(const char *path, char *error, size_t error_size);
+enum validation {
+    VALIDATION_PASSED,
+    VALIDATION_FAILED,    /* A check has failed, or the command was interrupted. */
+    VALIDATION_IMPOSSIBLE /* This machine cannot run the checks, for example for lack of space or memory. */
+};
+
+/* Writes the cause to `error` unless the backup passes. No other process may validate `path` at the same time. */
+enum validation backup_validate(const char *path, char *error, size_t error_size);
 
 #endif
