@@ -212,7 +212,7 @@ static void serve_operation(struct request *request, const struct request_head *
     struct request_info info = request_info_of(request, head, path);
     call_identify(&request->exchange, call, &info);
     bool found = match.outcome == OUTCOME_OK, vital = found && call_is_vital(match.route->operation);
-    bool gives_way = head->lowest_priority && capacity_is_nearly_full(loop->api->shared.capacity);
+    bool gives_way = head->lowest_priority && server_stays_nearly_full(loop->api);
     if (!vital && (gives_way || !connection_has_room(request->connection))) {
         refuse_over_limit(loop, req, gives_way ? REFUSED_CONNECTION : request->connection->over_limit);
         call_free(call);
@@ -278,7 +278,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     const struct origin_check *hosts = guest ? guest->origin_check : http_thread.shared->origin_check;
     struct problem problem = {0};
     begin_request(connection, req);
-    connection->optional = page && page->open && head.lowest_priority;
+    connection_set_optional(connection, page && page->open && head.lowest_priority);
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
     /* The console and the manual contain no data, so links from other sites may open them. */
     if (page && (page->console || page->manual)) head.origin = head.site = (struct slice){0};

@@ -142,7 +142,7 @@ void connections_evict_idle(struct loop *loop, uint64_t address)
             CONTAINER_OF(loop->timeouts.timers[loop->eviction_cursor], struct connection, timeout);
         const struct socket_driver *driver = connection->driver;
         bool waits = driver && driver->awaits_request && driver->awaits_request(connection) &&
-                     (connection->optional || connection->since_ms + CONNECTION_REQUEST_MS <= now_ms);
+                     connection->since_ms + CONNECTION_REQUEST_MS <= now_ms;
         if (waits && (!address || connection->client.address == address) &&
             (!oldest || connection->since_ms < oldest->since_ms))
             oldest = connection;

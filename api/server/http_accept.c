@@ -37,8 +37,11 @@ static void count_connections(struct loop *loop)
 
 static enum metrics_refusal look_for_room(const struct connection *connection)
 {
-    enum capacity_result answer = capacity_add_connection(connection->loop->api->shared.capacity,
-                                                          connection->client.address, connection->own_bytes);
+    struct api *api = connection->loop->api;
+    uint64_t address = connection->client.address;
+    enum capacity_result answer;
+    do answer = capacity_add_connection(api->shared.capacity, address, connection->own_bytes);
+    while (answer != CAPACITY_AVAILABLE && optional_displace(api, answer == CAPACITY_FULL ? 0 : address));
     return answer == CAPACITY_AVAILABLE ? REFUSED_NOT
            : answer == CAPACITY_FULL    ? REFUSED_CONNECTION
                                         : REFUSED_ADDRESS;
@@ -95,6 +98,7 @@ static void on_close(void *arg)
 {
     struct connection *connection = arg;
     struct loop *loop = connection->loop;
+    connection_set_optional(connection, false);
     DRIVE(connection, closed);
     secure_close(connection);
     heap_remove(&loop->timeouts, &connection->timeout);

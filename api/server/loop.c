@@ -29,6 +29,7 @@ static void on_wake(h2o_socket_t *socket, const char *error)
     struct loop *loop = socket->data;
     (void)error;
     dispatcher_receive(&loop->dispatcher);
+    optional_close_displaced(loop);
 }
 
 static void on_alarm(h2o_socket_t *socket, const char *error)

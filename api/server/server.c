@@ -33,6 +33,7 @@ static void free_api(struct api *api)
     quota_free(api->shared.quota);
     SSL_CTX_free(api->tls);
     pthread_mutex_destroy(&api->tls_mutex);
+    pthread_mutex_destroy(&api->optional_mutex);
     free(api->node);
     free(api);
 }
@@ -96,6 +97,7 @@ static struct api *make_api(const struct api_settings *settings)
     metric_set(&api->metrics[0]->connections_max, api->connections_max);
     metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);
     CHECK(pthread_mutex_init(&api->tls_mutex, NULL) == 0);
+    CHECK(pthread_mutex_init(&api->optional_mutex, NULL) == 0);
     api_secure(api, settings->tls);
     api->stats = stats_new(api->metrics, api->loop_count, boottime_ms());
     struct port *port = api->ports;

@@ -74,6 +74,9 @@ struct loop {
     struct buffer scratch;           /* the output that is being built */
     struct bulk_reads bulk_reads;
 
+    struct connection_chain displaced; /* optional connections to close; guarded by api->optional_mutex */
+    _Atomic bool has_displaced;
+
     struct heap handshakes;       /* TLS handshakes that are ready for their next step */
     uint64_t handshakes_ns;       /* No handshake step runs before this time... */
     uint64_t handshakes_yield_ns; /* ...or before this one if `served_others` is set. */
@@ -107,7 +110,6 @@ struct connection {
     bool in_flight;                  /* A request is in progress, so a spare connection need not make way. */
     bool local;                      /* The client connected over a Unix socket. */
     bool plaintext_on_tls;           /* The client sends plaintext to a TLS port. */
-    bool optional;                   /* Its last request was a health check of the lowest priority. */
     bool closing;                    /* connection_shut was called. */
     size_t own_bytes;                /* the memory that it needs without a request */
     size_t bytes;                    /* the request and the response, as reported to pool_resize */
@@ -118,6 +120,10 @@ struct connection {
     h2o_socket_cb after_linger;      /* Set during connection_linger. */
     uint64_t certificate_ends_ms;    /* when the client's certificate expires, in Unix time */
     struct timer certificate_check;
+
+    /* Only optional.c uses these. api->optional_mutex guards the first two. */
+    CHAIN_LINK(connection) optional_link;
+    bool displaced, optional;
 
     /* Only byte_socket.c uses these. */
     CHAIN_LINK(connection) writer; /* in loop->writers while `listed` is set */
@@ -133,6 +139,8 @@ struct socket_file {
     ino_t inode;
 };
 
+enum { OPTIONAL_BUCKETS = 251 };
+
 struct api {
     struct dispatcher_shared shared;
     pthread_mutex_t tls_mutex;
@@ -146,6 +154,8 @@ struct api {
     struct metrics **metrics;
     struct stats *stats;
     size_t connections_max, address_max;
+    pthread_mutex_t optional_mutex;
+    struct connection_chain optional[OPTIONAL_BUCKETS]; /* the optional connections, by their address */
     uint64_t idle_ms;
     struct loop *loops;
     unsigned loop_count;
@@ -173,6 +183,10 @@ h2o_socket_t *loop_add_descriptor(struct loop *loop, int fd, h2o_socket_cb callb
 /* Returns true if the connection is within the limits. A spare connection becomes a regular one if capacity
  * has become free. */
 bool connection_has_room(struct connection *connection);
+/* The server closes an optional connection as soon as another connection needs its place. */
+void connection_set_optional(struct connection *connection, bool optional);
+/* Closes optional connections while the node is near its limit. Returns true if that is not enough. */
+bool server_stays_nearly_full(struct api *api);
 /* Returns the name in the client's verified certificate, or an empty slice. It lives as long as the connection. */
 struct slice connection_certificate(const struct connection *connection);
 struct slice connection_address(const struct client_connection *client, struct arena *arena);

@@ -29,6 +29,11 @@ void connections_expire(struct loop *loop);
  * other than 0 restricts the choice to that address. */
 void connections_evict_idle(struct loop *loop, uint64_t address);
 
+/* Frees the place of one optional connection of any thread, or returns false. An `address` other than 0
+ * restricts the choice to that address. */
+bool optional_displace(struct api *api, uint64_t address);
+void optional_close_displaced(struct loop *loop);
+
 void byte_sockets_flush(struct loop *loop);
 
 /* Starts TLS on a new connection, and calls connection_begin when the handshake has succeeded. */
