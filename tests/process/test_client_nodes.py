@@ -4,6 +4,7 @@ import json
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -12,16 +13,18 @@ from tests.clients.relay import HANG, PASS, WITHHOLD, Relay, Tunnel, shut
 from tests.support.authority import Authority
 from tests.support.client import alive, ended, pids
 from tests.support.cluster import STEADY, Cluster, free_ports
-from tests.support.node import Node, until
+from tests.support.fake_servers import need_namespaces
+from tests.support.node import Node, binary, until
 from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 Start = Callable[..., subprocess.Popen[str]]
+HOST = "nodes.test"
 COMMAND = "--", "sh", "-c", UNTIL_GO
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with Cluster(tmp_path_factory.mktemp("cluster"), 3, *STEADY) as running:
+    with Cluster(tmp_path_factory.mktemp("cluster"), 3, *STEADY, "--hosts", HOST) as running:
         yield running
 
 
@@ -61,6 +64,30 @@ def test_a_silent_node_costs_less_than_a_second_and_repeats_no_write(client: Sta
         assert ended(client("call", "counter.add", "a", through(silent, healthy)))[0] == 0
         assert healthy.matching("/add")[0].at - silent.requests[0].at < 1
         assert silent.requests[0].executed and get(node, "/v1/counters/a")["value"] == 1
+
+
+@pytest.mark.timing
+def test_a_name_can_have_a_silent_or_stray_address(client: Start, cluster: Cluster, tmp_path: Path) -> None:
+    def run(command: str, *arguments: str) -> str:
+        code, _, said = ended(client("-rm", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh", binary(), command,
+                                     f"--endpoints={HOST}:{port}", *arguments, program="unshare"))
+        assert code == 0, said
+        return str(said)
+
+    need_namespaces("-rm")
+    (port,), addresses = free_ports(1), ["127.0.0.4", "127.0.0.5", "127.0.0.6"]
+    (tmp_path / "hosts").write_text("".join(f"{address} {HOST}\n" for address in addresses))
+    with Node(tmp_path / "stray", "--hosts", HOST) as stray, ExitStack() as stack:
+        first, second, _ = (stack.enter_context(Relay(target, address=(address, port)))
+                            for target, address in zip(cluster.http().values(), addresses, strict=True))
+        first.rule = lambda _: WITHHOLD
+        run("call", "counter.add", "named")
+        assert second.matching("/add")[0].at - first.requests[0].at < 1
+        assert get(cluster["n1"], "/v1/counters/named")["value"] == 1
+        first.rule, first.port = lambda _: PASS, stray.port
+        assert f"{addresses[0]} belongs to a different cluster" in run("status")
+        run("lock", "named", "--", "true")
+        assert get(cluster["n1"], "/v1/locks/named")["history"]
 
 
 def test_a_wait_leaves_a_frozen_node(client: Start, node: Node) -> None:

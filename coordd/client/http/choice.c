@@ -39,8 +39,14 @@ void choice_init(struct choice *choice, struct known_node *nodes, size_t count)
                               .current = nodes,
                               .survey_at = INT64_MAX,
                               .survey_pause = SURVEY_PAUSE_MS};
-    for (size_t i = 0; i < count; i++)
-        nodes[i] = (struct known_node){.heard_at = LONG_AGO, .probed_at = LONG_AGO, .wasted_until = LONG_AGO};
+    for (size_t i = 0; i < count; i++) choice_put_node(choice, i);
+}
+
+void choice_put_node(struct choice *choice, size_t index)
+{
+    struct known_node *node = &choice->nodes[index];
+    *node = (struct known_node){.heard_at = LONG_AGO, .probed_at = LONG_AGO, .wasted_until = LONG_AGO};
+    if (node == choice->end) choice->end++;
 }
 
 /* --- the order of the nodes --- */

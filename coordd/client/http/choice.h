@@ -49,6 +49,8 @@ struct node_attempt {
 
 /* The caller owns the array of nodes. */
 void choice_init(struct choice *choice, struct known_node *nodes, size_t count);
+/* Replaces a node with a new one. The index after the last node adds one, for which the array must have space. */
+void choice_put_node(struct choice *choice, size_t index);
 bool choice_is_foreign(const struct choice *choice, const struct known_node *node);
 bool choice_has_majority(const struct choice *choice);
 struct known_node *choice_choose(const struct choice *choice, enum purpose purpose);

@@ -29,7 +29,7 @@ struct retry {
 
 struct client {
     struct router router;
-    struct retry *retries; /* indexed like endpoints.items */
+    struct retry *retries; /* indexed like choice.nodes */
     size_t node_index;     /* the node of the latest attempt */
     const int *fds;
     int (*poll_hook)(void *context);
@@ -78,8 +78,8 @@ struct client *client_open(struct cluster *cluster, char *error, size_t error_si
         client_close(client);
         return NULL;
     }
-    client->retries = memory_new(client->router.endpoints.count * sizeof *client->retries);
     router_open(&client->router);
+    client->retries = memory_new(client->router.table->capacity * sizeof *client->retries);
     client->router.multi = curl->multi_init();
     if (client->router.multi) return client;
     snprintf(error, error_size, "cannot initialize libcurl");
@@ -99,12 +99,12 @@ void client_close(struct client *client)
 
 size_t client_node_count(const struct client *client)
 {
-    return client->router.endpoints.count;
+    return node_table_count(client->router.table);
 }
 
 static const struct endpoint *endpoint_of(const struct client *client)
 {
-    return &client->router.endpoints.items[client->node_index];
+    return router_endpoint(&client->router, &client->router.choice->nodes[client->node_index]);
 }
 
 const char *client_node(const struct client *client)
@@ -177,6 +177,8 @@ void client_survey(struct client *client, enum survey_extent extent)
 {
     struct choice *choice = client->router.choice;
     uint64_t now = boot_ms(), end_ms = now + CHOICE_PROMPT_MS;
+    while (now < end_ms && router_expects_nodes(&client->router) && poll_once(client, end_ms - now))
+        now = boot_ms();
     if (!*choice->cluster || survey_has_ended(choice, extent)) return;
     choice->survey_at = (int64_t)now;
     client->router.surveying = true;
@@ -287,9 +289,11 @@ static enum failure send_to_one_node(struct client *client, uint64_t until_ms)
     struct exchange *exchange = start_attempt(client, chosen_node(client), 0);
     response_free(client->response);
     client->response->sent_ms = exchange->response.sent_ms; /* request.on_data may read it */
-    bool may_move = client_node_count(client) > 1 && boot_ms() < until_ms;
+    bool may_retry = boot_ms() < until_ms;
     router_advance(&client->router);
-    while (!exchange->done && !(may_move && check_attempt(client->router.choice, exchange))) {
+    while (!exchange->done) {
+        bool may_move = may_retry && client_node_count(client) > 1; /* A lookup can add nodes. */
+        if (may_move && check_attempt(client->router.choice, exchange)) break;
         bool calm = exchange->from_node ||
                     (exchange->attempt.purpose == FOR_WAIT && exchange->attempt.node->health == NODE_UP);
         if (!poll_once(client, may_move && !calm ? ROUTER_CHECK_MS : 1000)) break;
@@ -446,7 +450,7 @@ bool client_send(struct client *client, const struct request *request, struct re
     client->key = keyed ? key : NULL;
     client->response = response;
     client->streaming = client->cancelled = false;
-    memset(client->retries, 0, client->router.endpoints.count * sizeof *client->retries);
+    memset(client->retries, 0, client->router.table->capacity * sizeof *client->retries);
     for (size_t reroutes = 0;;) {
         failure = request->renews ? send_renewal_round(client, until_ms) : send_to_one_node(client, until_ms);
         if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;

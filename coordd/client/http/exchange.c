@@ -30,6 +30,11 @@ static long status_of(const struct exchange *exchange)
     return status;
 }
 
+static bool chooses_address(const struct exchange *exchange)
+{
+    return endpoint_has_name(exchange->endpoint) && !*exchange->fixed_address;
+}
+
 static bool node_is_unavailable(const struct exchange *exchange)
 {
     return status_of(exchange) == 503 || status_of(exchange) == 504;
@@ -69,7 +74,7 @@ static size_t on_header(char *data, size_t item_size, size_t size, void *context
     struct exchange *exchange = context;
     struct slice line = slice_of(data, size);
     (void)item_size;
-    if (node_is_unavailable(exchange) && endpoint_has_name(exchange->endpoint))
+    if (node_is_unavailable(exchange) && chooses_address(exchange))
         curl->setopt(exchange->easy, CURLOPT_FORBID_REUSE, 1L); /* the retry must reach another address */
     if (take_header(&line, "Coord-Node:"))
         remember_node(exchange, line);
@@ -166,6 +171,11 @@ static curl_socket_t open_socket(void *context, curlsocktype purpose, struct cur
     char address[sizeof exchange->address] = "";
     (void)purpose;
     getnameinfo(&to->addr, to->addrlen, address, sizeof address, NULL, 0, NI_NUMERICHOST);
+    if (exchange->lists) {
+        exchange->resolving = false;
+        buffer_printf(&exchange->response.body, "%s ", address);
+        return CURL_SOCKET_BAD;
+    }
     if (endpoint_avoids_address(exchange->endpoint, address)) {
         exchange->avoided = true;
         return CURL_SOCKET_BAD;
@@ -207,6 +217,8 @@ static void prepare(struct exchange *exchange, const struct request *request, co
     limit_ms = (long)larger((uint64_t)limit_ms, exchange->limit_ms);
     curl->reset(easy);
     curl->setopt(easy, CURLOPT_FORBID_REUSE, (long)exchange->closes);
+    curl->setopt(easy, CURLOPT_FRESH_CONNECT, (long)exchange->lists);
+    if (exchange->lists) curl->setopt(easy, CURLOPT_HAPPY_EYEBALLS_TIMEOUT_MS, 0L);
     curl->setopt(easy, CURLOPT_URL, url);
     curl->setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
     curl->setopt(easy, CURLOPT_PATH_AS_IS, 1L); /* a KV key may be named ".." */
@@ -221,7 +233,7 @@ static void prepare(struct exchange *exchange, const struct request *request, co
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
     curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
     curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, limit_ms < CONNECT_MS ? limit_ms : (long)CONNECT_MS);
-    if (endpoint_has_name(exchange->endpoint)) {
+    if (chooses_address(exchange)) {
         curl->setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
         curl->setopt(easy, CURLOPT_OPENSOCKETDATA, exchange);
     }
@@ -309,6 +321,20 @@ static void release_transfer(struct exchange *exchange)
     exchange->headers = exchange->addresses = NULL;
 }
 
+static void set_address(struct exchange *exchange)
+{
+    const char *fixed = exchange->fixed_address;
+    if (*fixed) {
+        char entry[NODE_ADDRESS_SIZE + 8];
+        snprintf(entry, sizeof entry, strchr(fixed, ':') ? "::[%s]:" : "::%s:", fixed);
+        exchange->addresses = curl->slist_append(NULL, entry);
+        curl->setopt(exchange->easy, CURLOPT_CONNECT_TO, exchange->addresses);
+    } else if (exchange->uses_last_address) {
+        exchange->addresses = curl->slist_append(NULL, endpoint_last_address(exchange->endpoint));
+        curl->setopt(exchange->easy, CURLOPT_RESOLVE, exchange->addresses);
+    }
+}
+
 void exchange_start(struct exchange *exchange)
 {
     const struct endpoint *endpoint = exchange->endpoint;
@@ -321,11 +347,9 @@ void exchange_start(struct exchange *exchange)
     prepare(exchange, &exchange->request, target_text(&url));
     buffer_free(&url);
     exchange->headers = headers_of(exchange);
-    if (exchange->uses_last_address)
-        exchange->addresses = curl->slist_append(NULL, endpoint_last_address(endpoint));
+    set_address(exchange);
     curl->setopt(exchange->easy, CURLOPT_UNIX_SOCKET_PATH, endpoint->socket);
     curl->setopt(exchange->easy, CURLOPT_HTTPHEADER, exchange->headers);
-    curl->setopt(exchange->easy, CURLOPT_RESOLVE, exchange->addresses);
     response_free(&exchange->response);
     exchange->response.sent_ms = boot_ms();
     *exchange->error = *exchange->address = 0;
@@ -366,7 +390,7 @@ void exchange_free(struct exchange *exchange)
 void exchange_avoid_address(const struct exchange *exchange)
 {
     char *connected = NULL;
-    if (!endpoint_has_name(exchange->endpoint)) return;
+    if (!chooses_address(exchange)) return;
     curl->getinfo(exchange->easy, CURLINFO_PRIMARY_IP, &connected);
     endpoint_avoid_address(exchange->endpoint, connected && *connected ? connected : exchange->address);
 }
@@ -374,7 +398,8 @@ void exchange_avoid_address(const struct exchange *exchange)
 /* This applies only to a lookup that hangs. If the name no longer exists, its address may belong to another cluster. */
 static bool can_use_last_address(const struct exchange *exchange)
 {
-    return exchange->resolving && !exchange->uses_last_address && endpoint_last_address(exchange->endpoint);
+    return exchange->resolving && chooses_address(exchange) && !exchange->uses_last_address &&
+           endpoint_last_address(exchange->endpoint);
 }
 
 /* Repeats the request immediately if only the avoided addresses of a name are left, if the name lookup hung, or if
@@ -387,7 +412,8 @@ static void finish_or_repeat(struct exchange *exchange, CURLcode code)
     bool unconnected = code == CURLE_COULDNT_CONNECT || (exchange->avoided && !*exchange->address);
     if (node_is_unavailable(exchange) || (!exchange->response.complete && !unconnected))
         exchange_avoid_address(exchange);
-    if (unconnected && !exchange->forgot_failures && endpoint_forget_failures(exchange->endpoint))
+    if (unconnected && chooses_address(exchange) && !exchange->forgot_failures &&
+        endpoint_forget_failures(exchange->endpoint))
         exchange->forgot_failures = true;
     else if (code == CURLE_OPERATION_TIMEDOUT && can_use_last_address(exchange))
         exchange->uses_last_address = true;

@@ -2,9 +2,9 @@
 #ifndef COORDD_CLIENT_EXCHANGE_H
 #define COORDD_CLIENT_EXCHANGE_H
 
-#include "coordd/client/http/choice.h"
 #include "coordd/client/http/curl.h"
 #include "coordd/client/http/endpoints.h"
+#include "coordd/client/http/node_table.h"
 
 enum failure {
     FAILURE_TRANSIENT,
@@ -18,12 +18,14 @@ struct exchange {
     CURLM *multi;
     struct cluster *cluster;
     const struct endpoint *endpoint;
+    char fixed_address[NODE_ADDRESS_SIZE]; /* "" if libcurl chooses the address */
     struct node_attempt attempt;
     struct request request;
     const char *key; /* the idempotency key, or NULL */
     char expected_cluster[CLUSTER_ID_SIZE];
     uint64_t limit_ms; /* the timeout, if it is longer than request.attempt_ms */
     bool spread;
+    bool lists;    /* It sends nothing. Its body gets the addresses of the name, each followed by a space. */
     bool closes;   /* The connection is not kept. */
     bool optional; /* The node may close the connection when it needs the place. */
     bool detached; /* No caller waits for the result, and the pointers of the request are invalid. */
@@ -31,10 +33,12 @@ struct exchange {
     /* These fields are the result. */
     struct response response;
     struct node_identity identity;
+    char address[NODE_ADDRESS_SIZE]; /* the address of the name to which it last tried to connect, or "" */
     CURLcode code;
     long status; /* also that of a server that is not a node */
     uint64_t retry_after_ms;
     bool done;
+    bool resolving; /* A name lookup has started, and has not produced an address. */
     bool from_node; /* The response has a Coord-Node header. */
     bool streaming; /* request.on_data has received part of the body. */
     bool recorded;  /* The router has reported the result to the choice. */
@@ -43,10 +47,8 @@ struct exchange {
     CURL *easy;
     struct curl_slist *headers, *addresses;
     char error[CURL_ERROR_SIZE];
-    uint64_t credentials_version; /* the version that libcurl was given */
-    char address[64];             /* the IP address to which it last tried to connect, or "" */
-    bool avoided;                 /* It has skipped an address that failed earlier. */
-    bool resolving;               /* A name lookup has started, and has not produced an address. */
+    uint64_t credentials_version;                      /* the version that libcurl was given */
+    bool avoided;                                      /* It has skipped an address that failed earlier. */
     bool forgot_failures, uses_last_address, reloaded; /* Each of these repetitions happens only once. */
 };
 

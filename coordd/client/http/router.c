@@ -7,35 +7,28 @@
 
 enum {
     PROBE_MS = 6000,
+    ADDRESS_AGE_MS = 30000,
     SPARE_DELAY_MS = 1000, /* A grant that is held only briefly needs no spare connection. */
     SPARE_RETRY_MS = 5000,
     SPARE_REFRESH_MS = 20000, /* libcurl does not report that a node has closed an idle connection. */
     SPARE_PAUSE_MS = 60000    /* after a node has been overloaded */
 };
 
-/* What this process knows about each list of endpoints. Forked children inherit it. */
-static struct knowledge {
-    struct knowledge *next;
-    char *list;
-    struct choice choice;
-    bool reported[];
-} * knowledge;
-
 void router_open(struct router *router)
 {
-    const char *list = router->cluster->endpoints ? router->cluster->endpoints : "";
-    size_t count = router->endpoints.count;
-    struct knowledge *known = knowledge;
-    while (known && strcmp(known->list, list) != 0) known = known->next;
-    if (!known) {
-        known = memory_new(sizeof *known + count * sizeof *known->reported);
-        known->list = memcpy(memory_new(strlen(list) + 1), list, strlen(list) + 1);
-        choice_init(&known->choice, memory_new(count * sizeof *known->choice.nodes), count);
-        known->next = knowledge;
-        knowledge = known;
-    }
-    router->choice = &known->choice;
-    router->reported = known->reported;
+    const char *list = router->cluster->endpoints;
+    router->table = node_table_of(list ? list : "", router->endpoints.count);
+    router->choice = &router->table->choice;
+}
+
+static struct node_entry *entry_of(const struct router *router, const struct known_node *node)
+{
+    return &router->table->entries[node - router->choice->nodes];
+}
+
+const struct endpoint *router_endpoint(const struct router *router, const struct known_node *node)
+{
+    return &router->endpoints.items[entry_of(router, node)->endpoint];
 }
 
 static void remove_exchange(struct exchange **link)
@@ -58,12 +51,30 @@ struct exchange *router_add(struct router *router, struct known_node *node, enum
     *exchange = (struct exchange){.next = router->exchanges,
                                   .multi = router->multi,
                                   .cluster = router->cluster,
-                                  .endpoint = &router->endpoints.items[node - router->choice->nodes],
+                                  .endpoint = router_endpoint(router, node),
                                   .attempt = {node, purpose, (int64_t)boot_ms()},
                                   .request = *request,
                                   .spread = router->endpoints.spread};
+    memcpy(exchange->fixed_address, entry_of(router, node)->address, NODE_ADDRESS_SIZE);
     router->exchanges = exchange;
     return exchange;
+}
+
+/* Keeps the addresses of the exchange's name current. The first list comes from libcurl's cache, because the
+ * exchange has just resolved the name. */
+static void maintain_addresses(struct router *router, const struct exchange *exchange, uint64_t now)
+{
+    size_t index = entry_of(router, exchange->attempt.node)->endpoint;
+    struct node_entry *name = &router->table->entries[index];
+    if (exchange->lists && exchange->done)
+        node_table_set_addresses(router->table, index, buffer_slice(&exchange->response.body));
+    bool is_due = !name->listed_ms || exchange->response.sent_ms >= name->listed_ms + ADDRESS_AGE_MS;
+    if (!is_due || exchange->uses_last_address || !(*exchange->address || *exchange->fixed_address)) return;
+    name->listed_ms = now;
+    struct exchange *lookup =
+        router_add(router, &router->choice->nodes[index], FOR_CALL, &(struct request){.target = "/livez"});
+    lookup->lists = lookup->detached = lookup->recorded = true;
+    exchange_start(lookup);
 }
 
 /* --- the spare connection, which lets renewals fail over without a TLS handshake --- */
@@ -71,7 +82,7 @@ struct exchange *router_add(struct router *router, struct known_node *node, enum
 void router_hold(struct router *router)
 {
     choice_hold(router->choice, true);
-    if (router->endpoints.any_tls && router->endpoints.count > 1)
+    if (router->endpoints.any_tls && node_table_count(router->table) > 1)
         router->spare_due_ms = boot_ms() + SPARE_DELAY_MS;
 }
 
@@ -86,7 +97,7 @@ static void maintain_spare(struct router *router, uint64_t now)
     }
     if (now < router->spare_due_ms) return;
     router->spare_due_ms = now + (node->probing ? SPARE_DELAY_MS : SPARE_REFRESH_MS);
-    if (node == choice->renewals || !router->endpoints.items[node - choice->nodes].tls) return;
+    if (node == choice->renewals || !router_endpoint(router, node)->tls) return;
     router->spare = node;
     choice_begin_probe(node, (int64_t)now);
 }
@@ -150,12 +161,13 @@ static void record(struct router *router, struct exchange *exchange, uint64_t no
     if (strcmp(response_string(&exchange->response, "code"), "overloaded") == 0) suspend_spare(router, now);
 }
 
-static void report_foreign(const struct router *router, size_t index)
+static void report_foreign(const struct router *router, const struct known_node *node)
 {
     struct buffer text = {0}, safe = {0};
-    buffer_printf(&text, "%s belongs to a different cluster (%s, not %s) and is skipped",
-                  router->endpoints.items[index].name, router->choice->nodes[index].identity.cluster,
-                  router->choice->cluster);
+    const char *address = entry_of(router, node)->address;
+    buffer_printf(&text, "%s%s%s belongs to a different cluster (%s, not %s) and is skipped",
+                  router_endpoint(router, node)->name, *address ? " at " : "", address,
+                  node->identity.cluster, router->choice->cluster);
     table_add_text(&safe, target_text(&text));
     fprintf(stderr, "coordd: warning: %s\n", target_text(&safe));
     buffer_free(&text);
@@ -167,6 +179,8 @@ void router_advance(struct router *router)
     struct choice *choice = router->choice;
     exchange_advance(router->multi, router->exchanges);
     uint64_t now = boot_ms();
+    for (const struct exchange *each = router->exchanges; each; each = each->next)
+        maintain_addresses(router, each, now);
     for (struct exchange **link = &router->exchanges; *link;) {
         record(router, *link, now);
         if (is_obsolete(*link))
@@ -176,19 +190,29 @@ void router_advance(struct router *router)
     }
     maintain_spare(router, now);
     choice_tick(choice, (int64_t)now);
-    for (size_t i = 0; i < router->endpoints.count; i++) {
+    for (size_t i = 0; i < node_table_count(router->table); i++) {
         struct known_node *node = &choice->nodes[i];
         if (node->probing && !has_probe(router, node)) start_probe(router, node, (int64_t)now);
         if (router->surveying) continue;
-        if (choice_is_foreign(choice, node) && !router->reported[i]) report_foreign(router, i);
-        router->reported[i] = choice_is_foreign(choice, node);
+        if (choice_is_foreign(choice, node) && !entry_of(router, node)->reported)
+            report_foreign(router, node);
+        entry_of(router, node)->reported = choice_is_foreign(choice, node);
     }
+}
+
+bool router_expects_nodes(const struct router *router)
+{
+    for (const struct exchange *each = router->exchanges; each; each = each->next)
+        if (each->lists && !each->resolving) return true;
+    return false;
 }
 
 uint64_t router_idle_ms(const struct router *router)
 {
+    if (router_expects_nodes(router)) return 1; /* libcurl has no socket that could end the wait. */
     const struct choice *choice = router->choice;
-    uint64_t now = boot_ms(), due_ms = router->endpoints.count > 1 ? (uint64_t)choice->survey_at : UINT64_MAX;
+    uint64_t now = boot_ms(),
+             due_ms = node_table_count(router->table) > 1 ? (uint64_t)choice->survey_at : UINT64_MAX;
     for (struct known_node *node = choice->nodes; node < choice->end; node++)
         if (node->probing || node->health == NODE_SUSPECT) return ROUTER_CHECK_MS;
     if (router->spare_due_ms) due_ms = lesser(due_ms, router->spare_due_ms);

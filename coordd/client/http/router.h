@@ -11,8 +11,8 @@ struct router {
     struct cluster *cluster;
     struct endpoints endpoints;
     CURLM *multi;
-    struct choice *choice; /* Its nodes are indexed like endpoints.items. */
-    bool *reported;        /* for each node, whether the user knows that it is foreign */
+    struct node_table *table;
+    struct choice *choice; /* that of the table */
     bool surveying;        /* Reports are postponed, because the client may yet change its cluster. */
     struct exchange *exchanges;
     struct known_node *spare; /* the node of the spare connection, or NULL */
@@ -22,11 +22,14 @@ struct router {
 /* The caller has set the first three fields, and frees them after router_close. */
 void router_open(struct router *router);
 void router_close(struct router *router);
+const struct endpoint *router_endpoint(const struct router *router, const struct known_node *node);
 /* Returns an exchange for the caller to start. The router frees it when it is done and detached. */
 struct exchange *router_add(struct router *router, struct known_node *node, enum purpose purpose,
                             const struct request *request);
 /* Advances all exchanges, records their results, and starts the probes that are due. */
 void router_advance(struct router *router);
+/* Returns true if the addresses of a name are about to arrive. That excludes a wait for a name server. */
+bool router_expects_nodes(const struct router *router);
 /* Returns how long router_advance can wait if no socket becomes ready. */
 uint64_t router_idle_ms(const struct router *router);
 /* Declares that the client holds a grant until it is closed. */
