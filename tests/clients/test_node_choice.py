@@ -68,6 +68,30 @@ def test_a_new_client_passes_a_silent_node_within_a_second(everyone: Any) -> Non
 
 
 @pytest.mark.timing
+def test_a_wait_leaves_a_silent_node_as_soon_as_another_has_recovered(everyone: Any) -> None:
+    """By then, the wait has begun its own probe of the silent node, which would fail after 9 s."""
+
+    @everyone
+    def _(t: Any) -> None:
+        silent, start = t.relay(lambda _: HANG), time.monotonic()
+        recovering = t.relay(lambda _: 1.2 if time.monotonic() < start + 3.5 else PASS, node="n2")
+        assert connect(t, silent, recovering).send("lead", name=t.name, ttl=LONG).next("granted")["at"] - start < 8, t.name
+
+
+def test_retry_after_does_not_delay_the_first_attempt_at_another_node(everyone: Any) -> None:
+    def rejecting(t: Any, code: str) -> Any:
+        return t.relay(lambda _: response(503, code, True, "Coord-Node: n1\r\nRetry-After: 1000\r\n"))
+
+    def all_are_full(t: Any) -> None:
+        nodes = [rejecting(t, "overloaded") for _ in range(2)]
+        connect(t, *nodes).send("put", key=t.name, value="").error("unavailable")
+        assert [len(node.requests) for node in nodes] == [1, 1], t.name
+
+    everyone(lambda t: connect(t, rejecting(t, "overloaded"), rejecting(t, "starting"), t.relay()).do("get", key=t.name),
+             lambda t: connect(t, rejecting(t, "overloaded"), t.relay()).do("burst", queue=t.name, count=50), all_are_full)
+
+
+@pytest.mark.timing
 def test_a_distant_first_node_keeps_its_client(everyone: Any) -> None:
     @everyone
     def _(t: Any) -> None:
@@ -95,6 +119,33 @@ def test_a_slow_renewal_counts_from_its_own_sending(everyone: Any) -> None:
         assert abs(lost - slow - ttl * 3 / 4) < ttl / 12, t.name
 
     everyone(lambda t: slow_nodes(t, 1), lambda t: slow_nodes(t, 3))
+
+
+@pytest.mark.timing
+def test_slow_renewals_do_not_wait_for_each_other(everyone: Any) -> None:
+    """A holder has the time for two responses in a row, but not for three."""
+    ttl, delay = 18, 2.55
+
+    def slow_relay(t: Any) -> Any:
+        return t.relay(lambda request: delay if "renew" in request.target or "extend" in request.target else PASS)
+
+    def survives(t: Any, holder: Any, relay: Any, word: str) -> None:
+        eventually(lambda: holder.seen("lost") or (sent := relay.matching(word)) and sent[-1].at - sent[0].at > ttl * 0.6,
+                   f"{t.name} renews repeatedly")
+        assert not holder.seen("lost"), f"{t.name}: {[round(each.at - relay.requests[0].at, 1) for each in relay.requests]}"
+
+    def a_set_of_locks(t: Any) -> None:
+        held = connect(t, relay := slow_relay(t)).hold(names=[f"{t.name}-{each}" for each in range(5)], ttl=ttl)
+        survives(t, held, relay, "renew")
+        t.api("POST", "locks/{}-3/break")
+        held.error("lost")
+
+    def many_tasks(t: Any) -> None:
+        for _ in range(50):
+            t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}})
+        survives(t, connect(t, relay := slow_relay(t)).send("work", queue=t.name, concurrency=50, ttl=ttl), relay, "extend")
+
+    everyone(a_set_of_locks, many_tasks)
 
 
 @pytest.mark.timing

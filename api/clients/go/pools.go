@@ -33,6 +33,7 @@ const (
 type pools struct {
 	ordinary, finishing, starting, results chan struct{}
 	lastDecision                           atomic.Int64 // When a node last decided a request that was not a renewal.
+	renewalLatency                         atomic.Int64 // How long the latest successful attempt at a renewal took.
 	lockWaits                              chan struct{}
 	lockCalls, lockPollers, waits          atomic.Int64
 }

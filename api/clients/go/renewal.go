@@ -4,15 +4,17 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"sync"
 	"time"
 
 	"coordd/api"
 )
 
 const (
-	concurrentRenewals = 16
-	renewalBatch       = 2000
-	tickLimit          = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
+	concurrentRenewals     = 16
+	concurrentSlowRenewals = 128 // This limit applies while the nodes respond slowly.
+	renewalBatch           = 2000
+	tickLimit              = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
 	// In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 	sandboxTick = 100 * time.Millisecond
 )
@@ -103,8 +105,17 @@ func (c *Client) renewAllNow() {
 	}
 }
 
+// renewalsLagLocked reports whether that many renewals in a row would take too much of the grant's time.
+func (g *Grant) renewalsLagLocked(count int) bool {
+	return time.Duration(int64(count)*g.client.pools.renewalLatency.Load()) > g.ttl/12
+}
+
+func (c *Client) hasSlotLocked(g *Grant) bool {
+	return c.renewals < concurrentRenewals || g.renewalsLagLocked(2) && c.renewals*len(g.names) < concurrentSlowRenewals
+}
+
 func (c *Client) startRenewalsLocked() {
-	for ; len(c.due) > 0 && c.renewals < concurrentRenewals; c.due = c.due[1:] {
+	for ; len(c.due) > 0 && c.hasSlotLocked(c.due[0][0]); c.due = c.due[1:] {
 		group := slices.DeleteFunc(c.due[0], func(g *Grant) bool {
 			_, kept := c.grants[g]
 			return !kept
@@ -180,38 +191,64 @@ func (g *Grant) renewal(name string) (*request, time.Duration) {
 }
 
 // renew renews each lock of a set, because each can be broken separately.
+// The locks share one connection, unless the node is too slow for that.
 func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
-	c, sent := g.client, never
-	all := make([]terms, len(g.names))
-	var response reply
+	c, count := g.client, len(g.names)
+	all, responses, errs := make([]terms, count), make([]reply, count), make([]error, count)
+	var concurrent sync.WaitGroup
+	together := false
 	for i, name := range g.names {
-		r, limit := g.renewal(name)
-		r.renews = []*Grant{g}
-		var err error
-		if response, err = c.send(ctx, r, patience, limit); err == nil {
-			err = response.decode(&all[i])
+		c.mu.Lock()
+		together = together || i < count-1 && g.renewalsLagLocked(count-i)
+		c.mu.Unlock()
+		if together {
+			concurrent.Add(1)
+			go func(i int, name string) {
+				defer concurrent.Done()
+				responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i])
+			}(i, name)
+		} else if responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i]); errs[i] != nil {
+			break
 		}
+	}
+	concurrent.Wait()
+	sent := never
+	for i, err := range errs {
 		if err != nil {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
-			if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
-				return g.loseLocked(problem.describe(), problem.Code)
-			}
-			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+renewalPause(limit)
 			return err
 		}
-		sent = min(sent, response.sentAt)
+		sent = min(sent, responses[i].sentAt)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if g.kind == memberKind {
-		g.data = response.body
+		g.data = responses[0].body
 	}
 	for _, t := range all {
 		g.renewedLocked(sent, t)
 	}
 	return nil
+}
+
+// renewName applies a failure to the grant, and leaves a success to its caller.
+func (g *Grant) renewName(ctx context.Context, name string, patience time.Duration, result *terms) (reply, error) {
+	r, limit := g.renewal(name)
+	r.renews = []*Grant{g}
+	response, err := g.client.send(ctx, r, patience, limit)
+	if err == nil {
+		err = response.decode(result)
+	}
+	if err == nil {
+		return response, nil
+	}
+	g.client.mu.Lock()
+	defer g.client.mu.Unlock()
+	// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
+	if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
+		return response, g.loseLocked(problem.describe(), problem.Code)
+	}
+	g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+renewalPause(limit)
+	return response, err
 }
 
 // renewLeases runs one round to renew a batch of grants that own their leases.

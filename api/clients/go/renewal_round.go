@@ -55,6 +55,9 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 			if v.failed != nil && v.failed.doubtful {
 				r.doubtfulWaits = []time.Duration{0}
 			}
+			if v.failed == nil && v.err == nil {
+				c.pools.renewalLatency.Store(int64(now() - v.sentAt))
+			}
 			if v.failed == nil || len(busy) == 0 {
 				return v
 			}

@@ -107,6 +107,14 @@ func interpret(r *request, o outcome) (*setback, error) {
 	return nil, &RefusedError{problem}
 }
 
+// demandedPause does not let the Retry-After of an unavailable node delay a request's first attempt at another node.
+func (c *Client) demandedPause(failed *setback, p purpose, causes map[*endpoint]string) time.Duration {
+	if _, tried := causes[c.router.choose(p)]; tried || failed.stay || failed.doubtful {
+		return failed.pause
+	}
+	return 0
+}
+
 // backoff is short until every node has been tried, and then grows to at most one second.
 func (c *Client) backoff(failures int) time.Duration {
 	longest := min(10*time.Millisecond<<(2*min(failures/len(c.endpoints()), 4)), time.Second)
@@ -207,7 +215,8 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		if r.doubtful() && r.key != "" {
 			keyEnd = batched.sent + keyRetention
 		}
-		if pause := batched.failed.pause; sent+pause >= giveUp && !batched.result.abandoned || !sleep(ctx, pause) {
+		pause := c.demandedPause(batched.failed, r.purpose(wait), causes)
+		if sent+pause >= giveUp && !batched.result.abandoned || !sleep(ctx, pause) {
 			return reply{}, c.failure(r, causes, interruption(ctx))
 		}
 	}
@@ -261,7 +270,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			rerouted++
 			continue
 		}
-		pause := max(failed.pause, c.backoff(failures))
+		pause := max(c.demandedPause(failed, r.purpose(wait), causes), c.backoff(failures))
 		if failed.full && failed.doubtful && r.wait-wait >= time.Second {
 			pause = max(pause, c.searchPause(min(waitEnd, giveUp, keyEnd)-now()))
 		}

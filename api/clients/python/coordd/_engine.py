@@ -29,6 +29,7 @@ from .errors import Error, Lost
 
 ADOPTED = "there is no standby, because this program would adopt it as a child; use an init process, or pass standby=True"
 CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
+CONCURRENT_SLOW_RENEWALS = 128  # This limit applies while the nodes respond slowly.
 TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
 SANDBOX_TICK = 0.1  # In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 LAG_LIMIT = 0.01  # A tick that is later than this suggests competition for the interpreter lock.
@@ -210,8 +211,12 @@ class Engine:
                 self._timer.cancel()
             self._next_tick, self._timer = time, self.renewal_loop.call_later(time - now(), self._tick)
 
+    def _has_slot_for(self, tenure: Tenure) -> bool:
+        return len(self._renewals) < CONCURRENT_RENEWALS or (
+            flows.renewals_lag(self.nodes, 2, tenure) and len(self._renewals) * len(tenure.names) < CONCURRENT_SLOW_RENEWALS)
+
     def _start_renewals(self) -> None:
-        while self._due and len(self._renewals) < CONCURRENT_RENEWALS:
+        while self._due and self._has_slot_for(self._due[0][0]):
             if group := [tenure for tenure in self._due.popleft() if tenure in self.tenures and tenure.valid()]:
                 for tenure in group:
                     tenure.renewing = True

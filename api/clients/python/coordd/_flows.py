@@ -12,7 +12,7 @@ from typing import Any, Literal
 from ._batches import DIRECT_CALLS
 from ._grants import BaseGrant, Fence, Tenure
 from ._pin import OTHER_CLUSTER, Pin, joint
-from ._retry import MANY_WAITS, Flow, Nodes, Reply
+from ._retry import MANY_WAITS, Flow, Nodes, Reply, Together
 from ._routing import RESPONSE_LIMIT, Route
 from ._signals import suppress
 from ._threads import log
@@ -100,18 +100,36 @@ def renewal_pause(tenures: Sequence[Tenure]) -> float:
     return random.uniform(0.1, 0.3) * renewal_interval(tenures)
 
 
+def renewals_lag(nodes: Nodes, count: int, tenure: Tenure) -> bool:
+    """Whether that many renewals in a row would take too much of the grant's time."""
+    return count * nodes.renewal_latency > tenure.ttl / 12
+
+
+def _send_renewals(nodes: Nodes, tenure: Tenure, requests: list[Request], route: Route, limit: float) -> Flow[list[Reply]]:
+    """The locks of a set share one connection, unless the node is too slow for that."""
+    attempts = [nodes.send_once(request, route, limit) for request in requests]
+    replies: list[Reply] = []
+    while attempts and not route.excused:
+        if len(attempts) > 1 and route.kind == "renewal" and renewals_lag(nodes, len(attempts), tenure):
+            outcomes = yield Together(attempts)
+            if errors := [each for each in outcomes if isinstance(each, BaseException)]:
+                raise errors[0]
+            return [*replies, *outcomes]
+        replies.append((yield from attempts.pop(0)))
+    return replies
+
+
 def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
     """Makes one attempt to renew a single grant, or a batch of grants that own their leases. Returns whether it has decided.
 
     The outcome is ignored if another attempt has decided first."""
     first, limit = tenures[0], 3 * renewal_interval(tenures)
     ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
-    replies = []
     try:
-        for request in first.renewals() if len(tenures) == 1 else [Request("lease.renew_many", {"ids": ids}, pin=pin)]:
-            replies.append((yield from nodes.send_once(request, route, limit)))
-            if route.excused:
-                return False
+        requests = first.renewals() if len(tenures) == 1 else [Request("lease.renew_many", {"ids": ids}, pin=pin)]
+        replies = yield from _send_renewals(nodes, first, requests, route, limit)
+        if route.excused:
+            return False
     except Error as error:
         if route.excused:
             return False

@@ -7,7 +7,7 @@ import json
 import math
 import random
 import ssl
-from collections.abc import Generator
+from collections.abc import Container, Generator
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
@@ -74,8 +74,15 @@ class Reply:
     pin: Pin | None = None  # That of the request.
 
 
+@dataclass(slots=True)
+class Together:
+    """Runs flows concurrently, which only an event loop can do. The outcome lists the result or the exception of each."""
+
+    flows: "list[Flow[Reply]]"
+
+
 T = TypeVar("T")
-Flow = Generator[Exchange | Turn | Call | float, Any, T]  # A float is a pause in seconds.
+Flow = Generator[Exchange | Turn | Together | Call | float, Any, T]  # A float is a pause in seconds.
 
 
 def responds(wait: Exchange, since: float) -> Flow[bool]:
@@ -84,10 +91,11 @@ def responds(wait: Exchange, since: float) -> Flow[bool]:
     if since - node.last_response < PROBE_INTERVAL:
         return True
     if node.probe_failed < since:
-        route = Route(node, "wait", excused=True, redirected=wait.route.redirected)
+        route = Route(node, "wait", excused=True, redirected=wait.route.redirected, probes_for=wait.route)
         if isinstance((yield Exchange(route, probe(node), 0, wait.limit)), Response):
             return True
-        node.probe_failed = now()
+        if not wait.route.excused:
+            node.probe_failed = now()
     return False
 
 
@@ -200,6 +208,7 @@ class Nodes:
         self.config, self.router = config, router or Router(config)
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.
         self.closings = 0
+        self.renewal_latency = 0.0  # How long the latest successful attempt at a renewal took.
         self.sandbox = False  # Whether the latest success came from a sandbox.
         self.waits: set[Request] = set()
         self.lock_calls: set[object] = set()
@@ -248,6 +257,10 @@ class Nodes:
                 self.router.choice.foreign(route.node) or not request.cluster and cluster != self.cluster):
             return Setback("it belongs to a different cluster", False, stay=True, rerouted=True)
         return None
+
+    def _demanded_pause(self, route: Route, setback: Setback, tried: Container[Endpoint]) -> float:
+        """The Retry-After of an unavailable node does not delay a request's first attempt at another node."""
+        return setback.pause if setback.stay or setback.doubtful or self.route(route.kind).node in tried else 0.0
 
     def backoff(self, failures: int) -> float:
         """The pause is short until every node has been tried, and then grows to at most one second."""
@@ -303,6 +316,8 @@ class Nodes:
         if isinstance(result, Setback):
             self.note_setback(route, result)
             raise exhausted(request, {route.node.url: result.cause})
+        if not route.excused:
+            self.renewal_latency = now() - sent
         return Reply(result, sent, request.pin)
 
     def _decided(self, request: Request) -> None:
@@ -370,9 +385,10 @@ class Nodes:
         if setback.doubtful:
             request.doubtful_waits.append(0)
         self.note_setback(call.route, setback)
-        if now() + setback.pause >= give_up and not call.route.excused:
+        pause = self._demanded_pause(call.route, setback, [call.route.node])
+        if now() + pause >= give_up and not call.route.excused:
             raise exhausted(request, {call.route.node.url: setback.cause})
-        yield setback.pause
+        yield pause
 
     def send(self, request: Request, patience: float | None = None, limit: float | None = None,
              part_of_wait: bool = False) -> Flow[Reply]:
@@ -419,6 +435,7 @@ class Nodes:
         sent = now()
         wait, wait_end = request.wait, sent + request.wait
         causes: dict[str, str] = {}
+        tried: set[Endpoint] = set()
         rejected: set[Endpoint] = set()
         failures = 0
         while True:
@@ -449,6 +466,7 @@ class Nodes:
                 raise Closed
             failures += 1
             causes[route.node.url] = result.cause
+            tried.add(route.node)
             if isinstance(outcome, Failure) and outcome.tls_rejected:
                 rejected.add(route.node)
             self.note_setback(route, result)
@@ -456,7 +474,7 @@ class Nodes:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
             if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
                 give_up = now() + patience  # The request was waiting normally until now.
-            pause = max(result.pause, self.backoff(failures))
+            pause = max(self._demanded_pause(route, result, tried), self.backoff(failures))
             if result.full and result.doubtful and request.wait - wait >= 1:
                 pause = max(pause, search_pause(self.count, min(wait_end, give_up, key_end) - now()))
             rerouted = (result.rerouted or route.excused) and failures <= self.count

@@ -29,6 +29,7 @@ class Route:
     sent: float = 0.0
     excused: bool = False  # The client no longer depends on the attempt, so its failure does not count against the node.
     redirected: bool = False  # It goes to the node of a test fixture, about which the client keeps no knowledge.
+    probes_for: "Route | None" = None  # The wait that is blocked until this attempt ends.
 
 
 class Router:
@@ -91,6 +92,7 @@ class Router:
         return max(route.sent + PATIENCE - now(), CHECK_INTERVAL)
 
     def abandons(self, route: Route, start_probes: Callable[[], object]) -> bool:
+        route = route.probes_for or route
         if route.redirected or route.excused or route.kind == "probe":
             return False
         self.choice.pending(route.node, route.kind, route.sent, now())

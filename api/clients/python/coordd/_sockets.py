@@ -14,7 +14,8 @@ from typing import Any
 from . import _threads as threads
 from ._batches import Call, Lane
 from ._config import Endpoint
-from ._retry import CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, T, Turn, probe_node, responds
+from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, T, Together, Turn, probe_node,
+                     responds)
 from ._signals import reraise_signal, suppress
 from ._time import now
 from ._wire import Response
@@ -104,6 +105,7 @@ class Sockets:
                     turn = self._turns[step.urgent]
                     outcome = turn.take(flow, step.limit)
                 else:
+                    assert not isinstance(step, Together)
                     time.sleep(step)
                     outcome = None
         except StopIteration as end:

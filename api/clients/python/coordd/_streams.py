@@ -10,8 +10,8 @@ from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
 from ._pin import OTHER_CLUSTER
-from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T, Turn, interpret,
-                     probe_node, responds, stagger)
+from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T, Together, Turn,
+                     interpret, probe_node, responds, stagger)
 from ._routing import RESPONSE_LIMIT, Route
 from ._signals import reraise_signal, suppress
 from ._threads import log
@@ -42,7 +42,7 @@ class Streams:
         self._buffer = memoryview(bytearray(65536))
 
     async def run(self, flow: Flow[T]) -> T:
-        outcome: Response | Failure | bool | None = None
+        outcome: object = None
         turn = None
         try:
             while True:
@@ -59,6 +59,8 @@ class Streams:
                 elif isinstance(step, Turn):
                     turn = turn or await self._take(step)
                     outcome = bool(turn)
+                elif isinstance(step, Together):
+                    outcome = await asyncio.gather(*map(self.run, step.flows), return_exceptions=True)
                 else:
                     await asyncio.sleep(step)
                     outcome = None

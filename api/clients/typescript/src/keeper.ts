@@ -14,6 +14,7 @@ import type { Renewal, Tenure } from "./tenure.js";
 import { now, settle } from "./time.js";
 
 const CONCURRENT_RENEWALS = 16;
+const CONCURRENT_SLOW_RENEWALS = 128; // This limit applies while the nodes respond slowly.
 const CONCURRENT_CLEANUPS = 16;
 const BATCH_MAX = 2000;
 const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spare most new grants a timer of their own.
@@ -159,8 +160,19 @@ export class Keeper {
     this.#startRenewals();
   }
 
+  /** Whether that many renewals in a row would take too much of the grant's time. */
+  #renewalsLag(count: number, tenure: Tenure): boolean {
+    return count * this.nodes.renewalLatency > tenure.ttl / 12;
+  }
+
+  #hasSlot(): boolean {
+    if (this.#renewals < CONCURRENT_RENEWALS) return true;
+    const next = this.#due.at(-1)?.[0];
+    return next !== undefined && this.#renewalsLag(2, next) && this.#renewals * next.names.length < CONCURRENT_SLOW_RENEWALS;
+  }
+
   #startRenewals(): void {
-    for (let group; this.#renewals < CONCURRENT_RENEWALS && (group = this.#due.pop()); ) {
+    for (let group; this.#hasSlot() && (group = this.#due.pop()); ) {
       const kept = group.filter((each) => this.#tenures.has(each) && each.valid());
       if (kept.length) void this.#renewInBackground(kept);
     }
@@ -216,7 +228,10 @@ export class Keeper {
     // A slow health function must not make this renewal look older than one that the standby sends meanwhile.
     const requests = tenure.names.map((name) => tenure.renewal(name));
     const replies = [];
-    for (const request of requests) replies.push(await this.nodes.send<Renewal>(request, options));
+    while (requests.length) { // The locks of a set share one connection, unless the node is too slow for that.
+      const next = requests.splice(0, this.#renewalsLag(requests.length, tenure) ? requests.length : 1);
+      replies.push(...(await Promise.all(next.map((request) => this.nodes.send<Renewal>(request, options)))));
+    }
     const sent = Math.min(...replies.map((each) => each.sent));
     for (const { value } of replies) tenure.renewed(sent, value);
   }

@@ -137,6 +137,8 @@ function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error
 export class Nodes {
   /** Whether the latest response of a node came from a sandbox. */
   sandbox = false;
+  /** How long the latest successful attempt at a renewal took. */
+  renewalLatency = 0;
   readonly #router: Router;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
@@ -196,6 +198,11 @@ export class Nodes {
     this.#lookups = settle(this.#named.map((host) => host.resolve()), LOOKUP_WAIT).then(() => (this.#lookups = undefined));
   }
 
+  /** The Retry-After of an unavailable node does not delay a request's first attempt at another node. */
+  #demandedPause({ purpose }: Attempt, { pause = 0, stay, doubtful }: Setback, tried: Map<Connections, Setback>): number {
+    return stay || doubtful || tried.has(this.router.choice.choose(purpose)) ? pause : 0;
+  }
+
   /** The pause is short until every node has been tried, and then grows to at most one second. */
   backoff(failures: number): number {
     return (0.5 + Math.random() / 2) * Math.min(10 * 4 ** Math.floor(failures / this.all.length), 1000);
@@ -232,11 +239,13 @@ export class Nodes {
       return this.#sendSingly(request, options, start);
     }
     const setback = "cause" in part ? part : setbackOf({ ...part.body, status: part.status }, (part.retry_after ?? 0) * 1000);
-    const [{ node, sent }, { doubtful, pause = 0 }] = [attempt, setback];
+    const [{ node, sent }, { doubtful }] = [attempt, setback];
     if (doubtful) request.doubtfulWaits.add(0);
     this.failOver(attempt, setback);
+    const setbacks = new Map([[node, setback]]);
+    const pause = this.#demandedPause(attempt, setback, setbacks);
     if (now() + pause >= Math.max(start, this.#progressAt) + (options.patience ?? this.config.timeout)) {
-      throw exhausted(request, new Map([[node, setback]]));
+      throw exhausted(request, setbacks);
     }
     await sleep(pause, options.signal, options.background);
     return this.#sendSingly(request, options, start, doubtful && request.key ? sent + KEY_RETENTION : Infinity);
@@ -319,13 +328,14 @@ export class Nodes {
       const reply = await (first.purpose === "renewal"
         ? hedge(this.router, first, { interval: limit, background, wanted, send })
         : send(first));
+      if (reply && first.purpose === "renewal") this.renewalLatency = now() - reply.sent;
       if (reply) return reply;
       const result = setbacks.get(first.node) ?? { cause: "timed out" };
       setbacks.set(first.node, result);
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
       const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
       if (wasWaiting) giveUp = now() + patience;
-      let pause = Math.max(result.pause ?? 0, this.backoff(failures));
+      let pause = Math.max(this.#demandedPause(first, result, setbacks), this.backoff(failures));
       if (result.full && result.doubtful && request.wait - wait >= 1000) {
         pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now()));
       }

@@ -164,6 +164,8 @@ final class Attempts {
     private Reply decide(Outcome outcome) {
         if (request.priority != Request.Priority.RENEWING) {
             transport.lastDecision = Clock.now();
+        } else if (!outcome.refused()) {
+            transport.renewalLatency = Clock.now() - sent;
         }
         if (!outcome.refused()) {
             return new Reply(outcome.body(), sent);
@@ -179,6 +181,10 @@ final class Attempts {
         // The client's own decision to leave a node does not use up the caller's patience.
         boolean free = setbacks.put(exchange.node, outcome) == null && (exchange.abandoned || outcome == Router.FOREIGN);
         long pause = transport.failOver(exchange, outcome, number);
+        // The Retry-After of an unavailable node does not delay a request's first attempt at another node.
+        if (outcome.status() != 429 && !outcome.doubtful() && !setbacks.containsKey(transport.router.choose(exchange.purpose))) {
+            pause = transport.backoff(number);
+        }
         if (outcome.doubtful() && request.key != null) {
             keyEnd = Math.min(keyEnd, sent + Math.max(Transport.KEY_RETENTION, wait + limit));
         }

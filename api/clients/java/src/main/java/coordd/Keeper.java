@@ -9,12 +9,16 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 
 /** Renews the grants of one client and fires their stop signals. One timer serves them all, and never waits for a request. */
 final class Keeper {
     static final String CLOSED = "the client was closed";
 
     private static final int CONCURRENT_RENEWALS = 16;
+    /** This limit applies while the nodes respond slowly. */
+    private static final int CONCURRENT_SLOW_RENEWALS = 128;
     private static final int BATCH = 2000;
     /** The router needs regular ticks while the client holds grants. */
     private static final long TICK_LIMIT = Clock.SECOND;
@@ -144,8 +148,18 @@ final class Keeper {
         return new ArrayDeque<>(groups);
     }
 
+    /** Returns whether that many renewals in a row would take too much of the grant's time. */
+    private boolean renewalsLag(int count, Tenure tenure) {
+        return count * transport.renewalLatency > tenure.ttl / 12;
+    }
+
+    private boolean hasSlotFor(Tenure tenure) {
+        return renewals < CONCURRENT_RENEWALS
+                || renewalsLag(2, tenure) && renewals * tenure.names.size() < CONCURRENT_SLOW_RENEWALS;
+    }
+
     private void startRenewals() {
-        while (!due.isEmpty() && renewals < CONCURRENT_RENEWALS) {
+        while (!due.isEmpty() && hasSlotFor(due.element().get(0))) {
             List<Tenure> group = due.remove().stream().filter(kept::contains).toList();
             if (!group.isEmpty()) {
                 transport.threads.execute(() -> renewGroup(group));
@@ -184,8 +198,9 @@ final class Keeper {
     void renew(Signal stop, Tenure tenure, long patience) {
         long token = tenure.token;
         try {
-            List<Reply> replies = tenure.names.stream().map(name -> tenure.sendRenewal(stop, name, patience)).toList();
-            replies.forEach(reply -> renewed(tenure, new Reply(reply.body(), replies.get(0).sentAt())));
+            List<Reply> replies = sendRenewals(stop, tenure, patience);
+            long sent = replies.stream().mapToLong(Reply::sentAt).min().orElseThrow();
+            replies.forEach(reply -> renewed(tenure, new Reply(reply.body(), sent)));
         } catch (RefusedException e) {
             // A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
             if (!e.endsGrant() || token != tenure.token) {
@@ -193,6 +208,26 @@ final class Keeper {
             }
             tenure.lose(e.getMessage(), e.code());
         }
+    }
+
+    /**
+     * The locks of a set share one connection, unless the node is too slow for that. A caller with patience is the application,
+     * which sends all requests in its own thread so that an interruption ends them.
+     */
+    private List<Reply> sendRenewals(Signal stop, Tenure tenure, long patience) {
+        Deque<String> left = new ArrayDeque<>(tenure.names);
+        List<Reply> replies = new ArrayList<>();
+        while (!left.isEmpty() && (patience > 0 || left.size() == 1 || !renewalsLag(left.size(), tenure))) {
+            replies.add(tenure.sendRenewal(stop, left.remove(), patience));
+        }
+        List<CompletableFuture<Reply>> concurrent = left.stream()
+                .map(name -> CompletableFuture.supplyAsync(() -> tenure.sendRenewal(stop, name, 0), transport.threads)).toList();
+        try {
+            concurrent.forEach(reply -> replies.add(reply.join()));
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        }
+        return replies;
     }
 
     private void renewLeases(List<Tenure> group, long limit) {

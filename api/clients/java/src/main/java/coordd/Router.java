@@ -49,6 +49,10 @@ final class Router {
         return new Exchange(choice.choose(purpose), purpose);
     }
 
+    synchronized Node choose(Purpose purpose) {
+        return choice.choose(purpose);
+    }
+
     /** Begins a further attempt of a renewal. If all nodes are busy, one is asked twice, because it may be a load balancer. */
     synchronized Exchange beginHedge(Exchange first, Exchange latest, List<Node> busy) {
         Node next = latest == first ? choice.spare() : choice.after(latest.node);

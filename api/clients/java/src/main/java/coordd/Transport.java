@@ -29,6 +29,8 @@ final class Transport {
     final long timeout;
     /** When a node last decided a request that was not a renewal. */
     volatile long lastDecision;
+    /** How long the latest successful attempt at a renewal took. */
+    volatile long renewalLatency;
     /** A response has come from a sandbox. */
     volatile boolean sandbox;
 
