@@ -60,7 +60,7 @@ class Streams:
                     turn = turn or await self._take(step)
                     outcome = bool(turn)
                 elif isinstance(step, Together):
-                    outcome = await asyncio.gather(*map(self.run, step.flows), return_exceptions=True)
+                    outcome = await asyncio.gather(*[self.run(each) for each in step.flows], return_exceptions=True)
                 else:
                     await asyncio.sleep(step)
                     outcome = None
