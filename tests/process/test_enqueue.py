@@ -8,6 +8,7 @@ from subprocess import DEVNULL, PIPE
 
 import pytest
 
+from tests.clients.relay import LOSE, PASS, Relay, first, response
 from tests.support.client import ended
 from tests.support.node import until
 
@@ -130,6 +131,20 @@ def test_an_outage_reports_the_uncertain_lines(node, client):
     send_line(process)
     code, _, error = ended(process)
     assert code == 3 and "added 1 task; the next 1 may also have been added" in error
+
+
+def test_a_lost_response_doubles_no_line(node, enqueue):
+    with Relay(node.port, first(LOSE, "/tasks")) as relay:
+        code, out, error = enqueue(b"a\n" * 2500, "--lines", "--endpoints", relay.url)
+    assert (code, len(set(out.split())), ready(node)) == (0, 2500, 2500), error
+
+
+@pytest.mark.parametrize(("batches", "status", "code"), [(0, 401, "unauthenticated"), (1, 403, "forbidden")])
+def test_a_rejected_retry_leaves_its_lines_uncertain(node, enqueue, batches, status, code):
+    actions = [PASS] * batches + [LOSE, response(status, code)]
+    with Relay(node.port, lambda request: actions.pop(0) if actions and "/tasks" in request.target else PASS) as relay:
+        error = enqueue(b"a\n" * (1000 * batches + 10), "--lines", "--endpoints", relay.url)[2]
+    assert ready(node) == 1000 * batches + 10 and "the next 10 may also have been added" in error
 
 
 @pytest.mark.campaign

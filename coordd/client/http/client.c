@@ -440,6 +440,7 @@ bool client_send(struct client *client, const struct request *request, struct re
     uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
     struct response misconfigured = {0};
     enum failure failure;
+    bool maybe_applied = false;
     if (keyed) new_idempotency_key(key);
     if (request->on_data && boot_ms() < client->next_stream_ms) client_pause(client, client->next_stream_ms);
     client->request = request;
@@ -450,6 +451,8 @@ bool client_send(struct client *client, const struct request *request, struct re
     for (size_t reroutes = 0;;) {
         failure = request->renews ? send_renewal_round(client, until_ms) : send_to_one_node(client, until_ms);
         if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;
+        maybe_applied |= (!response->status && failure == FAILURE_TRANSIENT) ||
+                         (response->status >= 502 && response->status <= 504);
         if (client->cancelled || client->streaming || !is_retryable(response) ||
             (request->no_retry_on_rejection && response_is_rejection(response)))
             break;
@@ -458,6 +461,7 @@ bool client_send(struct client *client, const struct request *request, struct re
         if (!prepare_retry(client, until_ms)) break;
     }
     client->key = NULL;
+    response->maybe_applied = maybe_applied;
     /* A configuration mistake tells the user more than the fact that some other node is down. */
     if (failure == FAILURE_UNREACHABLE && *misconfigured.reason) {
         memcpy(response->reason, misconfigured.reason, sizeof response->reason);

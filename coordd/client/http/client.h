@@ -69,9 +69,10 @@ struct response {
     /* The status is 409, because the client has adopted a different cluster than `cluster.id`. All requests
      * fail in this way until cli_accept_new_cluster is called. */
     bool other_cluster;
-    bool from_sandbox; /* The node is a `coordd sandbox`. */
-    char reason[1024]; /* human-readable cause of a failure */
-    char warning[512]; /* the Coord-Warning header, or "" */
+    bool maybe_applied; /* An attempt has had an unknown outcome, whatever the last response is. */
+    bool from_sandbox;  /* The node is a `coordd sandbox`. */
+    char reason[1024];  /* human-readable cause of a failure */
+    char warning[512];  /* the Coord-Warning header, or "" */
 };
 
 /* Returns the time in milliseconds of a monotonic clock that keeps running while the machine is suspended. */
