@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/sysinfo.h>
 #include <unistd.h>
 
 /* --- memory --- */
@@ -118,10 +119,9 @@ void limits_size_memory(void)
 
 uint64_t limits_of_command_memory(void)
 {
-    uint64_t limit = find_memory_limit();
-    struct rlimit space;
-    if (getrlimit(RLIMIT_AS, &space) == 0) lower_limit(&limit, space.rlim_cur);
-    return limit;
+    struct sysinfo machine;
+    uint64_t swap = sysinfo(&machine) == 0 ? (uint64_t)machine.totalswap * machine.mem_unit : 0;
+    return find_memory_limit() + swap;
 }
 
 /* --- clients --- */

@@ -337,6 +337,27 @@ def test_an_owned_object_keeps_valid_permissions(tmp_path: Path, level: int) -> 
         assert site.apply(text) == "0 changed, 2 unchanged\n"
 
 
+def test_an_owner_does_not_revive_a_foreign_dead_letter(tmp_path: Path) -> None:
+    (tmp_path / "admin").write_text(ADMIN)
+    site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"))
+    with site.node:
+        site.apply("queues: {q: {}}", *OWNER)
+        site.token = make_token(site.node, "former", ("/queues/*", "read use manage"))
+        site.call("PUT", "queues/q", {"dead_letter": "copies"})
+        site.token = ADMIN
+        site.call("DELETE", "auth/tokens/former")
+        site.apply("queues: {q: {}}", *OWNER)
+        assert site.call("GET", "queues/q")["rights"] == [{"identity": None, "valid": False}]
+
+
+def test_without_an_owner_an_unchanged_schedule_is_set_again(site: Site) -> None:
+    site.apply(FILE)
+    with Relay(site.node.port) as relay:
+        site.relay_url = relay.url
+        site.apply(FILE)
+        assert any(b"schedule.put" in request.body for request in relay.matching("/txn"))
+
+
 def test_files_directories_and_documents_form_one_set(site: Site, tmp_path: Path) -> None:
     top = tmp_path / "settings"
     (top / "more").mkdir(parents=True)
@@ -371,12 +392,13 @@ def test_the_limit_on_schedules_is_checked_first(site: Site) -> None:
 
 @pytest.mark.skipif(bool(os.environ.get("TEST_SANITIZE")), reason="a sanitizer needs more memory than the limit allows")
 @pytest.mark.parametrize("limit", ["--as", "--data"])
-def test_an_oversized_file_is_rejected(site: Site, tmp_path: Path, limit: str) -> None:
+def test_only_an_oversized_file_is_rejected(site: Site, tmp_path: Path, limit: str) -> None:
     path = tmp_path / "large"
-    for text in ("#" * 33_000_000, '{"x-a": [' + "0," * 5_000_000 + "0]}",
-                 "x-a: " + "[" * 30 + '"' + "a" * 9_000_000 + '"' + "]" * 30,
-                 json.dumps({"queues": {f"q{i}": {} for i in range(500_000)}})):
+    for text, fits in (("#" * 20_000_000 + "\nqueues: {q: {}}", True), ("x-a: [" + "0," * 1_000_000 + "0]", True),
+                       ('{"x-a": [' + "0," * 5_000_000 + "0]}", False),
+                       ("x-a: " + "[" * 30 + '"' + "a" * 9_000_000 + '"' + "]" * 30, False),
+                       (json.dumps({"queues": {f"q{i}": {} for i in range(1_000_000)}}), False)):
         path.write_text(text)
         done = subprocess.run(["prlimit", f"{limit}={256 << 20}", binary(), "apply", str(path), "--endpoints",
                                f"http://127.0.0.1:{site.node.port}"], capture_output=True, text=True, timeout=120, check=False)
-        assert done.returncode == 2 and "available memory" in done.stderr, done.stderr
+        assert (done.returncode, "available memory" in done.stderr) == ((0, False) if fits else (2, True)), done.stderr

@@ -1,5 +1,6 @@
 /* coordd apply: declares the settings in files. */
 #include "coordd/client/settings/files.h"
+#include "coordd/client/settings/memory_guard.h"
 #include "coordd/client/settings/transactions.h"
 #include "coordd/commands.h"
 
@@ -63,6 +64,7 @@ static bool read_options(const struct cli_args *args, struct arena *arena, struc
 static int run(struct objects *objects, struct files *files, struct plan *plan)
 {
     struct cli_args *args = objects->args;
+    memory_guard_begin();
     if (!read_options(args, objects->arena, plan) || !files_read(files)) return EXIT_USAGE;
     /* An empty file often comes from a template that failed to render. */
     if (!files->declarations.count || (files->empty && plan->prune)) {
@@ -74,6 +76,7 @@ static int run(struct objects *objects, struct files *files, struct plan *plan)
     if (!objects->client) return EXIT_NO_RESPONSE;
     if (!plan_build(plan, objects, &files->declarations)) return cli_failed(args, &objects->response);
     if (cli_option(args, "diff")) return transactions_preview(plan, objects);
+    memory_guard_end();
     int code = transactions_commit(plan, objects);
     if (code == EXIT_DONE) printf("%zu changed, %zu unchanged\n", plan->changed, plan->unchanged);
     return code;

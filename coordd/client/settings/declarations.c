@@ -5,7 +5,6 @@
 #include "coord/codec/record_field.h"
 
 enum { ENVELOPE_MAX = 2048 }; /* What a transaction adds to one body. */
-enum { PLAN_BYTES = 4096 }; /* The memory that the plan needs for an object, apart from copies of its body. */
 
 /* Returns the line of the part of `value` that a path such as "rules[2].may" names. */
 static size_t line_of(const struct document_value *value, struct slice path)
@@ -110,10 +109,8 @@ static bool read_section(const struct document *document, const struct document_
                                SLICE_ARGS(map->key));
     declarations->has_section[section] = true;
     bool valid = true;
-    for (const struct document_value *source = map->first; source; source = source->next) {
-        if (!document_reserve(document, source->line, PLAN_BYTES + 3 * source->json.size)) return false;
+    for (const struct document_value *source = map->first; source; source = source->next)
         valid &= add(document, section, source, declarations);
-    }
     return valid;
 }
 

@@ -3,13 +3,11 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "coordd/client/commands/lines.h"
+#include "coordd/client/settings/memory_guard.h"
+#include "coordd/process/limits.h"
 
 #include <stdarg.h>
 #include <sys/stat.h>
-
-/* Each level of the tree and the plan have a copy of the text, so a file needs about this multiple of its size. */
-enum { TEXT_COPIES = 8 };
-#define TOO_LARGE_ADVICE "apply fewer objects in one run, or give the command more memory"
 
 bool document_report(const struct document *document, size_t line, const char *format, ...)
 {
@@ -22,15 +20,6 @@ bool document_report(const struct document *document, size_t line, const char *f
     return false;
 }
 
-bool document_reserve(const struct document *document, size_t line, uint64_t bytes)
-{
-    if (bytes > *document->memory_left)
-        return document_report(document, line,
-                               "the input is too large for the available memory; " TOO_LARGE_ADVICE);
-    *document->memory_left -= bytes;
-    return true;
-}
-
 size_t document_line_at(struct slice text, size_t offset)
 {
     size_t line = 1;
@@ -38,10 +27,8 @@ size_t document_line_at(struct slice text, size_t offset)
     return line;
 }
 
-static struct document_value *json_tree(const struct document *document, struct slice json, size_t line)
+static struct document_value *json_tree(struct arena *arena, struct slice json, size_t line)
 {
-    struct arena *arena = document->arena;
-    if (!document_reserve(document, line, sizeof(struct document_value))) return NULL;
     struct document_value *value = arena_alloc(arena, sizeof *value), **last = &value->first;
     *value = (struct document_value){.json = json, .line = line};
     bool is_map = document_is_map(value);
@@ -50,8 +37,7 @@ static struct document_value *json_tree(const struct document *document, struct 
     for (const uint8_t *at = json.data; json_next(&inside, is_map ? &key : NULL, &item);
          last = &(*last)->next) {
         for (; at < item.data; at++) line += *at == '\n';
-        *last = json_tree(document, item, line);
-        if (!*last) return NULL;
+        *last = json_tree(arena, item, line);
         if (is_map) (*last)->key = json_unquote(key, arena);
     }
     return value;
@@ -63,8 +49,9 @@ static bool parse_json(struct document *document, struct slice text)
     if (!json_check(text, document->arena, &fault))
         return document_report(document, document_line_at(text, fault.at), "the file %s", fault.what);
     struct slice json = json_trim(text);
-    document->root = json_tree(document, json, document_line_at(text, (size_t)(json.data - text.data)));
-    return document->root != NULL;
+    document->root =
+        json_tree(document->arena, json, document_line_at(text, (size_t)(json.data - text.data)));
+    return true;
 }
 
 /* libyaml rejects some valid JSON, and would read some mistakes in JSON as strings. */
@@ -95,29 +82,34 @@ static bool decode(const struct document *document, const struct buffer *content
     return !lines.error || document_report(document, larger(lines.number, 1), "%s", lines.error);
 }
 
-/* Rejects an oversized regular file without reading it. */
+/* Rejects an oversized regular file without reading it. Decoding needs at least twice the size of a file. */
 static bool read_content(const struct document *document, struct buffer *content)
 {
-    size_t max = lesser(DOCUMENT_MAX, *document->memory_left / TEXT_COPIES);
+    size_t max = lesser(DOCUMENT_MAX, limits_of_command_memory() / 2);
     struct stat status;
     bool oversized = strcmp(document->name, "-") != 0 && stat(document->name, &status) == 0 &&
                      (uint64_t)status.st_size > max;
     if (oversized)
         cli_message(document->args, "%s is larger than the limit of %zu bytes", document->name, max);
     else if (cli_input(document->args, document->name, max, content))
-        return document_reserve(document, 1, content->size);
+        return true;
     if ((oversized || content->size > max) && max < DOCUMENT_MAX)
-        cli_message(document->args, "this limit depends on the available memory; " TOO_LARGE_ADVICE);
+        cli_message(document->args, "this limit depends on the available memory; " MEMORY_GUARD_ADVICE);
     return false;
 }
 
-bool document_read(struct document *document)
+bool document_read(const struct document *document, struct slice *text)
 {
     struct buffer content = {0}, decoded = {0};
     bool read = read_content(document, &content) && decode(document, &content, &decoded);
-    struct slice text = arena_copy(document->arena, utf8_skip_bom(buffer_slice(&decoded)));
     buffer_free(&content);
+    *text = arena_copy(document->arena, utf8_skip_bom(buffer_slice(&decoded)));
     buffer_free(&decoded);
-    if (!read || !json_trim(text).size) return read;
+    return read;
+}
+
+bool document_parse(struct document *document, struct slice text)
+{
+    if (!json_trim(text).size) return true;
     return is_json(text) ? parse_json(document, text) : document_parse_yaml(document, text);
 }

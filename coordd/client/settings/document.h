@@ -21,17 +21,15 @@ struct document {
     const struct cli_args *args;
     const char *name;
     struct arena *arena;
-    uint64_t *memory_left; /* The budget that all files of the command share. */
     /* The first YAML document, whose siblings are the others. NULL if the file is empty. */
     struct document_value *root;
 };
 
+/* Reads the file as UTF-8, or prints an error and returns false. */
+bool document_read(const struct document *document, struct slice *text);
 /* These set `root`, or print an error and return false. */
-bool document_read(struct document *document);
+bool document_parse(struct document *document, struct slice text);
 bool document_parse_yaml(struct document *document, struct slice utf8);
-
-/* Takes memory from the budget, or reports that the input is too large and returns false. */
-bool document_reserve(const struct document *document, size_t line, uint64_t bytes);
 
 /* Prints a message after "FILE:LINE: ", and returns false. */
 bool document_report(const struct document *document, size_t line, const char *format, ...)

@@ -46,14 +46,14 @@ static bool advance(struct reader *reader)
     yaml_parser_t *parser = &reader->parser;
     yaml_event_delete(&reader->event);
     if (yaml_parser_parse(parser, &reader->event)) return true;
+    if (!parser->problem) fatal("out of memory");
     size_t line = parser->error == YAML_READER_ERROR ? document_line_at(reader->text, parser->problem_offset)
                                                      : parser->problem_mark.line + 1;
     char context[128] = "";
     if (parser->context)
         snprintf(context, sizeof context, " %s from line %zu", parser->context,
                  parser->context_mark.line + 1);
-    return document_report(reader->document, line, "invalid YAML: %s%s%s",
-                           parser->problem ? parser->problem : "out of memory", context,
+    return document_report(reader->document, line, "invalid YAML: %s%s%s", parser->problem, context,
                            hint_for(reader->text, line));
 }
 
@@ -145,9 +145,6 @@ static bool merge(struct reader *reader, const struct document_value *sources, s
             return document_report(reader->document, sources->line, "<< needs a map or a list of maps");
         for (const struct document_value *entry = source->first; entry; entry = entry->next) {
             if (map_get(keys, name_id(entry->key))) continue;
-            if (!document_reserve(reader->document, sources->line,
-                                  sizeof *entry + entry->key.size + entry->json.size))
-                return false;
             struct document_value *copy = arena_alloc(reader->document->arena, sizeof *copy);
             reader->expanded += sizeof *copy;
             *copy = *entry;
@@ -231,8 +228,6 @@ static struct document_value *read_value(struct reader *reader, unsigned depth)
         map_free(&keys);
         if (read) join_children(reader->document->arena, value, is_map);
     }
-    /* The enclosing value copies this value's JSON, and a map also indexes its key. */
-    read = read && document_reserve(reader->document, value->line, 2 * sizeof *value + value->json.size);
     if (anchor) map_put(&reader->anchors, anchor, value);
     return read ? value : NULL;
 }

@@ -1,6 +1,6 @@
 #include "coordd/client/settings/files.h"
 
-#include "coordd/process/limits.h"
+#include "coordd/client/settings/memory_guard.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,12 +13,15 @@ enum { DIRECTORY_DEPTH_MAX = 32 };
 static bool read_file(struct files *files, const char *path)
 {
     struct document *document = arena_alloc(files->arena, sizeof *document);
-    *document = (struct document){
-        .args = files->args, .name = path, .arena = files->arena, .memory_left = &files->memory_left};
-    if (!document_read(document)) return false;
+    *document = (struct document){.args = files->args, .name = path, .arena = files->arena};
+    struct slice text;
+    if (!document_read(document, &text)) return false;
+    memory_guard_cap();
+    bool valid = document_parse(document, text) && declarations_read(document, &files->declarations);
+    memory_guard_uncap();
     if (!document->root) files->empty = path;
     files->count++;
-    return declarations_read(document, &files->declarations);
+    return valid;
 }
 
 static bool is_directory(const char *path)
@@ -75,8 +78,6 @@ static bool read_directory(struct files *files, const char *directory, unsigned 
 
 bool files_read(struct files *files)
 {
-    /* The other half is for temporary buffers and for the program itself. */
-    files->memory_left = limits_of_command_memory() / 2;
     for (size_t i = 0; i < OPERANDS_MAX && files->args->operands[i]; i++) {
         const char *path = files->args->operands[i];
         size_t before = files->count;

@@ -7,7 +7,6 @@
 struct files {
     const struct cli_args *args;
     struct arena *arena;
-    uint64_t memory_left;
     const char *empty; /* The name of a file or a directory operand that has no content, or NULL. */
     size_t count;
     struct declarations declarations;

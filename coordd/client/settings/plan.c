@@ -197,7 +197,7 @@ static void compare(struct plan *plan, struct objects *objects, struct plan_step
     if (plan->owner && rights == RIGHTS_LOST)
         buffer_add_text(&report, "    # its credential has lost access\n");
     bool differs = !view.size || report.size > heading;
-    bool renews = plan->owner ? rights == RIGHTS_UNKNOWN : rights != RIGHTS_UNUSED;
+    bool renews = plan->owner ? rights == RIGHTS_UNKNOWN : declaration_target(step.section, merged).size != 0;
     step.record_only = !differs && !renews;
     if (differs && step.section == SECTION_SCHEDULES) report_times(put->data, &report);
     if (differs && step.section == SECTION_QUOTAS && view.size && plan->changes.size)
@@ -231,6 +231,8 @@ static bool declare(struct plan *plan, struct objects *objects, enum section sec
         if (!read_identity(plan, objects)) return false;
         rights = inspect_rights(plan, objects->arena, view, &step);
     }
+    /* A dead_letter that another client has set is no reason to give the queue the caller's permissions. */
+    if (!declaration_target(section, declaration).size) rights = RIGHTS_UNUSED;
     plan->schedules_created += section == SECTION_SCHEDULES && !view.size;
     mention_kept_states(objects, &step, &merged, view);
     compare(plan, objects, step, &merged, view, rights);
