@@ -42,6 +42,11 @@ def test_all_pages_are_listed():
     assert listed == {page.stem for page in GUIDE.glob("*.md")} - {"README"}
 
 
+def test_only_one_page_has_the_commands_of_a_rolling_restart():
+    pages = [page for page, text in PAGES.items() if "call cluster.can_stop" in text and not page.startswith("reference/")]
+    assert pages == ["upgrade"]
+
+
 def test_the_tutorial_builds_as_the_quickstart_does():
     commands = re.search(r"(?m)^```bash\n(.*)", PAGES["start"])[1].split(" && ")
     quickstart = (TOP / "deploy" / "quickstart.sh").read_text()

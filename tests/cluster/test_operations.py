@@ -33,6 +33,7 @@ def upgrade(machines, old):
 
     until(lambda: level() == (len(RELEASES) if old != SHIPPED else SHIPPED_LEVEL), "the level of the old version")
     before = level()
+    machines.follow("upgrade.md", "Restart without downtime")
     machines.follow("upgrade.md", "1. Note the current level")
     machines.follow("upgrade.md", "2. Install the new version on one node at a time")
     machines.follow("upgrade.md", "Roll back")

@@ -35,6 +35,7 @@ def test_the_page_secures_a_cluster(tmp_path):
 @pytest.mark.campaign
 def test_the_page_rotates_all_credentials(tmp_path):
     with Machines(tmp_path, 3) as machines:
+        machines.follow("upgrade.md", "Restart without downtime")
         machines.follow("secured-cluster.md")
         assert '"identity":"admin"' in call_by_name(machines)
         assert "unauthenticated" in call_by_name(machines, token="old")
@@ -48,6 +49,7 @@ def test_the_page_rotates_only_the_cluster_secret(tmp_path):
     with Machines(tmp_path, 3) as machines:
         for heading in SETUP:
             machines.follow("secured-cluster.md", heading)
+        machines.follow("upgrade.md", "Restart without downtime")
         machines.run(keep_the_others)
         for heading in ROTATION:
             machines.follow("secured-cluster.md", heading)

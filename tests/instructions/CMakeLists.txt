@@ -1,4 +1,4 @@
-# The figures are those of gcc on x86-64, of what ships.
+# The figures are those of gcc on x86-64 with -O2. Releases use -O3, so their counts differ.
 add_executable(applying applying.c)
 target_link_libraries(applying PRIVATE $<LINK_GROUP:RESCAN,storage,lib>)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo
