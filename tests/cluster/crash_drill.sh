@@ -3,6 +3,7 @@
 
 coordd() { ./program "$@"; }
 
+# shellcheck disable=SC2029 # The arguments must expand here.
 on_all() { for number in 1 2 3; do ssh "127.1.0.$number" "$@"; done; }
 
 start_with() { on_all "echo 'suspend = ${1#COORDD_SUSPEND=}' >>etc/coordd.conf; start_service"; }

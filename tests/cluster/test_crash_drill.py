@@ -150,7 +150,8 @@ def test_restarts_are_enough_for_a_faulty_read(drill: Drill, kind: str) -> None:
 
     drill.begin(*[f"{kind}:counter.get"] * 3)
     until(all_reject, "all nodes have suspended the read", pause_s=0.1)
-    crashes = [record for file in drill.machines.directory.glob("machines/*/lib/data/.crashes") for record in records(file.parent)]
+    crashes = [record for file in drill.machines.directory.glob("machines/*/lib/data/.crashes")
+               for record in records(file.parent)]
     assert {record["during"] for record in crashes} == {"read"}
     drill.verify()
 

@@ -27,4 +27,5 @@ def logged_record(node: Node) -> dict[str, str]:
 
 def functions(program: str | Path, record: dict[str, str]) -> list[str]:
     """Translates the stack as the manual does."""
-    return subprocess.check_output(["addr2line", "-f", "-i", "-e", program, *record["stack"].split()], text=True).splitlines()[::2]
+    command = ["addr2line", "-f", "-i", "-e", program, *record["stack"].split()]
+    return subprocess.check_output(command, text=True).splitlines()[::2]
