@@ -57,8 +57,8 @@ const struct record configuration_rights_record = RECORD("configuration_rights",
 
 struct list configuration_rights_shown(struct apply *apply, const struct caller *by, struct slice queue)
 {
-    if (!queue.size || !apply->checked || apply->is_entry || apply->in_txn ||
-        apply->level < RIGHTS_SHOWN_LEVEL)
+    if (!queue.size || apply->is_entry || apply->in_txn || apply->level < RIGHTS_SHOWN_LEVEL ||
+        !access_is_on(apply->rows))
         return (struct list){0};
     struct rights_view *view = arena_alloc(apply->arena, sizeof *view);
     *view = (struct rights_view){SLICE("admin"), configuration_may_enqueue(apply, by, queue)};
