@@ -14,11 +14,11 @@ static struct slice without_version(struct slice path)
     return path;
 }
 
-/* The result is empty for an operation without a path. */
-static struct slice pattern_at(const struct routes *routes, size_t number)
+/* Returns a route's path after "/v1/", or "" for an operation without a path. */
+static const char *pattern_at(const struct routes *routes, size_t number)
 {
     const char *path = routes_at(routes, number)->operation->path;
-    return without_version(slice_text(path ? path : ""));
+    return path ? path + strlen("/v1/") : "";
 }
 
 static bool is_same_or_singular(struct slice given, struct slice expected)
@@ -33,9 +33,12 @@ struct overlap {
     size_t object;   /* the number of those segments up to the last name */
 };
 
-static struct overlap overlap_of(struct slice pattern, struct slice path)
+/* A scanner can send thousands of wrong paths each second, so the first byte rules out most routes. */
+static struct overlap overlap_of(const char *route, struct slice path)
 {
     struct overlap overlap = {0};
+    if (!path.size || path.data[0] != (uint8_t)route[0]) return overlap;
+    struct slice pattern = slice_text(route);
     while (pattern.size && path.size) {
         struct slice expected = slice_take_until(&pattern, '/'), given = slice_take_until(&path, '/');
         bool is_name = slice_starts_with(expected, SLICE("{"));
@@ -74,8 +77,9 @@ static void add_routes(struct buffer *out, const struct routes *routes, struct s
     for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < routes_count(routes); i++) {
             const struct operation *operation = routes_at(routes, i)->operation;
+            if (overlap_of(pattern_at(routes, i), path).segments < depth) continue;
             bool guessed = slice_equal(verb, last_part(slice_text(operation->name), '.'));
-            if (guessed != (pass == 0) || overlap_of(pattern_at(routes, i), path).segments < depth) continue;
+            if (guessed != (pass == 0)) continue;
             buffer_printf(out, "%s%s %s (%s)", separator, operation->method, operation->path,
                           operation->name);
             separator = ", ";
@@ -87,8 +91,12 @@ static void add_top_paths(struct buffer *out, const struct routes *routes)
     const char *separator = "; the paths below /v1/ start with ";
     struct buffer listed = {0};
     buffer_add_byte(&listed, '/');
+    struct slice top = {0};
     for (size_t i = 0; i < routes_count(routes); i++) {
-        struct slice pattern = pattern_at(routes, i), top = slice_take_until(&pattern, '/');
+        const char *pattern = pattern_at(routes, i);
+        struct slice previous = top;
+        top = slice_of(pattern, strcspn(pattern, "/"));
+        if (slice_equal(top, previous)) continue;
         size_t before = listed.size;
         buffer_add_slice(&listed, top);
         buffer_add_byte(&listed, '/');
@@ -96,7 +104,8 @@ static void add_top_paths(struct buffer *out, const struct routes *routes)
             listed.size = before;
             continue;
         }
-        buffer_printf(out, "%s%.*s", separator, SLICE_ARGS(top));
+        buffer_add_text(out, separator);
+        buffer_add_slice(out, top);
         separator = ", ";
     }
     buffer_add_text(out, "; GET /v1/openapi.json lists all paths");
@@ -122,9 +131,9 @@ struct slice route_advice(const struct routes *routes, struct slice path, const 
         buffer_printf(&text, "this path allows only %s", match->allow);
     else
         buffer_add_text(&text, match->detail ? match->detail : "no operation has this path");
-    struct slice actions = match->allow ? SLICE("") : route_actions(routes, path, arena);
+    size_t depth = object_depth(routes, without_version(path));
+    struct slice actions = depth && !match->allow ? route_actions(routes, path, arena) : SLICE("");
     path = without_version(path);
-    size_t depth = object_depth(routes, path);
     if (depth)
         add_routes(&text, routes, path, depth);
     else if (asks_for_health(path))

@@ -127,7 +127,7 @@ def test_so_many_requests_of_a_client_wait(own_node):
 
 def test_refusals_in_numbers_come_late_and_hold_up_nobody_else(own_node):
     node = own_node()
-    bad = "GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    bad = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
     with Raw(node.port) as client:
         crowd = [Raw(node.port) for _ in range(20)]
 
@@ -196,7 +196,7 @@ def test_who_closes_its_side_is_not_refused_earlier(own_node):
     with Raw(node.port) as client:
 
         def seconds_of_late_ones():
-            bad = "GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n"
+            bad = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
             Raw(node.port).send(bad * 500)
             before, start = refused_by(client, "refusals_per_address"), time.monotonic()
             crowd = [Raw(node.port).send(bad) for _ in range(100)]
@@ -216,7 +216,7 @@ def test_a_late_refusal_shows_nothing_of_others(own_node, tmp_path):
     with Raw(node.port) as client:
 
         def late_guesses():
-            Raw(node.port).send("GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n" * 500)
+            Raw(node.port).send("GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n" * 500)
             before = refused_by(client, "refusals_per_address")
             guesses = [Raw(node.port).request("POST", "/v1/locks/a/break", bearer("guess")) for _ in range(100)]
             if refused_by(client, "refusals_per_address") > before + 50:
