@@ -215,7 +215,7 @@ describe("tasks and bursts", () => {
     const health = () => void seen.push(storage.getStore());
     const member = await storage.run("mine", () => c.join("context", "a", { ttl, health }));
     await storage.run("other", () => member.current.keeper.renew([member.current.tenure]));
-    assert.deepEqual(seen, ["mine", "mine"]);
+    assert.deepEqual(seen.slice(0, 2), ["mine", "mine"]); // A regular heartbeat may have followed.
     await member.leave();
   });
 
