@@ -305,7 +305,7 @@ ADVICE(ISSUER_CHANGED,
 ADVICE(OPERATION_SUSPENDED,
        "An operator has suspended the operation with `--suspend`, or the node has crashed twice in this "
        "read. Nothing was changed.",
-       "Retry later or on another node. `coordd doctor` shows what each node has suspended.")
+       "Retry later. `coordd doctor` shows what each node has suspended.")
 ADVICE(TOO_MANY_REQUESTS,
        "This client has exceeded a per-client limit on connections, waiting requests, requests or bytes. "
        "Nothing was changed.",
