@@ -14,7 +14,7 @@ static void an_invalid_record_is_restored_only_on_request(void **state)
     write_snapshot(f);
     snprintf(file, sizeof file, "%s/snap/00000000000000000001-1.snap", f->from.path);
     snprintf(data, sizeof data, "--data-dir=%s/restored", f->root);
-    assert_false(backup_validate(file, error, sizeof error));
+    assert_int_equal(backup_validate(file, error, sizeof error), VALIDATION_FAILED);
     assert_non_null(strstr(error, "cannot be decoded"));
     assert_int_equal(restore_command(2, (char *[]){file, data}), 1);
     assert_false(exists(f->root, "restored/log"));
