@@ -113,12 +113,32 @@ bool dispatcher_begin_pass(struct dispatcher *dispatcher)
     return busy;
 }
 
+void dispatcher_gather(struct dispatcher *dispatcher, struct call *call)
+{
+    CHAIN_REMOVE(&dispatcher->submitted, call, link);
+    CHAIN_APPEND(&dispatcher->gathered, call, link);
+}
+
+static uint64_t gathered_until_ms(const struct dispatcher *dispatcher)
+{
+    return dispatcher->gathered.first ? dispatcher->gathered.first->request.arrived_ms + GATHER_MS
+                                      : UINT64_MAX;
+}
+
+static bool has_due_calls(struct dispatcher *dispatcher)
+{
+    if (dispatcher->submitted.first) return true;
+    return dispatcher->gathered.first && (dispatcher_has_barrier(dispatcher) || dispatcher->draining ||
+                                          dispatcher_now_ms(dispatcher) >= gathered_until_ms(dispatcher));
+}
+
 static void submit_calls(struct dispatcher *dispatcher)
 {
-    if (!dispatcher->submitted.first) return;
+    if (!has_due_calls(dispatcher)) return;
     update_gauges(dispatcher);
-    mailbox_submit(dispatcher->shared->mailbox, dispatcher->submitted);
-    dispatcher->submitted = (struct call_chain){0};
+    CHAIN_SPLICE(&dispatcher->gathered, &dispatcher->submitted, link);
+    mailbox_submit(dispatcher->shared->mailbox, dispatcher->gathered);
+    dispatcher->gathered = (struct call_chain){0};
 }
 
 static void answer_barriers(struct dispatcher *dispatcher)
@@ -147,7 +167,8 @@ void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_al
 uint64_t dispatcher_deadline_ms(const struct dispatcher *dispatcher)
 {
     uint64_t holds_ms = dispatcher->holds.first ? dispatcher->holds_check_ms : UINT64_MAX;
-    return earliest_ms(&dispatcher->deadlines, lesser(holds_ms, pool_retry_ms(&dispatcher->starved)));
+    uint64_t calls_ms = earliest_ms(&dispatcher->deadlines, gathered_until_ms(dispatcher));
+    return lesser(calls_ms, lesser(holds_ms, pool_retry_ms(&dispatcher->starved)));
 }
 
 void dispatcher_expire(struct dispatcher *dispatcher, uint64_t now_ms)
@@ -161,6 +182,7 @@ void dispatcher_expire(struct dispatcher *dispatcher, uint64_t now_ms)
 void dispatcher_drain(struct dispatcher *dispatcher)
 {
     dispatcher->draining = true;
+    if (dispatcher->gathered.first) submit_calls(dispatcher);
     dispatcher_receive(dispatcher);
     while (dispatcher->large.first) finish_large_call(dispatcher);
     while (dispatcher->batches.first) streams_receive(dispatcher, (struct batch_chain){0});

@@ -61,6 +61,7 @@ struct dispatcher {
     struct digest_cache digests;
 
     struct call_chain submitted;  /* These go to the node at the end of the pass. */
+    struct call_chain gathered;   /* See dispatcher_gather. */
     struct call_chain large;      /* Large responses, of which each pass sends one. */
     size_t call_count, calls_max; /* Abandoned calls count until the node returns them. */
     size_t waiting_count, waiting_max;
@@ -111,6 +112,11 @@ bool dispatcher_begin_pass(struct dispatcher *dispatcher);
  * loop is sure to read every request that has reached the machine by now, on all `connection_count`
  * connections. */
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all);
+
+/* Delays a renewal that was submitted in this pass, so that many share one read round, which costs much more than
+ * a renewal. It goes to the node with the next other call, before an expiry barrier, or after GATHER_MS. */
+enum { GATHER_MS = 50 };
+void dispatcher_gather(struct dispatcher *dispatcher, struct call *call);
 
 /* While this is true, a protocol must accept its whole listen backlog in each pass. */
 static inline bool dispatcher_has_barrier(const struct dispatcher *dispatcher)

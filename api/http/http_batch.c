@@ -3,16 +3,21 @@
  * A batch does its work at the beginning of a pass, in steps of a few items, and takes turns with the other
  * batches. Only its renewals start on arrival, because the expiry barrier must not overtake them.
  *
+ * A small batch that has only renewals is vital: like a single renewal, it is exempt from the quotas and the
+ * connection limits, and may use the node's reserves.
+ *
  * Invariant: until its response is sent, a batch is in `ready` or has a call in flight. */
 #include "api/http/http.h"
 
 #include "api/call/batch.h"
 #include "api/call/unsent_grant.h"
+#include "api/server/crowd.h"
 #include "base/json_field.h"
 #include "base/json_read.h"
 
 enum {
     STEP_ITEMS = 64,
+    VITAL_BODY_BYTES = 64 * 1024,
     PASS_BYTES = 512 * 1024, /* the work of one pass, in bytes of requests and responses */
     ITEM_BYTES = 512,        /* the further work for each item, in the same unit */
     BUSY_CALLS = 2048,       /* With this many calls in flight, each batch runs only one step at a time. */
@@ -39,7 +44,8 @@ struct http_batch {
     struct call_chain grants; /* See unsent_grant.h. */
     size_t counted_before;    /* the connection's bytes in flight without the batch */
     uint64_t deadline_ms;     /* No part starts after this time. */
-    bool is_ready, half_closed, may_grant;
+    bool is_ready, half_closed, may_grant, vital;
+    bool gathers;                              /* See dispatcher_gather. */
     bool succeeded, rejected, unauthenticated; /* These are true if they hold for any part. */
     size_t count, next, running;
     struct part parts[];
@@ -56,7 +62,9 @@ static void set_ready(struct http_batch *batch, bool is_ready)
 {
     if (batch->is_ready == is_ready) return;
     batch->is_ready = is_ready;
-    if (is_ready)
+    if (is_ready && batch->vital)
+        CHAIN_PREPEND(&ready, batch, link);
+    else if (is_ready)
         CHAIN_APPEND(&ready, batch, link);
     else
         CHAIN_REMOVE(&ready, batch, link);
@@ -165,17 +173,19 @@ static bool is_renewal(const struct part *part)
     return part->item.operation && call_is_vital(part->item.operation);
 }
 
-/* Renewals do not wait for their step, so they are limited here. The node's reserves remain for single renewals.
- * The result for a list of leases is many times larger than the list. */
+/* Renewals do not wait for their step, so they are limited here. Even vital batches leave half of the
+ * reserve of calls to single renewals. The result for a list of leases is many times larger than the list. */
 static bool reserve_for_renewal(struct part *part, struct problem *problem)
 {
     enum { GROWTH = 64, BYTES_MAX = 4 * 1024 * 1024 };
     const struct dispatcher *dispatcher = &loop_of(part->batch)->dispatcher;
     const struct pool *pool = dispatcher->shared->pool;
     size_t bytes = part->item.text.size < BYTES_MAX / GROWTH ? part->item.text.size * GROWTH : BYTES_MAX;
-    if (dispatcher->call_count < dispatcher->calls_max &&
-        pool_admits_more(pool, POOL_REQUEST, bytes, part->batch->request->connection->bytes, 0) &&
-        pool_admits_overhead(pool, POOL_REQUEST, 0)) {
+    enum pool_class class = part->batch->vital ? POOL_VITAL : POOL_REQUEST;
+    size_t reserve = part->batch->vital ? dispatcher->calls_max / 8 : 0;
+    if (dispatcher->call_count < dispatcher->calls_max + reserve &&
+        pool_admits_more(pool, class, bytes, part->batch->request->connection->bytes, 0) &&
+        pool_admits_overhead(pool, class, 0)) {
         flight_add(part->batch->request->connection, bytes);
         return true;
     }
@@ -231,6 +241,7 @@ static size_t start_part(struct http_batch *batch, size_t position)
         batch_read_item(&part->item, position, &batch->headers, call, &problem) &&
         call_prepare(&part->exchange, call, &batch->info, &problem)) {
         call_submit(&part->exchange, call);
+        if (batch->gathers) dispatcher_gather(&loop_of(batch)->dispatcher, call);
         if (batch->half_closed) call_shorten_deadline(&part->exchange, batch->deadline_ms);
         return call->excess_bytes;
     }
@@ -313,7 +324,7 @@ static void write_responses(const struct http_batch *batch, struct buffer *out)
 /* A batch without any success is throttled like a single rejected request. */
 static void finish(struct http_batch *batch)
 {
-    static const struct reply reply = {.status = 200, .type = "application/json"};
+    const struct reply reply = {.status = 200, .type = "application/json", .renewal = batch->vital};
     struct request *request = batch->request;
     struct loop *loop = loop_of(batch);
     if (batch->half_closed && loop_now_ms(loop) >= batch->deadline_ms) {
@@ -342,7 +353,7 @@ bool batches_begin_pass(void)
         if (batch->next < batch->count) {
             if (!batch->running || !is_busy(&loop_of(batch)->dispatcher)) work += start_step(batch);
         } else if (!batch->running) {
-            work += batch->responses.size;
+            if (!batch->vital) work += batch->responses.size;
             finish(batch);
         }
     }
@@ -357,7 +368,7 @@ static size_t reserved_bytes(const struct batch_items *items)
 }
 
 static void begin(struct request *request, const struct request_head *head, const struct request_info *info,
-                  const struct batch_items *items)
+                  const struct batch_items *items, bool vital)
 {
     struct connection *connection = request->connection;
     struct http_batch *batch = request->batch = h2o_mem_alloc_shared(
@@ -368,6 +379,9 @@ static void begin(struct request *request, const struct request_head *head, cons
                                  .share = pool_share_new(RESPONSES_BYTES),
                                  .counted_before = connection->bytes,
                                  .deadline_ms = loop_now_ms(connection->loop) + CALL_TIMEOUT_MS,
+                                 .vital = vital,
+                                 .gathers = vital && crowd_note_renewals(connection),
+                                 .next = vital ? items->count : 0,
                                  .count = items->count};
     batch->headers.batch_size = items->count;
     flight_add(connection, reserved_bytes(items));
@@ -377,7 +391,14 @@ static void begin(struct request *request, const struct request_head *head, cons
         batch->may_grant |= items->each[i].operation && call_may_grant(items->each[i].operation);
         if (is_renewal(&batch->parts[i])) start_part(batch, i);
     }
-    set_ready(batch, true);
+    set_ready(batch, !vital || !batch->running);
+}
+
+static bool has_only_a_few_renewals(const struct batch_items *items)
+{
+    for (size_t i = 0; i < items->count; i++)
+        if (!items->each[i].operation || items->each[i].operation->kind != OPERATION_RENEWAL) return false;
+    return items->count && items->count <= RENEWAL_BATCH_ITEMS_MAX;
 }
 
 static bool check_target(const struct request_head *head, struct slice query, struct problem *problem)
@@ -399,7 +420,8 @@ void serve_batch(struct request *request, const struct request_head *head, struc
                  struct slice query)
 {
     struct loop *loop = request->connection->loop;
-    if (!connection_has_room(request->connection)) {
+    bool small = request->req->entity.len <= VITAL_BODY_BYTES;
+    if (!small && !connection_has_room(request->connection)) {
         refuse_over_limit(loop, request->req, request->connection->over_limit);
         return;
     }
@@ -412,16 +434,21 @@ void serve_batch(struct request *request, const struct request_head *head, struc
         check_target(head, query, &problem) &&
         batch_split(slice_of_iovec(request->req->entity), &head->conditions, &call->arena, &items, &problem);
     for (size_t i = 1; valid && i < items.count; i++) info.body_size -= items.each[i].text.size;
-    if (!request_admit(request, call->request.caller, info.body_size, &problem) || !valid) {
+    bool vital = valid && small && has_only_a_few_renewals(&items);
+    if (!vital && !connection_has_room(request->connection)) {
+        refuse_over_limit(loop, request->req, request->connection->over_limit);
+    } else if (!vital &&
+               (!request_admit(request, call->request.caller, info.body_size, &problem) || !valid)) {
         refuse(loop, request->req, NULL, &problem);
-    } else if (!pool_admits(loop->api->shared.pool, POOL_REQUEST, reserved_bytes(&items))) {
+    } else if (!pool_admits(loop->api->shared.pool, vital ? POOL_VITAL : POOL_REQUEST,
+                            reserved_bytes(&items))) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, request->req, NULL,
                &(struct problem){.outcome = OUTCOME_OVERLOADED,
                                  .detail = SLICE("this node has no memory left for the responses of a batch; "
                                                  "retry later or use another node")});
     } else {
-        begin(request, head, &info, &items);
+        begin(request, head, &info, &items, vital);
     }
     call_free(call);
 }

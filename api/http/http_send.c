@@ -1,5 +1,6 @@
 #include "api/http/http.h"
 
+#include "api/server/crowd.h"
 #include "coord/codec/time_text.h"
 
 #include <netinet/tcp.h>
@@ -36,6 +37,8 @@ enum header {
     HEADER_LOCATION,
     HEADER_POLICY,
     HEADER_SESSION,
+    HEADER_RECONNECT,
+    HEADER_RENEWAL_BATCH,
     HEADER_COUNT
 };
 enum { HEADERS_MOSTLY = 16 /* the pool has room for so many, and asks malloc for more */ };
@@ -74,12 +77,14 @@ static const struct {
     [HEADER_LOCATION] = {{H2O_STRLIT("location")}, "Location"},
     [HEADER_POLICY] = {{H2O_STRLIT("content-security-policy")}, "Content-Security-Policy"},
     [HEADER_SESSION] = {{H2O_STRLIT("mcp-session-id")}, "Mcp-Session-Id"},
+    [HEADER_RECONNECT] = {{H2O_STRLIT("coord-reconnect-ms")}, "Coord-Reconnect-Ms"},
+    [HEADER_RENEWAL_BATCH] = {{H2O_STRLIT("coord-renewal-batch")}, "Coord-Renewal-Batch"},
 };
 
 /* Values need to live only until h2o_send has written the head. */
 struct header_writer {
     h2o_req_t *req;
-    char numbers[9][24];
+    char numbers[10][24];
     size_t number_count;
 };
 
@@ -122,12 +127,12 @@ static void add_common(struct header_writer *writer, struct loop *loop, bool rev
 }
 
 /* Of a refusal that leaves before all of its request is there, the head is written later. */
-static void add_retry(struct header_writer *writer, uint64_t after_s)
+static void add_lasting_number(struct header_writer *writer, enum header header, uint64_t number)
 {
     enum { SIZE = 21 };
     char *text = h2o_mem_alloc_pool(&writer->req->pool, SIZE);
-    int size = snprintf(text, SIZE, "%llu", (unsigned long long)after_s);
-    add_text(writer, HEADER_RETRY_AFTER, text, (size_t)size);
+    int size = snprintf(text, SIZE, "%llu", (unsigned long long)number);
+    add_text(writer, header, text, (size_t)size);
 }
 
 /* RFC 6750, section 3: the challenge has an error code only if the request had a bearer token. */
@@ -161,7 +166,7 @@ static void add_facts(struct header_writer *writer, const struct reply *reply)
     if (reply->policy) add_text(writer, HEADER_POLICY, reply->policy, strlen(reply->policy));
     if (reply->session.size)
         add_text(writer, HEADER_SESSION, (const char *)reply->session.data, reply->session.size);
-    if (reply->retry_s) add_retry(writer, reply->retry_s);
+    if (reply->retry_s) add_lasting_number(writer, HEADER_RETRY_AFTER, reply->retry_s);
     if (reply->warning.size)
         add_text(writer, HEADER_WARNING, (const char *)reply->warning.data, reply->warning.size);
     if (reply->status == 401) add_challenge(writer);
@@ -224,6 +229,9 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
     if (reply->type) add_text(writer, HEADER_CONTENT_TYPE, reply->type, strlen(reply->type));
     add_common(writer, loop, reply->revalidate);
     add_facts(writer, reply);
+    if (reply->renewal) add_number(writer, HEADER_RENEWAL_BATCH, "", RENEWAL_BATCH_ITEMS_MAX, 10);
+    uint64_t reconnect_ms = reply->status < 400 || reply->status == 503 ? crowd_reconnect_ms(loop->api) : 0;
+    if (reconnect_ms) add_lasting_number(writer, HEADER_RECONNECT, reconnect_ms);
 }
 
 /* --- replies --- */

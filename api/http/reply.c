@@ -209,6 +209,7 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
     if (reply.status < 400) {
         set_result_headers(route, call, &reply);
         reply.tagged = route->tagged;
+        reply.renewal = call->request.operation->kind == OPERATION_RENEWAL;
     }
     reply.warning = call_warning(call);
     if (call->request.caller) reply.request = call->request.caller->request;

@@ -9,6 +9,8 @@
 
 enum reply_form { REPLY_NOT_ACCEPTABLE, REPLY_JSON, REPLY_PLAIN, REPLY_RAW, REPLY_SSE, REPLY_NDJSON };
 
+enum { RENEWAL_BATCH_ITEMS_MAX = 64 }; /* A batch of this many renewals has the priority of a single one. */
+
 struct reply {
     int status;
     const char *type; /* the Content-Type, or NULL if there is no body */
@@ -18,8 +20,9 @@ struct reply {
     uint64_t token, lease, revision;
     uint64_t version, create_revision, retry_s;
     bool has_revision, has_expires, has_age, tagged, replayed;
-    bool close; /* Close the connection afterwards, because the node is shutting down. */
-    bool live;  /* This is a stream, so a header asks proxies such as nginx not to buffer it. */
+    bool close;   /* Close the connection afterwards, because the node is shutting down. */
+    bool live;    /* This is a stream, so a header asks proxies such as nginx not to buffer it. */
+    bool renewal; /* A header reports RENEWAL_BATCH_ITEMS_MAX, which older nodes do not have. */
     uint64_t expires_in_ms, age_ms;
     const char *allow, *location;
     const char *policy;   /* the Content-Security-Policy */

@@ -62,6 +62,7 @@ static void success_headers(struct json *json, const struct route *route)
     header(json, route->version, "Coord-Version");
     header(json, route->create_revision, "Coord-Create-Revision");
     header(json, operation->kind == OPERATION_QUERY, "Coord-Age-Ms");
+    header(json, operation->kind == OPERATION_RENEWAL, "Coord-Renewal-Batch");
     header(json, operation->kind == OPERATION_COMMAND, "Idempotency-Replayed");
     header(json, can_be_audited(operation), "Coord-Request-Id");
     json_close(json, '}');

@@ -1,6 +1,7 @@
 #include "api/server/server_internal.h"
 
 #include "api/server/connection_plan.h"
+#include "api/server/crowd.h"
 #include "base/memory.h"
 #include "base/min_max.h"
 
@@ -112,6 +113,7 @@ static void on_close(void *arg)
                                    connection->own_bytes);
     else
         loop->spare_count--;
+    crowd_remove(connection);
     free(connection);
     count_connections(loop);
     listen_again(loop);
@@ -137,6 +139,7 @@ static void open_connection(const struct listener *listener, h2o_socket_t *socke
     if (listener->secure) connection->own_bytes += CONNECTION_TLS_BYTES;
     client_connection_open(&connection->client, &loop->dispatcher, front_end->protocol, address_of(socket));
     take_in(connection);
+    crowd_add(connection, listener->secure);
     count_connections(loop);
     metric_add(&loop->metrics->accepted, 1);
     socket->on_close.cb = on_close;

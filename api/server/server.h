@@ -83,6 +83,7 @@ struct loop {
     bool served_others;           /* A request was served since the last handshake step. */
     int failing;                  /* a moving average of the share of failed handshakes, in 1024ths */
     uint64_t failed_ms;           /* when the last handshake failed */
+    uint64_t overrun_until_ms;    /* Clients have recently given up on slow handshakes. */
     struct offender offenders[SECURE_OFFENDERS];
     struct heap certificates; /* the next checks of client certificates */
 };
@@ -121,6 +122,10 @@ struct connection {
     uint64_t certificate_ends_ms;    /* when the client's certificate expires, in Unix time */
     struct timer certificate_check;
 
+    /* Only crowd.c uses these. */
+    uint64_t reconnect_us; /* its part of api->reconnect_us */
+    uint64_t renewed_ms;   /* when its last batch of renewals arrived, or 0 */
+
     /* Only optional.c uses these. api->optional_mutex guards the first two. */
     CHAIN_LINK(connection) optional_link;
     bool displaced, optional;
@@ -157,6 +162,7 @@ struct api {
     pthread_mutex_t optional_mutex;
     struct connection_chain optional[OPTIONAL_BUCKETS]; /* the optional connections, by their address */
     uint64_t idle_ms;
+    _Atomic uint64_t reconnect_us; /* See crowd.h. */
     struct loop *loops;
     unsigned loop_count;
     pthread_barrier_t started;

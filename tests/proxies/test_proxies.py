@@ -1,5 +1,6 @@
 """nginx, HAProxy, Caddy and Apache in front of coordd: as their packages and manuals begin, and as the guide has them."""
 
+import contextlib
 import socket
 from fcntl import ioctl
 
@@ -8,7 +9,8 @@ import pytest
 from tests.proxies.conftest import need, site
 from tests.proxies.proxy import Proxy
 from tests.support.cluster import free_ports
-from tests.support.node import Client, until
+from tests.support.crowd import crowded
+from tests.support.node import Client, read_answer, until
 from tests.support.stream import Stream
 
 PLAIN = {
@@ -94,6 +96,25 @@ def test_as_the_guide_has_it(proxy, node):
     locks_and_streams(proxy, node)
     status, _, grant = ask(proxy, "POST", "/v1/locks/a%2Fb/acquire?ttl=10m")
     assert (status, grant["name"]) == (201, "a/b")
+
+
+def test_a_batch_of_renewals_keeps_its_headers(proxy, node):
+    lease = node.request("POST", "/v1/leases?ttl=10m")[2]["lease"]
+    with crowded(node):
+        _, headers, body = ask(proxy, "POST", "/v1/batch", {"requests": [{"op": "lease.renew", "id": lease}]})
+    assert body["responses"][0]["status"] == 200 and headers["Coord-Renewal-Batch"] and headers["Coord-Reconnect-Ms"]
+
+
+@pytest.mark.campaign
+def test_the_longest_claim_of_an_idle_worker(node, tmp_path):
+    with contextlib.ExitStack() as stack:
+        clients = {}
+        for name in PLAIN:
+            need(name)
+            proxy = stack.enter_context(Proxy(name, tmp_path / name, site(name, *[node.port] * 3)))
+            clients[name] = stack.enter_context(Client(proxy.port, timeout_s=480))
+            clients[name].send("POST", "/v1/queues/idle/claim?wait=6m")
+        assert {name: read_answer(client.connection)[0] for name, client in clients.items()} == dict.fromkeys(PLAIN, 204)
 
 
 def test_clients_that_close(name, proxy, node):

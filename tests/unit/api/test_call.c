@@ -345,6 +345,40 @@ static void a_barrier_is_answered_after_the_requests_that_had_arrived(void **sta
     node_respond(0, OUTCOME_OK);
 }
 
+/* The renewal seems to arrive in the future, so real time cannot end its delay. */
+static struct call *gather_renewal(void)
+{
+    start(0, &renew, 0);
+    struct call *call = world.rpcs[0].exchange.call;
+    call->request.arrived_ms += 3600000;
+    dispatcher_gather(&world.dispatcher, call);
+    assert_int_equal(pass(), 0);
+    return call;
+}
+
+static void a_gathered_renewal_waits_for_a_call_a_barrier_or_its_time(void **state)
+{
+    (void)state;
+    gather_renewal();
+    start(1, &renew, 0);
+    assert_int_equal(pass(), 2);
+    node_respond(0, OUTCOME_OK);
+    node_respond(1, OUTCOME_OK);
+
+    gather_renewal();
+    mailbox_ask_barrier(world.shared.mailbox, 9);
+    size_t submitted = 0;
+    while (!take_notice(NOTICE_BARRIER, 9)) submitted += pass();
+    assert_int_equal(submitted, 1);
+    node_respond(0, OUTCOME_OK);
+
+    uint64_t now_ms = dispatcher_now_ms(&world.dispatcher);
+    gather_renewal()->request.arrived_ms = now_ms - GATHER_MS;
+    assert_int_equal(dispatcher_deadline_ms(&world.dispatcher), now_ms);
+    assert_int_equal(pass(), 1);
+    node_respond(0, OUTCOME_OK);
+}
+
 static void the_waiting_quota_counts_calls_until_they_end(void **state)
 {
     (void)state;
@@ -524,6 +558,7 @@ int main(void)
         CASE(a_closed_connection_gives_up_all_of_its_calls_and_streams),
         CASE(only_a_read_loses_its_response_for_lack_of_memory),
         CASE(a_read_above_the_limit_of_its_protocol_is_rejected),
+        CASE(a_gathered_renewal_waits_for_a_call_a_barrier_or_its_time),
         CASE(a_barrier_is_answered_after_the_requests_that_had_arrived),
         CASE(the_waiting_quota_counts_calls_until_they_end),
         CASE(the_connection_quota_spares_renewals),
