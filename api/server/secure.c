@@ -8,7 +8,10 @@
  * If most of the recent handshakes have failed, all handshakes get less time, down to a twentieth. This
  * depends on the share of failures, because a failure cannot be predicted and a crowd of valid clients
  * fails no more often than a few. Addresses with a recent failure come last. Among those the newest
- * handshake comes first, so that some finish in time even if there are too many. */
+ * handshake comes first, so that some finish in time even if there are too many.
+ *
+ * A client that gives up on a slow handshake causes neither penalty, because that would prolong an overload. It shows
+ * that the thread is overrun. The oldest handshakes are then about to be abandoned too, so they yield to newer ones. */
 #include "api/server/server_internal.h"
 
 #include "api/call/clock_ns.h"
@@ -30,6 +33,8 @@ enum {
     FAILING_ALL = 1024,    /* the value of loop->failing if all handshakes fail */
     FAILING_WINDOW = 8,    /* The newest handshake has an eighth of the weight in that average. */
     THROTTLE_MS = 1000,    /* This long after the last failure, handshakes get half of the time again. */
+    SLOW_MS = 500,         /* After this long, a client may lose patience with its handshake. */
+    OVERRUN_MS = 1000,     /* The thread counts as overrun for this long after a client has done so. */
     PENALTY_MS = 10 * 1000 /* An address comes last for this long after a failure. */
 };
 
@@ -203,10 +208,31 @@ static void update_failure_rate(struct loop *loop, int failed)
     loop->failing += (failed - loop->failing) / FAILING_WINDOW;
 }
 
+static bool is_slow(const struct connection *connection)
+{
+    return loop_now_ms(connection->loop) >= connection->since_ms + SLOW_MS;
+}
+
+static bool is_overrun(struct loop *loop)
+{
+    return loop_now_ms(loop) < loop->overrun_until_ms;
+}
+
+static void note_abandoned(const struct connection *connection)
+{
+    if (is_slow(connection)) connection->loop->overrun_until_ms = loop_now_ms(connection->loop) + OVERRUN_MS;
+}
+
+static void penalize(struct loop *loop, uint64_t address)
+{
+    loop->offenders[address % SECURE_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + PENALTY_MS};
+    update_failure_rate(loop, FAILING_ALL);
+    loop->failed_ms = loop_now_ms(loop);
+}
+
 static void note_failure(struct secure *secure)
 {
     struct loop *loop = secure->connection->loop;
-    uint64_t address = secure->connection->client.address;
     long verdict = SSL_get_verify_result(secure->tls);
     unsigned long error = ERR_peek_last_error();
     const char *reason = error ? ERR_reason_error_string(error) : NULL;
@@ -214,9 +240,12 @@ static void note_failure(struct secure *secure)
         reason = "the client's certificate has no name";
     else if (verdict != X509_V_OK)
         reason = X509_verify_cert_error_string(verdict);
-    loop->offenders[address % SECURE_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + PENALTY_MS};
-    update_failure_rate(loop, FAILING_ALL);
-    loop->failed_ms = loop_now_ms(loop);
+    bool abandoned = !reason || ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
+    if (abandoned) note_abandoned(secure->connection);
+    if (abandoned && is_overrun(loop))
+        reason = "the handshake took too long; the node or the client may be overloaded";
+    else
+        penalize(loop, secure->connection->client.address);
     metric_add(&loop->metrics->handshakes_failed, 1);
     pthread_mutex_lock(&loop->api->tls_mutex);
     snprintf(loop->api->tls_failure, sizeof loop->api->tls_failure, "%s",
@@ -229,7 +258,8 @@ bool secure_abort_handshake(const struct connection *connection)
     struct secure *secure = connection->secure;
     if (!secure || secure->done) return false;
     ERR_clear_error();
-    if (has_replied(secure) && !connection->loop->draining) note_failure(secure);
+    if (secure->turn.place) note_abandoned(connection);
+    if (has_replied(secure) && !connection->closing && !connection->loop->draining) note_failure(secure);
     connection_close_socket(connection->socket, NULL);
     return true;
 }
@@ -304,22 +334,37 @@ int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms)
     return !loop->handshakes.count ? wait_ms : is_throttled(loop) ? 1 : 0;
 }
 
-/* Returns true if the client has disconnected while its handshake was queued. A reply would waste a
- * signature. */
+/* Returns true if the client has disconnected while its handshake was queued. A further step would waste a
+ * signature or a key exchange. Two kinds of input are still read: an alert, which explains a failure, and whatever
+ * follows the server's Finished message, which may include a request. */
 static bool has_disconnected(const struct secure *secure)
 {
     struct pollfd end = {.fd = h2o_socket_get_fd(secure->connection->socket), .events = POLLRDHUP};
-    return !secure->tls && poll(&end, 1, 0) == 1;
+    uint8_t byte = 0;
+    if ((secure->tls && SSL_get_finished(secure->tls, &byte, 1)) || poll(&end, 1, 0) != 1) return false;
+    return recv(end.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != 1 || byte != SSL3_RT_ALERT;
+}
+
+/* A handshake that has yielded has a turn in the future, so it runs if no newer one is ready. When that time comes,
+ * its socket is checked again. */
+static bool should_yield(const struct secure *secure)
+{
+    struct loop *loop = secure->connection->loop;
+    return is_overrun(loop) && is_slow(secure->connection) && !has_replied(secure) &&
+           secure->turn.at_ms <= loop_now_ms(loop);
 }
 
 static void step_first(struct loop *loop)
 {
     struct secure *secure = CONTAINER_OF(heap_first(&loop->handshakes), struct secure, turn);
-    heap_remove(&loop->handshakes, &secure->turn);
-    if (has_disconnected(secure))
-        connection_close_socket(secure->connection->socket, NULL);
-    else
+    if (has_disconnected(secure)) {
+        secure_abort_handshake(secure->connection);
+    } else if (should_yield(secure)) {
+        heap_set(&loop->handshakes, &secure->turn, loop_now_ms(loop) + OVERRUN_MS);
+    } else {
+        heap_remove(&loop->handshakes, &secure->turn);
         step(secure);
+    }
 }
 
 void secure_proceed(struct loop *loop)

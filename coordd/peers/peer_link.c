@@ -12,6 +12,7 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -228,6 +229,12 @@ static void connected(struct peer_link *link)
         return;
     }
     link->wire = WIRE_SECURING;
+    /* After a stall, the listen backlog is full of attempts that the peers have abandoned. */
+    struct pollfd end = {.fd = h2o_socket_get_fd(link->socket), .events = POLLRDHUP};
+    if (!link->session.dials && poll(&end, 1, 0) == 1) {
+        peer_link_end(link, "the other side closed the connection");
+        return;
+    }
     /* h2o takes no reference until the first bytes arrive, and a reload may replace the context meanwhile. */
     link->tls_context = link->session.dials ? link->tls->client : link->tls->server;
     SSL_CTX_up_ref(link->tls_context);
