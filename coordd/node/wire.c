@@ -331,6 +331,12 @@ static const struct field echo_fields[] = {
 };
 static const struct record echo_record = RECORD("wire_echo", wire_echo, echo_fields);
 
+static const struct field crowd_fields[] = {
+    FIELD(1, UINT, wire_crowd, reconnect_ms, "reconnect_ms"),
+    FIELD(2, UINT, wire_crowd, settling_ms, "settling_ms"),
+};
+static const struct record crowd_record = RECORD("wire_crowd", wire_crowd, crowd_fields);
+
 static const struct field symptoms_fields[] = {
     FIELD(1, BYTES, wire_symptoms, report, "report"),
     FIELD(2, BYTES, wire_symptoms, counts, "counts"),

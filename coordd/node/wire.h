@@ -181,6 +181,12 @@ struct wire_echo {
     struct slice padding;
 };
 
+/* This is no part of struct wire_report, because an upgrade needs it before the level rises. */
+struct wire_crowd {
+    uint64_t reconnect_ms; /* The time that the sender advertises to its clients, or 0. */
+    uint64_t settling_ms;  /* How much longer it expects clients to be reconnecting. */
+};
+
 struct wire_etcd_url {
     struct slice url;
 };

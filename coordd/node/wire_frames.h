@@ -103,5 +103,10 @@ FRAME(WIRE_REPORT, 45, report_record, URGENT, MEMBERS, peer_info_update_report(n
 /* Two followers test the link between them (cluster/fitness.h). */
 FRAME(WIRE_ECHO, 46, echo_record, BULK, MEMBERS, fitness_receive_echo(node, from, data))
 
+/* --- from version 0.9 on, at any feature level --- */
+
+/* The sender has many clients, or knows that many are reconnecting (cluster/settling.h). */
+FRAME(WIRE_CROWD, 47, crowd_record, URGENT, MEMBERS, settling_receive(node, data))
+
 #undef FRAME
 #endif

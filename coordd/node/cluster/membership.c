@@ -67,6 +67,21 @@ static void guard(const struct quorum_facts *facts, enum quorum_question questio
     decision->detail = quorum_explain(facts, question, slot, arena);
 }
 
+/* A member that is down has no clients. The Helm chart's check.sh recognizes the words "still be reconnecting". */
+static void check_stop(const struct quorum_facts *facts, size_t slot, struct membership_decision *decision,
+                       struct arena *arena)
+{
+    guard(facts, QUORUM_STOP, slot, decision, arena);
+    if (decision->outcome != OUTCOME_OK || !facts->settling_ms ||
+        facts->members[slot].problem_now == PROBLEM_SILENT)
+        return;
+    decision->outcome = OUTCOME_QUORUM_AT_RISK;
+    decision->detail = arena_printf(arena,
+                                    "many clients may still be reconnecting, because a member has recently "
+                                    "stopped or returned; retry in %llu s",
+                                    (unsigned long long)(facts->settling_ms + 999) / 1000);
+}
+
 static void change(const struct quorum_facts *facts, bool promotes, size_t slot,
                    struct membership_decision *decision, struct arena *arena)
 {
@@ -122,7 +137,7 @@ struct membership_decision membership_decide(const struct quorum_facts *facts,
     else if (!found)
         report_missing(facts, request, slot < config->member_count, &decision);
     else if (operation == operation_cluster_can_stop)
-        guard(facts, QUORUM_STOP, slot, &decision, arena);
+        check_stop(facts, slot, &decision, arena);
     else if (operation != operation_cluster_transfer)
         change(facts, operation == operation_cluster_promote, slot, &decision, arena);
     else if (request->member.node == facts->leader)

@@ -20,6 +20,7 @@
 #include "coordd/node/cluster/repair.h"
 #include "coordd/node/cluster/reports.h"
 #include "coordd/node/cluster/self_watch.h"
+#include "coordd/node/cluster/settling.h"
 #include "coordd/node/cluster/symptoms.h"
 
 struct cluster_module {
@@ -33,6 +34,7 @@ struct cluster_module {
     struct reports reports;
     struct repair repair;
     struct quorum quorum;
+    struct settling settling;
     struct health health;
     struct api_health member_health;
     struct self_watch self_watch;

@@ -30,6 +30,7 @@ struct quorum_facts {
     struct raft_config config;
     struct quorum_member members[RAFT_MEMBERS_MAX];
     uint64_t leader;
+    uint64_t settling_ms; /* How much longer clients may be reconnecting (settling.h). */
     bool leader_full;
     bool confirmed;          /* A quorum has acknowledged the request's read round. */
     bool committed, applied; /* These describe the configuration. */

@@ -69,6 +69,7 @@ struct quorum_facts quorum_facts_of(const struct node *node, uint64_t round)
     struct raft_status status = raft_status(node->raft); /* This turn may have proposed a change. */
     struct quorum_facts facts = {.config = *raft_config_in_force(node->raft),
                                  .leader = node->identity.node,
+                                 .settling_ms = settling_remaining_ms(node),
                                  .leader_full = peer_info_is_full(node, node->identity.node),
                                  .confirmed = !round || raft_round_confirmed(node->raft) >= round,
                                  .committed = status.change_index <= status.commit,

@@ -35,6 +35,7 @@ void reports_send(struct node *node, uint64_t to)
     if (space.bytes || space.snapshot_failed || space.scrub_age_ms)
         node_send(node, to, WIRE_FREE_SPACE, &space);
     if (node->raft) {
+        settling_send(node, to);
         links_send(node, to);
         node_send(node, to, WIRE_HEALTH, health_of(node, node->identity.node));
     }

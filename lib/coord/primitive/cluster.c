@@ -172,7 +172,8 @@ static const struct record can_stop_args_record =
 static const struct field can_stop_fields[] = {
     FIELD(1, TEXT, cluster_can_stop, node, "node", .about = "Name of the member."),
     FIELD(2, BOOL, cluster_can_stop, can_stop, "can_stop",
-          .about = "Whether the other voters could elect a leader and write without this member."),
+          .about = "Whether the other voters could elect a leader and write without this member, "
+                   "and the clients have had time to reconnect."),
     FIELD(3, TEXT, cluster_can_stop, reason, "reason", .about = "Human-readable explanation of the result."),
 };
 static const struct record can_stop_record = RECORD("cluster_can_stop", cluster_can_stop, can_stop_fields);
@@ -258,7 +259,9 @@ static const struct operation operations[] = {
                      .about = "Checks whether the cluster would keep its quorum if a member were stopped.",
                      .description =
                          "Call it before each step of a rolling restart. The status is 200 either way, so "
-                         "read `can_stop`. The call reserves nothing, so stop only one member at a time.",
+                         "read `can_stop`. The call reserves nothing, so stop only one member at a time. "
+                         "In a cluster with hundreds of client connections at a node, `can_stop` is also "
+                         "false for 15 to 40 seconds after a member has stopped or returned.",
                      .outcomes = "ok member_not_found"},
     [OP_ADD] = {.code = 62,
                 .name = "cluster.add",

@@ -111,7 +111,7 @@ static void the_remaining_voters_must_elect_and_write(void **state)
     }
 }
 
-enum { JOINS = 1, UNCOMMITTED = 2 };
+enum { JOINS = 1, UNCOMMITTED = 2, SETTLING = 4 };
 
 static const struct {
     const char *members, *operation, *name, *address;
@@ -142,6 +142,10 @@ static const struct {
     {"vvv", "cluster.transfer", "n9", "", 9, UNCOMMITTED, "transfer_failed"},
     {"vvv", "cluster.can_stop", "n2", "", 2, 0, "ok"},
     {"vvv", "cluster.can_stop", "n2", "", 2, UNCOMMITTED, "wait"},
+    {"vvv", "cluster.can_stop", "n2", "", 2, SETTLING, "quorum_at_risk"},
+    {"vvV", "cluster.can_stop", "n3", "", 3, SETTLING, "quorum_at_risk"},
+    {"vvs", "cluster.can_stop", "n3", "", 3, SETTLING, "ok"},
+    {"vvv", "cluster.remove", "n3", "", 3, SETTLING, "1v2v"},
     {"vhV", "cluster.can_stop", "n3", "", 3, 0, "wait"},
     {"v", "cluster.add", "n9", "n9:1", 9, 0, "1v9l"},
     {"vv", "cluster.add", "n2", "n2:1", 2, 0, "ok"},
@@ -182,6 +186,7 @@ static void each_request_gets_its_decision(void **state)
         snprintf(request.member.name, sizeof request.member.name, "%s", requests[i].name);
         snprintf(request.member.address, sizeof request.member.address, "%s", requests[i].address);
         facts.committed = facts.applied = !(requests[i].flags & UNCOMMITTED);
+        facts.settling_ms = requests[i].flags & SETTLING ? 1000 : 0;
         struct membership_decision decision = membership_decide(&facts, &request, &fake.arena);
         struct slice text = describe(&decision);
         if (!slice_is(text, requests[i].expected)) fail_msg("row %zu: %.*s", i, SLICE_ARGS(text));

@@ -39,6 +39,7 @@ done
 for _ in {1..5}; do
     result=$(timeout 10 coordd call cluster.can_stop "node=${staying[-1]}" --json)
     [[ $result = *'"can_stop":false'* ]] || exit 0
+    [[ $result != *"still be reconnecting"* ]] || exit 0 # The quorum is safe, and the pod's preStop hook waits for the clients.
     sleep 2
 done
 refuse "restarting ${staying[-1]} would lose the quorum: $result"
