@@ -114,7 +114,7 @@ def test_the_longest_claim_of_an_idle_worker(node, tmp_path):
             proxy = stack.enter_context(Proxy(name, tmp_path / name, site(name, *[node.port] * 3)))
             clients[name] = stack.enter_context(Client(proxy.port, timeout_s=480))
             clients[name].send("POST", "/v1/queues/idle/claim?wait=6m")
-        assert {name: read_answer(client.connection)[0] for name, client in clients.items()} == dict.fromkeys(PLAIN, 204)
+        assert {name: read_answer(client.connection)[0] for name, client in clients.items()} == dict.fromkeys(PLAIN, 200)
 
 
 def test_clients_that_close(name, proxy, node):
