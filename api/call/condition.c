@@ -61,6 +61,18 @@ static bool read_key(struct argument *argument, const char *name, struct slice v
     return true;
 }
 
+static const struct field attempt_fields[] = {
+    FIELD(1, UINT, guarded_args, attempt, "attempt", .flags = FIELD_REQUIRED, .min = 1, .max = UINT32_MAX),
+};
+static const struct record attempt_record = RECORD("attempt", guarded_args, attempt_fields);
+
+static bool read_attempt(struct argument *argument, struct slice value, struct guarded_args *guard)
+{
+    struct setting setting = {.record = &attempt_record, .data = guard, .arena = argument->setting.arena};
+    return setting_text(&setting, attempt_fields, value) ||
+           refuse(argument, "Coord-Attempt", "must be a number from 1 to 4294967295");
+}
+
 enum { LOCK_NAME_MAX = 255 };
 static const struct field fence_fields[] = {
     FIELD(1, NAME, guarded_args, fence_lock, "lock", .flags = FIELD_REQUIRED, .max = FENCE_MAX),
@@ -98,6 +110,9 @@ static bool guard(const struct conditions *conditions, const struct operation *o
         return !conditions->fence.data || refuse(argument, fence_name, "is supported only on writes");
     if (conditions->retry_key.data && !read_key(argument, key_name, conditions->retry_key, guard))
         return false;
+    bool is_numbered =
+        conditions->attempt.data && guard->retry_key.size && (operation->flags & OPERATION_WAITS);
+    if (is_numbered && !read_attempt(argument, conditions->attempt, guard)) return false;
     if (conditions->fence.data &&
         !read_fence(argument, fence_name, !conditions->as_arguments, conditions->fence, guard))
         return false;
@@ -114,9 +129,10 @@ bool conditions_apply(const struct conditions *conditions, const struct operatio
 {
     bool query = operation->kind == OPERATION_QUERY || operation->kind == OPERATION_STREAM;
     if (conditions->repeated)
-        return refuse(argument, "headers",
-                      "must not repeat If-Match, If-None-Match, Idempotency-Key, Coord-Fence or "
-                      "Authorization; send each only once");
+        return refuse(
+            argument, "headers",
+            "must not repeat If-Match, If-None-Match, Idempotency-Key, Coord-Attempt, Coord-Fence or "
+            "Authorization; send each only once");
     if (conditions->partial && !query)
         return refuse(argument, "Content-Range",
                       "is not supported, because a write replaces the whole value; send the complete body "

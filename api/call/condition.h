@@ -15,6 +15,7 @@ struct conditions {
     struct slice if_match, if_none_match;
     struct slice retry_key; /* Idempotency-Key */
     struct slice fence;     /* Coord-Fence */
+    struct slice attempt;   /* Coord-Attempt */
     bool partial;           /* The request has a Content-Range header. */
     struct slice batch_key; /* the key of the batch from which `retry_key` was derived */
     size_t batch_size;

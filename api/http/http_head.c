@@ -25,6 +25,7 @@ static bool read_condition(const h2o_header_t *header, struct request_head *head
         {{H2O_STRLIT("if-none-match")}, offsetof(struct request_head, conditions.if_none_match)},
         {{H2O_STRLIT("idempotency-key")}, offsetof(struct request_head, conditions.retry_key)},
         {{H2O_STRLIT("coord-fence")}, offsetof(struct request_head, conditions.fence)},
+        {{H2O_STRLIT("coord-attempt")}, offsetof(struct request_head, conditions.attempt)},
         {{H2O_STRLIT("authorization")}, offsetof(struct request_head, authorization)},
     };
     for (size_t i = 0; i < sizeof conditions / sizeof *conditions; i++) {

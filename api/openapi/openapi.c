@@ -93,6 +93,8 @@ static void parameters(struct json *json, const struct route *route, const struc
     if (route->operation->kind == OPERATION_COMMAND) {
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/idempotency_key\"}"));
         json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/fence\"}"));
+        if (route->operation->flags & OPERATION_WAITS)
+            json_raw(json, SLICE("{\"$ref\":\"#/components/parameters/attempt\"}"));
     }
     json_close(json, ']');
 }

@@ -59,6 +59,7 @@ enum {
     WAIT_ABORT_LEVEL = 6,         /* A wait can be aborted by its ID. */
     TXN_ALLOWANCE_LEVEL = 8,      /* A transaction can carry its own limit (budget.h). */
     SASL_CALLER_LEVEL = 9,        /* An entry can have a CALLER_SASL. */
+    WAIT_MOVE_LEVEL = 9,          /* A numbered retry takes over the wait of an earlier attempt. */
 };
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */

@@ -93,7 +93,7 @@ ADVICE(TXN_REFUSED,
 ADVICE(RETRY_MISMATCH,
        "An earlier request had the same `Idempotency-Key` but a different operation or different parameters.",
        "Generate a new key for each new request, and reuse a key only for an identical retry.")
-ADVICE(RETRY_IN_FLIGHT, "The first request with this `Idempotency-Key` is still waiting.",
+ADVICE(RETRY_IN_FLIGHT, "Another attempt with this `Idempotency-Key` is still waiting.",
        "Retry with the same key after a pause.")
 ADVICE(RETRY_FULL, "The cluster stores the maximum number of idempotency keys for this identity.",
        "Retry when older keys have expired. Keys that consist of one prefix and a counter take less space.")

@@ -25,6 +25,7 @@
 #include "coord/coord.h"
 #include "coord/wall_time.h"
 #include "coord/store/key.h"
+#include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/txn/txn.h"
@@ -114,6 +115,23 @@ void wait_forget(struct apply *apply, uint64_t index)
     if (rows_delete(apply->rows, key_slice(&caller))) access_wait_ends(apply, index);
     if (rows_get(apply->rows, key_slice(&key), &value) && value.data[0] != wait_primitive.code)
         rows_delete(apply->rows, key_slice(&key));
+}
+
+bool wait_move(struct apply *apply, uint64_t index, uint64_t wait_ms)
+{
+    struct key key = key_numbered(KEY_WAIT, index);
+    struct slice value, tag;
+    if (!lease_get(apply, apply->origin, &(struct lease_row){0}))
+        return apply_reject(apply, OUTCOME_SESSION_OVER, (struct slice){0});
+    /* A command that takes several entries is in flight without a wait. */
+    if (!rows_get(apply->rows, key_slice(&key), &value))
+        return apply_reject(apply, OUTCOME_RETRY_IN_FLIGHT, (struct slice){0});
+    const struct primitive *primitive = take_work(apply, key_slice(&key), value, &tag);
+    CHECK(primitive->wait_moved);
+    primitive->wait_moved(apply, tag, wait_ms);
+    apply_answer_to(apply, index, OUTCOME_RETRY_IN_FLIGHT, NULL, NULL);
+    apply_waits(apply);
+    return true;
 }
 
 bool coord_has_deferred(struct rows *rows)

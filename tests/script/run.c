@@ -5,6 +5,7 @@
  * CODE JSON", what the lease clock would be told as "lease ...". Beside the operations: "expire LEASE...",
  * "cancel INDEX REASON", "pulse" (as long as there is deferred work), "due" (as long as a time has come),
  * "session NODE" (and its lease becomes the origin of what follows), "origin none", "time +5s", "term N",
+ * "attempt KEY N OPERATION ..." (with that Idempotency-Key and Coord-Attempt; 0 omits the number),
  * "level N" (the cluster's; the newest at first), "count" (rows but for the history's), "events [AFTER]" (of
  * the entries after that one, else of the last command's entry). Every command goes through its binary form,
  * and every invariant is checked after it. With REWRITE=1 the file is written anew with what came out: read
@@ -16,6 +17,7 @@
 #include "coord/level.h"
 #include "coord/lease/lease.h"
 #include "coord/codec/time_text.h"
+#include "coord/txn/txn.h"
 #include "tests/script/output.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
@@ -29,6 +31,7 @@ struct script {
     struct rows *rows;
     struct arena arena;
     uint64_t index, term, time_ms, origin;
+    struct guarded_args guard;                      /* of the current command, if it has a retry_key */
     struct buffer out;                              /* of this block */
     const struct operation *commands[COMMANDS_MAX]; /* by entry index, for responses that come later */
 };
@@ -111,6 +114,13 @@ static struct apply run_command(struct script *script, const struct operation *o
     struct apply apply;
     script->index++;
     if (script->index < COMMANDS_MAX) script->commands[script->index] = operation;
+    struct operation_item item = {operation, record_copy(operation->args, args, &script->arena, NULL, NULL)};
+    struct guarded_args guard = script->guard;
+    if (guard.retry_key.size) {
+        guard.operation = (struct list){&item, 1};
+        operation = operation_guarded;
+        args = &guard;
+    }
     command_encode_at(&(struct command){script->time_ms, operation, script->origin, script->index, args, {0}},
                       level_of(script->rows), &bytes);
     struct slice payload = arena_copy(&script->arena, buffer_slice(&bytes));
@@ -121,7 +131,7 @@ static struct apply run_command(struct script *script, const struct operation *o
     }
     begin(script, &apply);
     coord_apply(&apply, &command);
-    if (print) print_effects(script, operation, &apply);
+    if (print) print_effects(script, item.operation, &apply);
     check(script);
     return apply;
 }
@@ -212,6 +222,15 @@ static void run_cancel(struct script *script, struct slice line)
     run_command(script, operation_wait_cancel, &args, true);
 }
 
+static void run_attempt(struct script *script, struct slice line)
+{
+    script->guard.retry_key = words_take(&line);
+    script->guard.attempt = number(words_take(&line));
+    struct slice name = words_take(&line);
+    run_operation(script, name, line);
+    script->guard = (struct guarded_args){0};
+}
+
 static void print_events(struct script *script, uint64_t after)
 {
     struct event *event;
@@ -242,6 +261,8 @@ static void run(struct script *script, struct slice line)
         run_expire(script, line);
     else if (slice_is(name, "cancel"))
         run_cancel(script, line);
+    else if (slice_is(name, "attempt"))
+        run_attempt(script, line);
     else if (slice_is(name, "session"))
         run_session(script, line);
     else if (slice_is(name, "origin"))

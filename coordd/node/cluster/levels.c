@@ -120,9 +120,9 @@ static uint64_t needed_by(const struct call *call)
     if (call->work.operation->kind == OPERATION_CLUSTER) return call->work.operation->level;
     uint64_t level = operation_level(call->work.operation, call->work.args);
     if (!call->work.guard) return level;
-    /* A batch works at every level. Below level 7, its key is omitted from the log. */
+    /* Batches and numbered attempts work at every level. The log omits what the level does not support. */
     struct guarded_args args = *(const struct guarded_args *)call->work.guard;
-    args.batch_size = args.batch_key.size = 0;
+    args.attempt = args.batch_size = args.batch_key.size = 0;
     uint64_t guard = operation_level(operation_guarded, &args);
     return guard > level ? guard : level;
 }

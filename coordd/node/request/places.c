@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/access/access.h"
+#include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
@@ -28,15 +29,15 @@ static bool is_resumable(const struct call *call)
     return call->request.wait_ms && guard && guard->retry_key.size && !call->work.hold;
 }
 
-/* Covers the caller and everything but the wait, because a retry asks only for the rest of it. */
+/* Covers the caller and everything but the attempt's number and the wait, of which a retry asks only for the rest. */
 static struct blake2b digest_of(struct node *node, const struct call *call)
 {
     const struct field *within, *wait = operation_wait_field(call->work.operation, &within);
-    const struct guarded_args *guard =
-        record_copy(&guarded_record, call->work.guard, &node->arena, NULL, NULL);
+    struct guarded_args *guard = record_copy(&guarded_record, call->work.guard, &node->arena, NULL, NULL);
     const struct caller *caller = call->request.caller;
     char *args = operation_part(operation_guarded, guard, 0)->args;
     struct buffer bytes = {0};
+    guard->attempt = 0;
     if (wait && within) memcpy(&args, args + within->offset, sizeof args);
     if (wait && args) memset(args + wait->offset, 0, sizeof(uint64_t));
     buffer_add_varint(&bytes, caller ? caller->kind : 0);
@@ -60,6 +61,8 @@ static struct place *find(struct node *node, const struct call *call)
     const struct places *places = &node->request.places;
     if (!places->by_request.count || places->session != node->request.session.id || !is_resumable(call))
         return NULL;
+    const struct guarded_args *guard = call->work.guard;
+    if (guard->attempt && level_of(node->rows) >= WAIT_MOVE_LEVEL) return NULL;
     struct blake2b digest = digest_of(node, call);
     struct place *place = map_get(&places->by_request, key_of_digest(&digest));
     return place && memcmp(place->request.bytes, digest.bytes, BLAKE2B_SIZE) == 0 ? place : NULL;

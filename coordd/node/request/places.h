@@ -3,7 +3,8 @@
  * A node cannot tell a silent outage of the cluster from a partition of itself, so it responds to its waiters in both
  * cases, but leaves their waits in the state. In a partition, the other members end the node's session, and the waits
  * with it. After an outage the session still exists, and a retry with the same idempotency key resumes its wait. At
- * another node, that retry fails with duplicate_in_flight.
+ * another node, that retry fails with duplicate_in_flight. A numbered retry takes over the wait through the log
+ * instead, at any node, so that the state records its number.
  *
  * Invariants:
  * 1. Each wait of the session that has no call has a place, until an entry ends the wait.

@@ -18,11 +18,13 @@ struct blocked_row {
     /* `lease` is the lease that the request named, or 0. `session` is the session of the client's node. */
     uint64_t lease, session;
     struct list operation; /* one struct operation_item */
+    uint64_t moved_to;     /* the entry of the retry that has taken over the wait, or 0 */
 };
 static const struct field row_fields[] = {
     FIELD(1, LEASE, blocked_row, lease, "lease"),
     FIELD(2, LEASE, blocked_row, session, "session"),
     FIELD(3, OPERATIONS, blocked_row, operation, "operation", .among = primitives),
+    FIELD(4, UINT, blocked_row, moved_to, "moved_to", .level = WAIT_MOVE_LEVEL),
 };
 static const struct record row_record = RECORD("redo_row", blocked_row, row_fields);
 
@@ -42,7 +44,7 @@ static struct key queue_key(const struct operation *operation, struct slice name
 struct blocked {
     struct apply *apply;
     struct slice tag, name;
-    uint64_t request;
+    uint64_t arrived, request; /* as in struct blocked_request */
     struct blocked_row row;
     const struct operation_item *item;
 };
@@ -57,8 +59,9 @@ static bool load(struct blocked *blocked, struct apply *apply, struct slice tag)
     *blocked = (struct blocked){.apply = apply, .tag = arena_copy(apply->arena, tag)};
     struct slice place = slice_skip(blocked->tag, tag.size - INDEX_SIZE);
     blocked->name = slice_of(blocked->tag.data + CODE_SIZE, tag.size - CODE_SIZE - 1 - INDEX_SIZE);
-    CHECK(take_u64be(&place, &blocked->request));
+    CHECK(take_u64be(&place, &blocked->arrived));
     if (!row_get(apply, key_slice(&key), &row_record, &blocked->row)) return false;
+    blocked->request = blocked->row.moved_to ? blocked->row.moved_to : blocked->arrived;
     blocked->item = blocked->row.operation.items;
     return true;
 }
@@ -113,7 +116,7 @@ void blocked_request_replace(struct apply *apply, const struct operation *operat
     key_number(&key, request);
     if (!request || !load(&blocked, apply, slice_skip(key_slice(&key), 1))) return;
     dequeue(&blocked);
-    apply_answer_to(apply, request, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
+    apply_answer_to(apply, blocked.request, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
 }
 
 /* --- retrying --- */
@@ -150,14 +153,14 @@ static void end_wait(const struct blocked *blocked, enum outcome outcome)
     dequeue(blocked);
     if (outcome != OUTCOME_NOTHING) apply_answer_to(blocked->apply, blocked->request, outcome, NULL, NULL);
     const struct primitive *primitive = primitive_of(operation);
-    if (primitive->wait_ended) primitive->wait_ended(blocked->apply, blocked->request, blocked->name, reason);
+    if (primitive->wait_ended) primitive->wait_ended(blocked->apply, blocked->arrived, blocked->name, reason);
 }
 
 /* Runs the request of a live waiter again. Returns false if the request continues to wait. */
 static bool run_again(const struct blocked *blocked, bool timed_out)
 {
     struct apply *apply = blocked->apply;
-    struct blocked_request retry = {blocked->request, timed_out};
+    struct blocked_request retry = {blocked->arrived, blocked->request, timed_out};
     struct operation_result result;
     /* The current log entry has a different caller, whose state is restored below. */
     struct apply saved = *apply;
@@ -301,6 +304,17 @@ static void wait_ended(struct apply *apply, uint64_t index, struct slice tag, en
     serve_queue_of(&blocked);
 }
 
+static void wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms)
+{
+    struct key key = key_with(KEY_BLOCKED_REQUEST, tag);
+    struct blocked blocked;
+    (void)wait_ms;
+    CHECK(load(&blocked, apply, tag));
+    waiter_move(apply, &blocked.row.session, &blocked.request, BLOCKED_REQUEST_CODE, tag);
+    blocked.row.moved_to = blocked.request;
+    row_put(apply, key_slice(&key), &row_record, &blocked.row);
+}
+
 static void check(struct rows *rows, struct arena *arena)
 {
     struct apply apply;
@@ -321,6 +335,7 @@ const struct primitive blocked_request_primitive = {
     .code = BLOCKED_REQUEST_CODE,
     .lease_ended = lease_ended,
     .wait_ended = wait_ended,
+    .wait_moved = wait_moved,
     .deferred = serve_queue,
     .check = check,
 };

@@ -17,7 +17,8 @@
 
 /* Describes the blocked request that is being run again. `struct apply` points to it during the retry. */
 struct blocked_request {
-    uint64_t request; /* the index of the log entry that contained the request */
+    uint64_t arrived; /* the index of the log entry in which the request began to wait */
+    uint64_t request; /* the same, or the index of the retry that has taken over the wait */
     bool timed_out;   /* The wait has timed out, so the request must receive a response now. */
 };
 
@@ -33,7 +34,7 @@ bool blocked_request_wait(struct apply *apply, const struct operation *operation
 void blocked_request_retry(struct apply *apply, const struct operation *operation, struct slice name);
 /* Runs those retries, or defers them if the entry has spent its budget. Only coord_apply calls this. */
 void blocked_request_run_postponed(struct apply *apply);
-/* Removes the request with the log index `request` from the queue, if it is there, because a newer request
+/* Removes the request that arrived in entry `request` from the queue, if it is there, because a newer request
  * replaces it. The old request fails with OUTCOME_WAIT_BROKEN_OFF. */
 void blocked_request_replace(struct apply *apply, const struct operation *operation, struct slice name,
                              uint64_t request);

@@ -29,6 +29,15 @@ void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive,
     if (waiter.request) wait_forget(apply, waiter.request);
 }
 
+void waiter_move(struct apply *apply, uint64_t *session, uint64_t *request, uint8_t primitive,
+                 struct slice tag)
+{
+    waiter_detach(apply, (struct waiter){0, *session, *request}, primitive, tag);
+    *session = apply->origin;
+    if (*request) *request = apply->index;
+    waiter_attach(apply, (struct waiter){0, *session, *request}, primitive, tag);
+}
+
 bool waiter_has_session(struct apply *apply, struct waiter waiter)
 {
     uint64_t session = session_of(apply, waiter);

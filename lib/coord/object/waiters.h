@@ -25,6 +25,10 @@ struct waiter {
  * and is used for its lease attachments and for the wait of its request. */
 void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
 void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
+/* Transfers a waiter to the current request and its session, and updates the two fields of the waiter's row, which
+ * the caller then stores. A `request` of 0 stays 0. The attachment to the named lease does not change. */
+void waiter_move(struct apply *apply, uint64_t *session, uint64_t *request, uint8_t primitive,
+                 struct slice tag);
 
 /* Returns whether the session of the waiter's node is alive. A request may start waiting only if it is. */
 bool waiter_has_session(struct apply *apply, struct waiter waiter);

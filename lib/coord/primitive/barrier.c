@@ -220,7 +220,7 @@ static void enter(struct apply *apply, const void *arguments)
     if (!apply->blocked_request && !arrive(apply, args)) return;
     simple_load(apply, &kind, args->name, &barrier);
     struct party *me =
-        find(&barrier, args->id, apply->blocked_request ? apply->blocked_request->request : apply->index);
+        find(&barrier, args->id, apply->blocked_request ? apply->blocked_request->arrived : apply->index);
     if (!me) {
         simple_answer(apply, &kind, OUTCOME_BARRIER_BROKEN, &barrier);
     } else if (me->inside) {

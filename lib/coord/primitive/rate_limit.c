@@ -112,17 +112,23 @@ static void wait_until(struct apply *apply, struct slice name, uint64_t at_ms)
     key_number(&tag, apply->origin);
     waiter_attach(apply, (struct waiter){0, apply->origin, apply->index}, LIMIT_CODE, key_slice(&tag));
     timer_set(apply, at_ms, LIMIT_CODE, key_slice(&tag));
-    apply_waits(apply);
+}
+
+/* Returns the name of the rate limit. */
+static struct slice parse_tag(struct slice tag, uint64_t *at_ms, struct waiter *waiter)
+{
+    struct slice name = slice_take_until(&tag, 0);
+    CHECK(take_u64be(&tag, at_ms) && take_u64be(&tag, &waiter->request) &&
+          take_u64be(&tag, &waiter->session));
+    return name;
 }
 
 static void end_wait(struct apply *apply, struct slice tag, enum outcome outcome)
 {
-    struct slice rest = tag, name = slice_take_until(&rest, 0);
     struct waiter waiter = {0};
     struct limit limit;
     uint64_t at_ms;
-    CHECK(take_u64be(&rest, &at_ms) && take_u64be(&rest, &waiter.request) &&
-          take_u64be(&rest, &waiter.session));
+    struct slice name = parse_tag(tag, &at_ms, &waiter);
     enum outcome refusal = access_wait_refusal(apply, waiter.request);
     if (outcome == OUTCOME_OK && waiter_ended(apply, waiter)) outcome = waiter_ended(apply, waiter);
     timer_clear(apply, at_ms, LIMIT_CODE, tag);
@@ -147,6 +153,17 @@ static void wait_ended(struct apply *apply, uint64_t index, struct slice tag, en
         wait_register(apply, index, LIMIT_CODE, tag);
     else
         end_wait(apply, tag, OUTCOME_NOTHING);
+}
+
+/* The retry inherits the reserved tokens and their due time. */
+static void wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms)
+{
+    struct waiter waiter = {0};
+    uint64_t at_ms;
+    struct slice name = parse_tag(tag, &at_ms, &waiter);
+    (void)wait_ms;
+    end_wait(apply, tag, OUTCOME_NOTHING);
+    wait_until(apply, name, at_ms);
 }
 
 static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
@@ -230,10 +247,12 @@ static void take(struct apply *apply, const void *arguments)
         compute_availability(apply, &limit, 1);
     }
     if (taken || newly_reached) simple_save(apply, &kind, &limit, newly_reached ? LIMIT_REACHED : 0);
-    if (waits)
+    if (waits) {
         wait_until(apply, args->name, apply->time_ms + delay_ms);
-    else
+        apply_waits(apply);
+    } else {
         simple_answer(apply, &kind, delay_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
+    }
 }
 
 /* --- reset --- */
@@ -282,5 +301,6 @@ static const struct event_kind events[] = {
     {.code = LIMIT_REACHED, .name = "reached", .kept = &limit_record},
     {.code = LIMIT_RESET, .name = "refilled", .kept = &limit_record},
 };
-const struct primitive limit_primitive = SIMPLE_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
-                                                          .wait_ended = wait_ended, .timer = timer);
+const struct primitive limit_primitive =
+    SIMPLE_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended, .wait_ended = wait_ended,
+                     .wait_moved = wait_moved, .timer = timer);

@@ -30,6 +30,7 @@
 #include "coord/txn/fence.h"
 #include "coord/txn/retry_items.h"
 #include "coord/txn/retry_share.h"
+#include "coord/wait.h"
 #include "coord/wait_abort.h"
 
 enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100, SMALL_STRING_MAX = 255 };
@@ -49,6 +50,8 @@ static const struct field guarded_fields[] = {
           .about = "The Idempotency-Key of the batch from which retry_key was derived."),
     FIELD(8, UINT, guarded_args, batch_size, "batch_size", .level = 7,
           .about = "The number of items in that batch."),
+    FIELD(9, UINT, guarded_args, attempt, "attempt", .level = WAIT_MOVE_LEVEL,
+          .about = "The value of the Coord-Attempt header."),
 };
 const struct record guarded_record = RECORD("guarded", guarded_args, guarded_fields);
 
@@ -66,6 +69,8 @@ static const struct field row_fields[] = {
     FIELD(8, UINT, retry_row, created, "created", .level = 5),
     FIELD(9, BYTES, retry_row, hash, "hash", .level = 6),
     FIELD(10, UINT, retry_row, share, "share", .level = 7),
+    FIELD(11, UINT, retry_row, attempt, "attempt", .level = WAIT_MOVE_LEVEL),
+    FIELD(12, UINT, retry_row, wait_ms, "wait_ms", .level = WAIT_MOVE_LEVEL),
 };
 static const struct record row_record = RECORD("retry_row", retry_row, row_fields);
 
@@ -84,6 +89,16 @@ static void begin(struct apply *apply, struct slice name, const struct retry_row
     struct retry_scope scope = scope_of(apply, row);
     scope.keys++;
     retry_scope_save(apply, &scope);
+}
+
+static void put_wait(struct apply *apply, const struct operation *operation, struct slice name)
+{
+    struct key wait = key_numbered(KEY_RETRY_WAIT, apply->index);
+    struct buffer value = {0};
+    buffer_add_varint(&value, operation->code);
+    buffer_add_slice(&value, name);
+    rows_put(apply->rows, key_slice(&wait), buffer_slice(&value));
+    buffer_free(&value);
 }
 
 static void forget(struct apply *apply, struct slice name, const struct retry_row *row)
@@ -276,6 +291,21 @@ static bool is_same_request(const struct retry_row *row, const struct retry_row 
     return row->hash.size ? slice_equal(row->hash, asks->hash) : row->asked == asks->asked;
 }
 
+/* A numbered retry may ask for only the rest of its wait. */
+static bool differs_only_in_wait(struct apply *apply, const struct guarded_args *args,
+                                 const struct retry_row *row)
+{
+    struct operation_item item = *(const struct operation_item *)args->operation.items;
+    if (!args->attempt || !row->wait_ms || !operation_wait_ms(item.operation, item.args)) return false;
+    const struct field *within, *wait = operation_wait_field(item.operation, &within);
+    char *copy = item.args = record_copy(item.operation->args, item.args, apply->arena, NULL, NULL);
+    struct retry_row original = {0};
+    if (within) memcpy(&copy, copy + within->offset, sizeof copy);
+    memcpy(copy + wait->offset, &row->wait_ms, sizeof row->wait_ms);
+    identify_request(apply, &item, &original);
+    return is_same_request(row, &original);
+}
+
 /* Asked for again it is no success when somebody else may have it by now. */
 static void answer_again(struct apply *apply, const struct operation_result *answer)
 {
@@ -306,17 +336,38 @@ static bool reject_reuse(struct apply *apply, const struct retry_row *row)
                                  : (struct slice){0});
 }
 
+/* Handles a retry of a request that still waits. The operation does not run again, so what it did before its wait
+ * happens only once. Attempts can reach the log in any order, and only their numbers show which one has the client. */
+static void take_over_wait(struct apply *apply, const struct guarded_args *args, struct slice name,
+                           struct retry_row *row)
+{
+    const struct operation_item *item = args->operation.items;
+    struct key key = key_with(KEY_RETRY, name), old_wait = key_numbered(KEY_RETRY_WAIT, row->index);
+    uint64_t wait_ms = operation_wait_ms(item->operation, item->args);
+    if (args->attempt <= row->attempt || !wait_ms) {
+        apply_answer(apply, OUTCOME_RETRY_IN_FLIGHT, NULL, NULL);
+        return;
+    }
+    if (!fence_holds(apply, args) || !wait_move(apply, row->index, wait_ms)) return;
+    rows_delete(apply->rows, key_slice(&old_wait));
+    put_wait(apply, item->operation, name);
+    row->index = apply->index;
+    row->attempt = args->attempt;
+    row_put(apply, key_slice(&key), &row_record, row);
+}
+
 /* True: it was asked before, and is answered now; what another has asked is another request. One that still
  * waits may have been offered what it waits for: then its client has come another way, and is told of it. */
-static bool asked_before(struct apply *apply, struct slice name, const struct retry_row *asks,
-                         struct retry_scope *scope)
+static bool asked_before(struct apply *apply, const struct guarded_args *args, struct slice name,
+                         const struct retry_row *asks, struct retry_scope *scope)
 {
     const struct operation_result *offered;
     struct retry_row row;
     if (!find(apply, name, &row)) return false;
     const struct operation_result *answer = row.answer.items;
     bool another = row.by.size && asks->by.size && !slice_equal(row.by, asks->by);
-    if (!is_same_request(&row, asks) || another) {
+    bool same = is_same_request(&row, asks) || differs_only_in_wait(apply, args, &row);
+    if (!same || another) {
         reject_reuse(apply, &row);
     } else if (row.answer.count && !is_kept(apply, answer->outcome)) { /* since level 1 */
         forget(apply, name, &row);
@@ -324,10 +375,10 @@ static bool asked_before(struct apply *apply, struct slice name, const struct re
         return false;
     } else if (row.answer.count) {
         answer_again(apply, answer);
-    } else if ((offered = offer_take(apply, row.index))) {
+    } else if (args->attempt >= row.attempt && (offered = offer_take(apply, row.index))) {
         answer_as(apply, offered, true);
     } else {
-        apply_answer(apply, OUTCOME_RETRY_IN_FLIGHT, NULL, NULL);
+        take_over_wait(apply, args, name, &row);
     }
     return true;
 }
@@ -412,6 +463,7 @@ static void store_batch_key(struct apply *apply, const struct guarded_args *args
 static void run_once(struct apply *apply, const struct guarded_args *args, const struct operation_item *item)
 {
     struct retry_row row = {.index = apply->index,
+                            .attempt = args->attempt,
                             .forget_ms = apply->time_ms + RETRY_KEPT_MS,
                             .by = wait_by(apply, apply->index)};
     struct operation_result result;
@@ -420,7 +472,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
     row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED);
     if (row.scoped) row.created = apply->identity->created;
     struct retry_scope scope = scope_of(apply, &row);
-    if (asked_before(apply, earlier_name(apply, args->retry_key, &row, &scope), &row, &scope)) return;
+    if (asked_before(apply, args, earlier_name(apply, args->retry_key, &row, &scope), &row, &scope)) return;
     if (applied_in_other_form(apply, args->retry_key, item, &row, &scope)) return;
     if (args->batch_key.size && !batch_key_fits(apply, args, &row, &scope, &new_batch)) return;
     struct slice name = retry_scope_name(apply->arena, &scope, args->retry_key);
@@ -445,6 +497,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
         return;
     }
     if (rule_holds(apply, RULE_RETRY_SHARES)) row.share = retry_share_of(item);
+    if (!responded) row.wait_ms = operation_wait_ms(item->operation, item->args);
     if (blocks) begin(apply, name, &row);
     if (responded) {
         struct operation_result kept = result;
@@ -452,12 +505,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
         answer_as(apply, &result, false);
         return;
     }
-    struct key wait = key_numbered(KEY_RETRY_WAIT, apply->index);
-    struct buffer value = {0};
-    buffer_add_varint(&value, item->operation->code);
-    buffer_add_slice(&value, name);
-    rows_put(apply->rows, key_slice(&wait), buffer_slice(&value));
-    buffer_free(&value);
+    put_wait(apply, item->operation, name);
 }
 
 static void run_noted(struct apply *apply, const struct operation_item *item)

@@ -19,8 +19,10 @@ enum {
 
 /* What is stored for an idempotency key. A block returns only `answer`, `by` and `hash`. */
 struct retry_row {
-    uint64_t asked; /* a fast hash of the operation and its arguments */
-    uint64_t index; /* of the first attempt */
+    uint64_t asked;   /* a fast hash of the operation and its arguments */
+    uint64_t index;   /* of the attempt that ran, or that has taken over its wait */
+    uint64_t attempt; /* the number of that attempt */
+    uint64_t wait_ms; /* If the request has waited, this is the `wait` that its hashes include. */
     uint64_t forget_ms;
     struct list answer;          /* one struct operation_result, or none while the request waits */
     struct slice encoded_answer; /* If set, it is written in place of `answer`, which must be empty. */

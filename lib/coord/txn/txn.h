@@ -78,6 +78,7 @@ struct guarded_args {
     /* If `retry_key` was derived from the key of a batch: that key, and the number of items in the batch. */
     struct slice batch_key;
     uint64_t batch_size;
+    uint64_t attempt; /* The request takes over the wait of an attempt with a lower number. */
 };
 extern const struct operation *const operation_guarded;
 void guarded_apply(struct apply *apply, const void *args);

@@ -323,6 +323,7 @@ const struct primitive election_primitive = {
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = election_lease_ended,
     .wait_ended = election_wait_ended,
+    .wait_moved = election_wait_moved,
     .path = election_path,
     .waiters = election_waiters,
     .yield = election_yield_of_tag,

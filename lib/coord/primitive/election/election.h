@@ -182,6 +182,7 @@ void election_dequeue(struct election *election, const struct candidacy *candida
 void election_advance(struct election *election);
 void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
+void election_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);
 void election_deferred(struct apply *apply, struct slice tag);
 
 /* --- election_place.c --- */

@@ -195,15 +195,33 @@ void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag,
     election_save(&election);
 }
 
-void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
+static void load_candidate(struct apply *apply, struct slice tag, struct election *election,
+                           struct candidacy *candidacy)
 {
     struct slice name, place;
-    struct election election;
-    struct candidacy candidacy;
     char kind;
     CHECK(object_parse_tag(tag, &name, &kind, &place) && kind == ELECTION_TAG_CANDIDATE);
-    election_load(&election, apply, name);
-    CHECK(election_at(&election, place, &candidacy) && candidacy.answer_index == index);
+    election_load(election, apply, name);
+    CHECK(election_at(election, place, candidacy));
+}
+
+/* The election's own row does not change. */
+void election_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms)
+{
+    struct election election;
+    struct candidacy candidacy;
+    load_candidate(apply, tag, &election, &candidacy);
+    waiter_move(apply, &candidacy.origin, &candidacy.answer_index, ELECTION_CODE, tag);
+    candidacy.until_ms = apply->time_ms + wait_ms;
+    election_put(&election, &candidacy);
+}
+
+void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
+{
+    struct election election;
+    struct candidacy candidacy;
+    load_candidate(apply, tag, &election, &candidacy);
+    CHECK(candidacy.answer_index == index);
     candidacy.answer_index = 0;
     if (waiter_stays(apply, election_waiter(&candidacy), reason)) {
         election_put(&election, &candidacy);

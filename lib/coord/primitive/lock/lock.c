@@ -448,6 +448,7 @@ const struct primitive lock_primitive = {
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = lock_lease_ended,
     .wait_ended = lock_wait_ended,
+    .wait_moved = lock_wait_moved,
     .deferred = lock_deferred,
     .timer = lock_timer,
     .path = lock_path,

@@ -262,6 +262,9 @@ void lock_advance(struct lock *lock);
 uint64_t lock_successor(struct apply *apply, struct slice name);
 void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
+/* Transfers one waiter's row to the current request. The lock's own row does not change. */
+void lock_move_waiter(struct lock *lock, struct lock_request waiter, uint64_t wait_ms);
+void lock_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);
 void lock_deferred(struct apply *apply, struct slice tag);
 
 /* --- lock_event.c ---
@@ -303,6 +306,7 @@ void lock_many_forget(struct apply *apply, uint64_t arrived);
  * OUTCOME_DEADLOCK (the caller responds). */
 void lock_many_end(struct apply *apply, uint64_t arrived, enum outcome outcome);
 void lock_many_wait_ended(struct apply *apply, uint64_t arrived, uint64_t index, enum end_reason reason);
+void lock_many_wait_moved(struct apply *apply, uint64_t arrived, struct slice tag, uint64_t wait_ms);
 /* Checks the invariants of multi-lock requests, and returns the number of their waiter rows. */
 uint64_t lock_many_check(struct apply *apply);
 

@@ -283,6 +283,19 @@ void lock_many_wait_ended(struct apply *apply, uint64_t arrived, uint64_t index,
     lock_many_end(apply, arrived, reason == END_TIMEOUT ? OUTCOME_LOCK_HELD : OUTCOME_NOTHING);
 }
 
+void lock_many_wait_moved(struct apply *apply, uint64_t arrived, struct slice tag, uint64_t wait_ms)
+{
+    struct lock_many many;
+    CHECK(lock_many_get(apply, arrived, &many));
+    struct lock_request moved = *many.request;
+    struct lock *locks = lock_many_load(apply, &many);
+    for (size_t i = 0; i < many.names.count; i++) lock_move_waiter(&locks[i], waiter_of(&many), wait_ms);
+    waiter_move(apply, &moved.origin, &moved.answer_index, LOCK_CODE, tag);
+    moved.until_ms = lock_wait_until(apply, wait_ms);
+    many.request = &moved;
+    put_many(apply, &many);
+}
+
 /* Its waiters, which may be there already, say what it says. */
 void lock_many_wait(struct apply *apply, const struct lock_many *many)
 {

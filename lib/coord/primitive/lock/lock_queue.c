@@ -352,15 +352,38 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enu
     lock_save(&lock);
 }
 
-void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
+static void load_waiter(struct apply *apply, struct slice tag, struct lock *lock, struct lock_request *waiter)
 {
     struct slice name, place;
-    struct lock lock;
-    struct lock_request waiter;
     char kind;
     CHECK(object_parse_tag(tag, &name, &kind, &place) && kind == LOCK_TAG_WAITER);
-    lock_load(&lock, apply, name);
-    CHECK(lock_waiter_at(&lock, place, &waiter));
+    lock_load(lock, apply, name);
+    CHECK(lock_waiter_at(lock, place, waiter));
+}
+
+void lock_move_waiter(struct lock *lock, struct lock_request waiter, uint64_t wait_ms)
+{
+    waiter_move(lock->apply, &waiter.origin, &waiter.answer_index, LOCK_CODE, waiter_what(lock, &waiter));
+    waiter.until_ms = lock_wait_until(lock->apply, wait_ms);
+    lock_put_waiter(lock, &waiter);
+}
+
+void lock_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms)
+{
+    struct lock lock;
+    struct lock_request waiter;
+    load_waiter(apply, tag, &lock, &waiter);
+    if (waiter.many)
+        lock_many_wait_moved(apply, waiter.arrived, tag, wait_ms);
+    else
+        lock_move_waiter(&lock, waiter, wait_ms);
+}
+
+void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
+{
+    struct lock lock;
+    struct lock_request waiter;
+    load_waiter(apply, tag, &lock, &waiter);
     if (waiter.many) {
         lock_many_wait_ended(apply, waiter.arrived, index, reason);
         return;

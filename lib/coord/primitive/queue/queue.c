@@ -542,6 +542,7 @@ const struct primitive queue_primitive = {
     .lease_ended = queue_lease_ended,
     .may_end_after_actions = true,
     .wait_ended = queue_wait_ended,
+    .wait_moved = queue_wait_moved,
     .path = queue_tag_path,
     .is_wait = is_wait,
     .yield = queue_yield,

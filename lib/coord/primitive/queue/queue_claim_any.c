@@ -44,6 +44,14 @@ static void set_count(struct apply *apply, struct slice queue, uint64_t count)
     rows_set_number(apply->rows, key_slice(&key), count);
 }
 
+struct list claim_any_queues(struct apply *apply, const struct queue_waiter *waiter)
+{
+    struct key key = claim_key(waiter->arrived);
+    struct claim_row row;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+    return row.queues;
+}
+
 void claim_any_dequeue(struct apply *apply, const struct queue_waiter *waiter)
 {
     struct key key = claim_key(waiter->arrived);

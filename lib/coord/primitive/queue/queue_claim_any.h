@@ -20,6 +20,8 @@ bool claim_any_admits(struct apply *apply, const struct claim_ask *request, bool
 void claim_any_take(struct apply *apply, const struct claim_ask *request, struct queue_waiter waiter);
 /* Removes a waiting claim from all of its queues, without loading them. */
 void claim_any_dequeue(struct apply *apply, const struct queue_waiter *waiter);
+/* Returns the names (struct slice) of the queues in which the claim waits. */
+struct list claim_any_queues(struct apply *apply, const struct queue_waiter *waiter);
 uint64_t claim_any_count(struct apply *apply, struct slice queue);
 /* Aborts if the rows above disagree with each other or with the waiters' rows. */
 void claim_any_check(struct apply *apply);

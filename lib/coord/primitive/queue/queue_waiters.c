@@ -141,6 +141,24 @@ void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enu
     queue_save(&queue);
 }
 
+/* The rows of a claim on several queues can differ in `suspect`, so each is updated separately. */
+void queue_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms)
+{
+    struct queue queue;
+    struct queue_waiter moved, stored;
+    (void)wait_ms;
+    load_waiter(apply, tag, &queue, &moved);
+    waiter_move(apply, &moved.origin, &moved.answer_index, QUEUE_CODE, tag);
+    struct list names = moved.any ? claim_any_queues(apply, &moved) : (struct list){&queue.name, 1};
+    for (size_t i = 0; i < names.count; i++) {
+        struct key key = queue_waiter_key(((const struct slice *)names.items)[i], moved.arrived);
+        CHECK(row_get(apply, key_slice(&key), &row_record, &stored));
+        stored.origin = moved.origin;
+        stored.answer_index = moved.answer_index;
+        row_put(apply, key_slice(&key), &row_record, &stored);
+    }
+}
+
 void queue_waiters_end(struct queue *queue, enum outcome outcome)
 {
     struct slice place = {0};
