@@ -31,11 +31,11 @@ def test_one_request_renews_every_kind(client: Client, name: str) -> None:
         return client.request("POST", "/v1/batch", {"requests": [{"op": operation, **arguments}]})[2]["responses"][0]["body"]
 
     lease = call("lease.create", ttl="10m")["lease"]
-    term = call("election.campaign", name=name, ttl="10m")["token"]
+    term = call("election.campaign", name=name, candidate="c", ttl="10m")["token"]
     member = call("group.join", group=name, id="m", ttl="10m")["token"]
     call("queue.enqueue", queue=name, payload="1")
     task, = call("queue.claim", queue=name, ttl="10m")["tasks"]
-    items = [lock_renewal(client, name), {"op": "lease.renew", "id": lease}, {"op": "lease.renew_many", "leases": [lease]},
+    items = [lock_renewal(client, name), {"op": "lease.renew", "id": lease}, {"op": "lease.renew_many", "ids": [lease]},
              {"op": "election.renew", "name": name, "token": term},
              {"op": "group.heartbeat", "group": name, "id": "m", "token": member},
              {"op": "queue.extend", "queue": name, "id": task["id"], "token": task["token"]}]

@@ -59,6 +59,7 @@ class Server:
             self.node.signal(signal.SIGCONT)
 
     def served_before_a_newcomer(self, queued: list[socket.socket]) -> int:
+        self.node.request("GET", "/livez")  # The node has now queued the earlier connections.
         time.sleep(0.01)  # The queue is ordered by milliseconds.
         assert gets_reply(self.connect(HELLO))
         return len(select.select(queued, [], [], 0)[0])
