@@ -16,6 +16,7 @@
 
 #include "api/call/clock_ns.h"
 #include "api/call/certificate.h"
+#include "api/server/crowd.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/min_max.h"
@@ -275,15 +276,36 @@ static void fail(struct secure *secure)
 
 /* --- the handshake --- */
 
+static void set_deadline(struct connection *connection, uint64_t at_ms)
+{
+    connection->until_ms = at_ms;
+    heap_set(&connection->loop->timeouts, &connection->timeout, at_ms);
+}
+
+/* A crowded node allows extra time in its own queue, because a patient client would otherwise start again. */
+static void allow_for_queue(struct connection *connection)
+{
+    uint64_t at_ms = connection->since_ms + CONNECTION_REQUEST_MS + crowd_reconnect_ms(connection->loop->api);
+    if (at_ms > connection->until_ms) set_deadline(connection, at_ms);
+}
+
+/* A client that stops sending does not keep that extra time. */
+static void allow_for_client(struct connection *connection)
+{
+    uint64_t at_ms = loop_now_ms(connection->loop) + CONNECTION_REQUEST_MS;
+    if (at_ms < connection->until_ms) set_deadline(connection, at_ms);
+}
+
 static void on_ready(h2o_socket_t *socket, const char *error)
 {
-    const struct connection *connection = socket->on_close.data;
+    struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
     const struct offender *offender = &loop->offenders[connection->client.address % SECURE_OFFENDERS];
     uint64_t now_ms = loop_now_ms(loop);
     bool last = offender->address == connection->client.address && now_ms < offender->until_ms;
     (void)error;
     h2o_socket_read_stop(socket);
+    allow_for_queue(connection);
     heap_set(&loop->handshakes, &connection->secure->turn,
              has_replied(connection->secure) ? 0
              : last                          ? UINT64_MAX - now_ms
@@ -305,6 +327,7 @@ static void finish(struct secure *secure)
 static void step(struct secure *secure)
 {
     h2o_socket_t *socket = secure->connection->socket;
+    allow_for_client(secure->connection);
     if (!secure->tls) create_tls(secure);
     ERR_clear_error();
     int fd = h2o_socket_get_fd(socket);

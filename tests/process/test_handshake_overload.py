@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import resource
 import select
 import signal
 import socket
@@ -118,4 +119,18 @@ def test_old_handshakes_yield_while_clients_give_up(server: Server) -> None:
     for connection in queued:
         connection.sendall(HELLO)
     assert server.served_before_a_newcomer(queued) < 250
+    assert all(map(gets_reply, queued))
+
+
+@pytest.mark.campaign
+@pytest.mark.timing
+def test_a_crowded_node_keeps_patient_clients_in_its_queue(server: Server) -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for _ in range(6000):
+        server.connect(b"")
+    server.node.request("GET", "/livez")
+    queued = [server.connect(HELLO) for _ in range(200)]
+    server.node.request("GET", "/livez")
+    with server.stalled():
+        time.sleep(10.1)  # This exceeds the usual limit of a handshake.
     assert all(map(gets_reply, queued))
