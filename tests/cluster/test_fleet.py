@@ -4,7 +4,8 @@ import contextlib
 
 import pytest
 
-from tests.bench.fleet.fleet import Fleet, Nodes, build_host
+from tests.bench.fleet.fleet import Fleet, build_host
+from tests.bench.fleet.nodes import Nodes
 
 
 @pytest.mark.timing

@@ -11,7 +11,7 @@ MODULE = Path(__file__).resolve().parent
 
 
 def put_on_path():
-    """Makes `etcd`, `nats` and `rates` the first programs of those names, and returns their directory."""
+    """Makes them the first programs of their names, and returns their directory."""
     directory = CACHE / "rivals"
     for source in MODULE.glob("*.go"):
         go("build", "-o", directory / source.stem, source, cwd=MODULE, program=directory_of("go", "newest") / "go", **OPTIMIZED)
