@@ -22,6 +22,8 @@ def test_a_slow_health_function_is_not_a_failure(everyone: Any, tmp_path: Path) 
     def _(t: Any) -> None:
         def delay_the_function(request: Any) -> str:
             """A call that starts after one heartbeat returns only after the next one."""
+            if request.target == "/livez":
+                return PASS
             if file.exists():
                 file.unlink(missing_ok=True)
             elif "heartbeat" in request.target:
