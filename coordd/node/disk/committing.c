@@ -9,6 +9,10 @@
 #include "coordd/node/disk/space_recovery.h"
 #include "storage/state/state_copy.h"
 
+#ifndef POSTPONED_MS /* The simulator postpones nothing, because its short runs need many commits. */
+#define POSTPONED_MS 5000
+#endif
+
 enum {
     COMMIT_MS = 200,
     PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
@@ -17,6 +21,9 @@ enum {
     LIMIT_PAGES_MIN = 1024,
     LIMIT_US = 750000,
     COMMIT_PAGES_MAX = 2048, /* A commit begins early at this size, or at a quarter of the limit. */
+    /* Even the smallest commit rewrites about ten pages, so one below these sizes is postponed. */
+    SMALL_PAGES = 512,
+    SMALL_LOG_BYTES = RAFTLOG_SEGMENT_BYTES / 32,
 };
 
 static size_t pages_max(void)
@@ -148,10 +155,38 @@ void committing_wake(void *mailbox)
     mailbox_wake(mailbox);
 }
 
+/* Entries can be large or slow without changing much. Their limits bound the log and the replay after a crash. */
+static bool is_large(const struct node *node)
+{
+    const struct committing *committing = &node->disk.committing;
+    return node->apply.bytes - committing->applied_bytes >= SMALL_LOG_BYTES ||
+           committing->applying_ms >= COMMIT_MS || buffer_exceeds(node, SMALL_PAGES);
+}
+
+/* Deletes free space, a backup begins, and damaged entries can be dropped only after a commit. The log and the memory of
+ * a large commit are released by the next one. */
+static bool is_awaited(const struct node *node)
+{
+    const struct disk_module *disk = &node->disk;
+    return disk->ledger.level != SPACE_AMPLE || disk->ledger.quorum_level != SPACE_AMPLE ||
+           space_is_short(node) || disk->backups.calls.first || disk->scrubbing.damage[0] ||
+           disk->committing.was_large;
+}
+
+/* The log does not record that its last entries are committed. After a crash, only the state shows these changes to a
+ * node without a quorum, or to an older version that must refuse the data. */
+static bool changes_cluster(const struct node *node)
+{
+    return node->cluster.levels.cluster != node->disk.committing.level ||
+           node->status.change_index > state_committed(node->contents.state).applied;
+}
+
 /* Only more disk space can help a commit that has failed and has no new changes, so it is retried less often. */
 static uint64_t due_ms(const struct node *node)
 {
     const struct committing *committing = &node->disk.committing;
+    if (!committing->blocked && !is_large(node) && !is_awaited(node) && !changes_cluster(node))
+        return committing->due_ms + POSTPONED_MS;
     bool repeats = committing->failed_index && committing->failed_index == node->apply.index;
     return committing->due_ms + (repeats ? PAUSE_MAX_MS - COMMIT_MS : 0);
 }
@@ -211,11 +246,16 @@ void committing_tick(struct node *node)
     }
     if (state_is_staged(state)) committing->blocked = true; /* A restart may have found it so. */
     report_limit(node);
+    committing->applying_ms += node->apply.spent_ms;
     if (state_committing(state)) return;
     if (node->disk.saving.blocked) free_log_segments(node);
     if (!state_dirty(state) || (node->now_ms < due_ms(node) && !is_due_early(node))) return;
     /* A retry also writes the pages of the failed commits, so its duration is not a sample. */
     committing->pages = committing->blocked ? 0 : state_pages(state);
+    committing->was_large = is_large(node);
+    committing->applied_bytes = node->apply.bytes;
+    committing->applying_ms = 0;
+    committing->level = node->cluster.levels.cluster;
     state_commit_begin(state, committing_wake, node->settings.mailbox);
     bool is_current = state_frozen(state).applied == node->apply.index;
     committing->has_short_history = committing->blocked && is_current && space_history_is_short(node);
@@ -230,5 +270,6 @@ bool committing_is_behind(const struct node *node)
 uint64_t committing_next_ms(const struct node *node)
 {
     if (state_committing(node->contents.state) || !state_dirty(node->contents.state)) return UINT64_MAX;
-    return due_ms(node) > node->now_ms ? due_ms(node) : node->now_ms + 1;
+    uint64_t next_ms = due_ms(node);
+    return next_ms > node->now_ms ? next_ms : node->now_ms + 1;
 }

@@ -23,6 +23,10 @@ struct committing {
     uint64_t due_ms;    /* When the next commit begins, unless much changes before. */
     size_t pages;       /* The size of the newest commit, in the pages of state_pages; 0 for a retry. */
     size_t limit_pages; /* The limit of the write buffer. Writes are slowed down from half of it. */
+    /* As of the beginning of the newest commit: applying.bytes, and the cluster feature level. */
+    uint64_t applied_bytes, level;
+    uint64_t applying_ms; /* The time spent on applying since then. */
+    bool was_large;       /* The newest commit was too large to be postponed. */
 };
 
 void committing_open(struct node *node);
