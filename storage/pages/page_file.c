@@ -96,23 +96,25 @@ void page_prefetch(const struct page_file *file, uint64_t first, uint64_t count)
                 (count - at < STEP ? count - at : STEP) * file->page_size, MADV_WILLNEED);
 }
 
-/* Of a large value, only the first page is read. */
+/* Of a large value, only the first page is read. Appended leaves alternate with the pages of their values, so a request
+ * spans small gaps. A leaf whose values all lie in such a gap needs no further request. */
 void page_prefetch_below(const struct page_file *file, const struct page *page)
 {
+    enum { GAP_PAGES = 8 };
     uint64_t first = 0, count = 0;
     bool is_branch = page->flags == PAGE_BRANCH;
     for (size_t i = 0; i < page_cells(page); i++) {
         const struct cell *cell = page_cell(page, i);
         if (!is_branch && cell->flags != CELL_OVERFLOW) continue;
         uint64_t number = is_branch ? cell_child(cell) : word_at(cell_body(cell));
-        if (number != first + count) {
+        if (!count || number < first + count || number > first + count + GAP_PAGES) {
             page_prefetch(file, first, count);
             first = number;
-            count = 0;
         }
-        count++;
+        count = number + 1 - first;
     }
-    page_prefetch(file, first, count);
+    bool is_in_gap = first + GAP_PAGES >= page->number && first + count <= page->number + 1 + GAP_PAGES;
+    if (is_branch || !is_in_gap) page_prefetch(file, first, count);
 }
 
 /* --- crashes --- */

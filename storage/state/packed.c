@@ -68,6 +68,16 @@ static struct slice compress(struct packer *packer, struct slice bytes)
     return ZSTD_isError(size) || size > bytes.size - bytes.size / 16 ? bytes : slice_of(to, size);
 }
 
+/* Neighboring values are usually alike, so a long run of small ones that do not compress is only sampled. */
+static struct slice compress_if_promising(struct packer *packer, struct slice bytes)
+{
+    enum { RUN = 16 };
+    bool skips = packer->misses > RUN && packer->misses % RUN && bytes.size < SAMPLE_BYTES;
+    struct slice result = skips ? bytes : compress(packer, bytes);
+    packer->misses = result.size == bytes.size ? packer->misses + 1 : 0;
+    return result;
+}
+
 /* Returns the size of the largest piece that shares its page. */
 static size_t shared_max(size_t page)
 {
@@ -105,7 +115,7 @@ static size_t append_piece(struct stored *stored, uint64_t number, struct slice 
 void packed_write(struct stored *stored, struct slice key, struct slice value, struct packed *packed)
 {
     struct packer *packer = packer_of(stored);
-    struct slice rest = compress(packer, slice_skip(value, ROW_HEAD_SIZE));
+    struct slice rest = compress_if_promising(packer, slice_skip(value, ROW_HEAD_SIZE));
     *packed = (struct packed){.hash = row_hash(key, value),
                               .first_piece = state_last_number(packer->cursor) + 1,
                               .piece_bytes = (uint32_t)rest.size,

@@ -42,6 +42,7 @@ struct packer {
     struct ZSTD_CCtx_s *context;
     struct buffer compressed;
     uint64_t saved_bytes; /* by the compression of all stored values */
+    size_t misses;        /* consecutive values of this transaction that were stored uncompressed */
     size_t room;          /* an estimate of the free bytes in the last page of the table */
 };
 

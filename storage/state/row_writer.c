@@ -28,11 +28,12 @@ static void extend(struct stored *stored)
     stored->writer.is_extended = true;
 }
 
-void stored_begin_writing(struct stored *stored)
+void stored_begin_writing(struct stored *stored, bool moves_tails)
 {
     struct stored_writer *writer = &stored->writer;
     row_cursor_open_writing(&writer->cursor, stored);
     row_cursor_open(&writer->before, &writer->pages.before);
+    writer->moves_tails = moves_tails;
     writer->last.size = 0;
     if (row_cursor_move(&writer->cursor, root, (struct slice){0}, MDB_LAST))
         key_bytes(&writer->last, writer->cursor.slot);
@@ -43,6 +44,7 @@ void stored_end_writing(struct stored *stored)
     struct stored_writer *writer = &stored->writer;
     struct row_record record = {.body = slice_of(&writer->packer.saved_bytes, sizeof(uint64_t))};
     MDB_cursor *about;
+    leaf_tail_restore(writer);
     row_cursor_close(&writer->cursor);
     packer_end(&writer->packer);
     if (!writer->is_extended) return;
@@ -119,11 +121,13 @@ static void put_in_trie(struct stored *stored, struct row_record *row)
     row_record_put(row_cursor_handle(cursor, node), slot, row, flags);
 }
 
-/* `value` is NULL for a delete. */
-static inline void prepare_change(struct stored *stored, struct slice key, const struct slice *value)
+/* `value` is NULL for a delete. `put_bytes` is the size of the stored row. */
+static inline void prepare_change(struct stored *stored, struct slice key, const struct slice *value,
+                                  size_t put_bytes)
 {
-    page_commit_prepare(&stored->writer.pages, TABLE_ROWS,
-                        slice_of(key.data, key.size < SLOT_MAX ? key.size : SLOT_MAX), !value);
+    struct slice slot = slice_of(key.data, key.size < SLOT_MAX ? key.size : SLOT_MAX);
+    page_commit_prepare(&stored->writer.pages, TABLE_ROWS, slot, !value);
+    if (stored->writer.moves_tails) leaf_tail_prepare(&stored->writer, slot, put_bytes);
     if (stored->scrub.position.size) state_scrub_note_change(stored, key, value);
 }
 
@@ -132,13 +136,13 @@ void stored_put(struct stored *stored, struct slice key, struct slice value)
     struct stored_writer *writer = &stored->writer;
     struct row_record row = {0, key, value};
     struct packed packed;
-    prepare_change(stored, key, &value);
     if (key.size > SLOT_MAX) extend(stored);
     if (value.size >= PACKED_VALUE_MIN && key.data[0] == PACKED_KIND && writer->may_pack) {
         extend(stored);
         packed_write(stored, key, value, &packed);
         row = (struct row_record){FORM_PACKED, key, slice_of(&packed, sizeof packed)};
     }
+    prepare_change(stored, key, &value, key.size + row.body.size);
     if (may_be_extended(writer, key))
         put_in_trie(stored, &row);
     else
@@ -170,7 +174,7 @@ void stored_delete(struct stored *stored, struct slice key)
 {
     MDB_cursor *cursor = stored->writer.cursor.root;
     MDB_val k = state_val(key);
-    prepare_change(stored, key, NULL);
+    prepare_change(stored, key, NULL, 0);
     if (may_be_extended(&stored->writer, key)) {
         delete_below(stored, root, key);
         return;

@@ -63,7 +63,7 @@ void staged_apply(struct stored *stored, struct staged_progress *progress, size_
     bool puts = progress->phase == STAGED_PUTS, more = true;
     struct row_cursor cursor; /* It reads the previous commit, because no two changes concern the same row. */
     row_cursor_open(&cursor, reader.pages);
-    stored_begin_writing(stored);
+    stored_begin_writing(stored, false);
     while (cost.pages < pages && (more = staged_next(&reader))) {
         if (!puts && !reader.is_put && !delete_range(stored, &cursor, &reader, &cost, pages)) break;
         if (puts && reader.is_put && find_put(&cursor, &reader) != ROW_EQUAL) {

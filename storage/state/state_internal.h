@@ -4,6 +4,7 @@
 
 #include "coord/store/key.h"
 #include "coord/store/stored.h"
+#include "storage/state/leaf_tail.h"
 #include "storage/state/packed.h"
 #include "storage/pages/page_commit.h"
 #include "storage/state/staged_apply.h"
@@ -45,6 +46,8 @@ struct stored_writer {
     struct key last;                  /* the greatest slot of the root when the transaction began */
     bool may_pack;                    /* the cluster feature level allows packed values */
     bool is_extended;                 /* see stored_is_extended */
+    bool moves_tails; /* false for staged changes, which have no space for the additional pages */
+    struct leaf_tail tail;
     struct packer packer;
 };
 
@@ -117,7 +120,7 @@ void stored_end_reading(struct stored *stored);
 /* Moves the reader's cursor for the kind to the first row at or after `from`, and returns it. */
 struct row_cursor *stored_position(struct stored *stored, struct slice from);
 /* These enclose the calls of stored_put and stored_delete in the open write transaction. */
-void stored_begin_writing(struct stored *stored);
+void stored_begin_writing(struct stored *stored, bool moves_tails);
 void stored_end_writing(struct stored *stored);
 /* Returns true if the state has the tables for long keys and packed values, which the first such row creates. Stores
  * the bytes that compression saves in *saved_bytes. */

@@ -148,7 +148,7 @@ static int write_whole(const struct attempt *attempt)
     struct stored *stored = begin(attempt);
     uint64_t before = used_bytes(stored);
     if (state->writing.staged) staged_remove(stored);
-    stored_begin_writing(stored);
+    stored_begin_writing(stored, true);
     rows_store_frozen(state->rows);
     stored_end_writing(stored);
     /* Long keys can take several times the space that was estimated from the write buffer. */

@@ -219,6 +219,32 @@ static void no_read_depends_on_damage(void **unused)
     for (size_t fault = 0; fault < FAULTS; fault++) assert_true(reported[fault] > 0);
 }
 
+/* Long runs make the commit move the rows that follow them (leaf_tail.h). */
+static void append_after_fault(uint64_t number)
+{
+    open_state();
+    for (size_t at = 20 + draw(30); at < KEYS; at += 30) {
+        for (uint8_t i = 0; i < 30; i++) {
+            struct key key = {0};
+            key_bytes(&key, key_at(at));
+            key_byte(&key, i);
+            rows_put(state_rows(state), key_slice(&key), slice_of(noise, 500));
+        }
+    }
+    inject(number % FAULTS);
+    commit();
+    read_view();
+}
+
+static void moved_rows_hide_no_damage(void **unused)
+{
+    (void)unused;
+    unsigned reported = 0;
+    for (uint64_t number = 0; number < fault_count / 4; number++)
+        reported += outcome(append_after_fault, number) == REPORTED;
+    assert_true(reported > 0);
+}
+
 /* Makes a leaf stale: it gets its previous contents, with valid records and the right page number. */
 static void lose_a_write(uint64_t way)
 {
@@ -267,6 +293,7 @@ int main(int count, char **arguments)
     if (count > 1) fault_count = strtoull(arguments[1], NULL, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_read_depends_on_damage),
+        cmocka_unit_test(moved_rows_hide_no_damage),
         cmocka_unit_test(a_stale_page_is_reported),
         cmocka_unit_test(a_scrub_tells_commits_from_damage),
     };
