@@ -43,6 +43,7 @@ int disk_open(const char *path, bool create)
     int flags = O_RDWR | O_CLOEXEC | (create ? O_CREAT | O_EXCL : 0);
     int file = open(path, flags, 0600);
     if (file < 0) return failed(errno);
+    if (!create) posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM); /* See read_ahead. */
     int error = create ? 0 : settle(file);
     if (!error) return file;
     close(file);
@@ -115,8 +116,20 @@ int64_t disk_size_at(const char *path)
     return stat(path, &facts) ? -errno : (int64_t)facts.st_size;
 }
 
+/* The kernel's own readahead creates folios of up to 2 MiB in the page cache. Each later write to such a folio visits
+ * all of its blocks, and is accounted with its whole size. An explicit request creates single pages. The kernel limits
+ * each request to the device's readahead size. */
+static void read_ahead(int file, uint64_t from, uint64_t to)
+{
+    enum { STEP_BYTES = 128 * 1024, WINDOW_BYTES = 8 * STEP_BYTES };
+    if (from / WINDOW_BYTES == to / WINDOW_BYTES) return;
+    for (uint64_t at = to; at < to + 2 * (uint64_t)WINDOW_BYTES; at += STEP_BYTES)
+        posix_fadvise(file, (off_t)at, STEP_BYTES, POSIX_FADV_WILLNEED);
+}
+
 int disk_read(int file, uint64_t offset, void *data, size_t size)
 {
+    read_ahead(file, offset, offset + size);
     for (size_t done = 0; done < size;) {
         ssize_t got = pread(file, (char *)data + done, size - done, (off_t)(offset + done));
         if (got < 0 && errno == EINTR) continue;

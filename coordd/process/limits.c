@@ -97,12 +97,16 @@ static void limit_thread_stacks(void)
 }
 
 /* The allocator normally keeps freed blocks in a heap of their thread, so the peaks of the threads add up. A small
- * node maps large blocks separately, which costs page faults but returns them immediately. Each further heap also
- * reserves 64 MiB of address space. */
+ * node therefore has one heap. It reuses the blocks that hold single values, and maps larger ones separately, which costs
+ * page faults but returns them immediately. Each further heap also reserves 64 MiB of address space. */
 static void tune_allocator(uint64_t limit, uint64_t address_space)
 {
-    enum { SMALL_NODE_BYTES = 768 * 1024 * 1024, MAPPED_BYTES = 256 * 1024, KEPT_BYTES = 2 * 1024 * 1024 };
-    if (address_space / 4 < SMALL_NODE_BYTES) mallopt(M_ARENA_MAX, 1);
+    enum {
+        SMALL_NODE_BYTES = 768 * 1024 * 1024,
+        MAPPED_BYTES = 4 * 1024 * 1024,
+        KEPT_BYTES = 24 * 1024 * 1024
+    };
+    if (limit < SMALL_NODE_BYTES || address_space / 4 < SMALL_NODE_BYTES) mallopt(M_ARENA_MAX, 1);
     if (limit >= SMALL_NODE_BYTES) return;
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
     mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
