@@ -100,17 +100,26 @@ bool gateway_deliver(struct rpc *rpc, const struct etcd_type *type, struct slice
     return message != NULL;
 }
 
+/* Returns the position after the string whose contents begin at `at`, or the end of the text. */
+static size_t skip_string(struct slice text, size_t at)
+{
+    for (const uint8_t *quote; (quote = memchr(text.data + at, '"', text.size - at));) {
+        const uint8_t *backslashes = quote;
+        while (backslashes[-1] == '\\') backslashes--; /* The opening quote stops this. */
+        at = (size_t)(quote - text.data) + 1;
+        if ((quote - backslashes) % 2 == 0) return at;
+    }
+    return text.size;
+}
+
 struct slice gateway_take_message(struct slice *body)
 {
     struct slice text = json_trim(*body);
     size_t size = 0, depth = 0;
-    bool in_string = false;
     while (size < text.size) {
         uint8_t byte = text.data[size++];
         if (byte == '"')
-            in_string = !in_string;
-        else if (in_string)
-            size += byte == '\\' && size < text.size;
+            size = skip_string(text, size);
         else if (byte == '{' || byte == '[')
             depth++;
         else if ((byte == '}' || byte == ']') && depth-- <= 1)

@@ -80,21 +80,26 @@ static bool normalize_base64(struct slice text, struct buffer *out, size_t *surp
     return true;
 }
 
-static bool decode_base64(struct slice text, struct arena *arena, struct slice *bytes)
+static bool decode_variant(struct slice text, struct buffer *out)
 {
     uint8_t array[256];
     struct buffer normal = BUFFER_ON(array);
     size_t surplus;
-    bool valid = normalize_base64(text, &normal, &surplus);
-    *bytes = (struct slice){0};
-    if (valid && normal.size) {
-        size_t size = normal.size / 4 * 3;
-        uint8_t *memory = arena_alloc(arena, size);
-        valid = base64_decode(buffer_slice(&normal),
-                              &(struct buffer){.data = memory, .capacity = size, .lent = memory});
-        *bytes = slice_of(memory, size - surplus);
-    }
+    bool valid = normalize_base64(text, &normal, &surplus) && base64_decode(buffer_slice(&normal), out);
+    if (valid) out->size -= surplus;
     buffer_free(&normal);
+    return valid;
+}
+
+static bool decode_base64(struct slice text, struct arena *arena, struct slice *bytes)
+{
+    *bytes = (struct slice){0};
+    if (!text.size) return true;
+    size_t capacity = (text.size + 3) / 4 * 3;
+    uint8_t *memory = arena_alloc(arena, capacity);
+    struct buffer out = {.data = memory, .capacity = capacity, .lent = memory};
+    bool valid = base64_decode(text, &out) || decode_variant(text, &out);
+    if (out.size) *bytes = buffer_slice(&out);
     return valid;
 }
 

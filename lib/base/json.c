@@ -2,6 +2,7 @@
 
 #include "base/bidi.h"
 #include "base/check.h"
+#include "base/min_max.h"
 
 #include <stdio.h>
 
@@ -38,41 +39,86 @@ void json_key(struct json *json, const char *key)
     json->comma = false;
 }
 
-static void add_escaped(struct buffer *out, uint8_t byte)
+enum { ESCAPE_MAX = 6, WORD_BYTES = 8 };
+static const uint64_t each_byte = UINT64_MAX / 255;
+
+static inline uint64_t load_word(const uint8_t *bytes)
 {
-    static const char letters[] = "btn\0fr"; /* for 8 to 13 */
-    uint8_t *at = buffer_reserve(out, 6);
-    at[0] = '\\';
-    if (byte == '"' || byte == '\\') {
-        at[1] = byte;
-        out->size += 2;
-    } else if (byte >= 8 && byte <= 13 && letters[byte - 8]) {
-        at[1] = (uint8_t)letters[byte - 8];
-        out->size += 2;
-    } else {
-        static const uint8_t digits[] = "0123456789abcdef";
-        at[1] = 'u';
-        at[2] = at[3] = '0';
-        at[4] = digits[byte >> 4];
-        at[5] = digits[byte & 15];
-        out->size += 6;
-    }
+    uint64_t word;
+    memcpy(&word, bytes, sizeof word);
+    return word;
 }
 
+/* The limit must be at most 0x80. */
+static inline bool has_byte_below(uint64_t word, uint8_t limit)
+{
+    return (word - each_byte * limit) & ~word & each_byte * 0x80;
+}
+
+static inline bool needs_escapes(uint64_t word)
+{
+    return has_byte_below(word ^ each_byte * '"', 1) || has_byte_below(word, 0x20) ||
+           has_byte_below(word ^ each_byte * '\\', 1) || has_byte_below(word ^ each_byte * 0x7f, 1);
+}
+
+/* The character that follows the backslash, or 0 for a byte that needs no escape. */
+static const uint8_t escapes[256] = {
+    [0] = 'u',  [1] = 'u',  [2] = 'u',  [3] = 'u',  [4] = 'u',   [5] = 'u',     [6] = 'u',
+    [7] = 'u',  [8] = 'b',  [9] = 't',  [10] = 'n', [11] = 'u',  [12] = 'f',    [13] = 'r',
+    [14] = 'u', [15] = 'u', [16] = 'u', [17] = 'u', [18] = 'u',  [19] = 'u',    [20] = 'u',
+    [21] = 'u', [22] = 'u', [23] = 'u', [24] = 'u', [25] = 'u',  [26] = 'u',    [27] = 'u',
+    [28] = 'u', [29] = 'u', [30] = 'u', [31] = 'u', ['"'] = '"', ['\\'] = '\\', [0x7f] = 'u'};
+
+/* Returns the end of the escape. */
+static inline uint8_t *write_escape(uint8_t *at, uint8_t byte)
+{
+    static const uint8_t digits[] = "0123456789abcdef";
+    at[0] = '\\';
+    at[1] = escapes[byte] ? escapes[byte] : 'u';
+    if (at[1] != 'u') return at + 2;
+    at[2] = at[3] = '0';
+    at[4] = digits[byte >> 4];
+    at[5] = digits[byte & 15];
+    return at + ESCAPE_MAX;
+}
+
+static void add_escaped(struct buffer *out, uint8_t byte)
+{
+    uint8_t *at = buffer_reserve(out, ESCAPE_MAX);
+    out->size += (size_t)(write_escape(at, byte) - at);
+}
+
+/* `at` must have space for the escaped text. Returns the end of the text. */
+static uint8_t *write_text(uint8_t *at, const uint8_t *from, const uint8_t *end)
+{
+    enum { BYTEWISE = 4 * WORD_BYTES }; /* One escape is usually followed by more. */
+    while (from < end) {
+        for (; end - from >= WORD_BYTES && !needs_escapes(load_word(from));
+             from += WORD_BYTES, at += WORD_BYTES)
+            memcpy(at, from, WORD_BYTES);
+        for (const uint8_t *stop = end - from > BYTEWISE ? from + BYTEWISE : end; from < stop; from++) {
+            if (escapes[*from])
+                at = write_escape(at, *from);
+            else
+                *at++ = *from;
+        }
+    }
+    return at;
+}
+
+/* Each step takes as many bytes as are certain to fit, so that the buffer grows only when it is full. */
 void json_text(struct json *json, struct slice utf8)
 {
+    struct buffer *out = json->out;
     element(json);
-    buffer_add_byte(json->out, '"');
-    size_t plain = 0;
-    for (size_t i = 0; i < utf8.size; i++) {
-        uint8_t byte = utf8.data[i];
-        if (byte >= 0x20 && byte != '"' && byte != '\\' && byte != 0x7f) continue;
-        if (i > plain) buffer_add(json->out, utf8.data + plain, i - plain);
-        add_escaped(json->out, byte);
-        plain = i + 1;
+    buffer_add_byte(out, '"');
+    while (utf8.size) {
+        uint8_t *at = buffer_reserve(out, escapes[utf8.data[0]] ? ESCAPE_MAX : utf8.size);
+        size_t step = lesser(utf8.size, larger(1, (out->capacity - out->size) / ESCAPE_MAX));
+        out->size += (size_t)(write_text(at, utf8.data, utf8.data + step) - at);
+        utf8 = slice_skip(utf8, step);
     }
-    if (plain < utf8.size) buffer_add(json->out, utf8.data + plain, utf8.size - plain);
-    buffer_add_byte(json->out, '"');
+    buffer_add_byte(out, '"');
 }
 
 void json_escape_controls(struct slice text, struct buffer *out)
@@ -162,6 +208,11 @@ void json_time(struct json *json, uint64_t ms)
     json_raw(json, slice_of(at, (size_t)(end - at)));
 }
 
+static inline bool is_ascii_without_nul(uint64_t word)
+{
+    return !((word | (word - each_byte)) & each_byte * 0x80);
+}
+
 size_t utf8_size(struct slice bytes)
 {
     size_t i = 0;
@@ -169,6 +220,8 @@ size_t utf8_size(struct slice bytes)
         uint8_t lead = bytes.data[i];
         if (lead && lead < 0x80) { /* most are */
             i++;
+            while (bytes.size - i >= WORD_BYTES && is_ascii_without_nul(load_word(bytes.data + i)))
+                i += WORD_BYTES;
             continue;
         }
         size_t more = lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : 3;

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include <ctype.h>
+
 static void assert_both_ways(const char *bytes, const char *text)
 {
     struct buffer out = {0};
@@ -61,12 +63,30 @@ static void other_forms_are_refused(void **state)
     buffer_free(&out);
 }
 
+static void only_digits_are_accepted_in_any_group(void **state)
+{
+    (void)state;
+    struct buffer out = {0};
+    for (int byte = 0; byte < 256; byte++) {
+        for (size_t at = 0; at < 7; at++) {
+            uint8_t text[] = "AAAAAAAA";
+            bool is_digit = isalnum(byte) || byte == '+' || byte == '/';
+            text[at] = (uint8_t)byte;
+            out.size = 0;
+            assert_int_equal(base64_decode(slice_of(text, 8), &out), is_digit);
+            assert_int_equal(out.size, is_digit ? 6 : 0);
+        }
+    }
+    buffer_free(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_vectors_of_the_rfc),
         cmocka_unit_test(every_byte_at_every_place),
         cmocka_unit_test(other_forms_are_refused),
+        cmocka_unit_test(only_digits_are_accepted_in_any_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -249,6 +249,8 @@ static void a_body_is_split_into_its_messages(void **state)
     assert_true(slice_is(gateway_take_message(&body), "{}"));
     assert_true(slice_is(gateway_take_message(&body), "{\"c\\"));
     assert_int_equal(gateway_take_message(&body).size, 0);
+    body = SLICE("{\"\":\"\\\\\"}{}");
+    assert_true(slice_is(gateway_take_message(&body), "{\"\":\"\\\\\"}"));
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, release_memory)
