@@ -199,6 +199,7 @@ static bool both_support(const struct peer_session *session, uint64_t level)
 static void agree(struct peer_session *session)
 {
     if (seals_frames(session)) {
+        session->sealing.is_gmac = session->opening.is_gmac = both_support(session, PEER_GMAC_LEVEL);
         peer_seal_begin(&session->sealing, secret_of(session), session->dials, both_greetings(session));
         peer_seal_begin(&session->opening, secret_of(session), !session->dials, both_greetings(session));
     }

@@ -510,6 +510,40 @@ static void test_size_has_parity_only_if_both_announce_it(void **state)
     }
 }
 
+static void test_gmac_only_if_both_announce_it(void **state)
+{
+    (void)state;
+    for (uint64_t levels = 0; levels < 4; levels++) {
+        connect_levels(secrets[1], 8 + levels / 2, 8 + levels % 2, "n1");
+        assert_int_equal(dialler.session.sealing.is_gmac, levels == 3);
+        peer_session_send(&dialler.session, SLICE("aaaa"));
+        hear(&accepter, dialler.session.out.data, SEALED + 4);
+        assert_int_equal(accepter.frames, 1);
+        accepter.frames = 0;
+        buffer_add(&accepter.came, dialler.session.out.data, SEALED + 4);
+        assert_not_taken(unsealed);
+    }
+}
+
+/* The expected MACs of the second frame come from Python's hmac and cryptography modules. */
+static void test_known_macs(void **state)
+{
+    (void)state;
+    static const char *const expected[] = {
+        "\x97\x7c\x86\xe7\xbd\x46\x57\xed\x9b\x18\xaa\x8d\x8e\x8f\xa5\x32",
+        "\xeb\xbf\x1b\x60\x28\x63\xc3\xd1\x5c\x06\xdb\xb9\xe6\x4b\xdd\xf0"};
+    make(&dialler, 5, 1, "n1", "secret");
+    for (size_t i = 0; i < 2; i++) {
+        uint8_t mac[PEER_MAC_SIZE];
+        struct peer_seal seal = {.is_gmac = i == 1};
+        peer_seal_begin(&seal, &dialler.secret, true, SLICE("greetings"));
+        peer_seal_next(&seal, SLICE("first"), mac);
+        peer_seal_next(&seal, SLICE("body"), mac);
+        assert_memory_equal(mac, expected[i], sizeof mac);
+        peer_seal_end(&seal);
+    }
+}
+
 static void test_too_long_a_frame(void **state)
 {
     (void)state;
@@ -598,6 +632,8 @@ int main(void)
         cmocka_unit_test(test_changed_frames),
         cmocka_unit_test(test_damaged_size_is_seen_at_once),
         cmocka_unit_test(test_size_has_parity_only_if_both_announce_it),
+        cmocka_unit_test(test_gmac_only_if_both_announce_it),
+        cmocka_unit_test(test_known_macs),
         cmocka_unit_test(test_too_long_a_frame),
         cmocka_unit_test(test_frame_instead_of_ready),
         cmocka_unit_test(test_late_refusal),
