@@ -33,6 +33,8 @@ struct peer_link {
     /* When another process claimed the same node ID. The link then gets a shorter timeout, because its
      * process may have died. Reset to 0 when bytes arrive. */
     uint64_t doubted_ms;
+    /* When peer_congestion_tend next inspects the socket. */
+    uint64_t congestion_check_ms;
     bool overdue;         /* a deadline has passed; the link ends unless the next loop pass brings data */
     bool lingered;        /* the link was kept for one more loop pass to send its refusal */
     bool left;            /* the other side closed the connection without a refusal */

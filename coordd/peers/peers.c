@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/memory_share.h"
 #include "base/heap.h"
+#include "coordd/peers/peer_congestion.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 
@@ -406,6 +407,7 @@ static uint64_t tend(struct peers *peers, uint64_t now_ms)
     for (size_t i = 0; i < peers->link_count; i++) {
         uint64_t at_ms = peer_link_tend(peers->links[i], now_ms, peers->settings.heartbeat_ms,
                                         peer_heard_ms(peers, peers->links[i]));
+        peer_congestion_tend(peers->links[i], now_ms);
         if (peer_link_up(peers->links[i]) && peer_session_too_old(&peers->links[i]->session))
             peer_link_end(peers->links[i], "that node does not support the new cluster level");
         if (at_ms < next_ms) next_ms = at_ms;
