@@ -265,7 +265,7 @@ def cpu_s(pids):
 
 
 def wait_idle(pids):
-    """Waits until the processes have finished their background work. The pause exceeds the one between coordd's commits."""
+    """Waits until the processes have finished their background work. The pause exceeds the one between coordd's large commits."""
     def idle():
         before = cpu_s(pids)
         time.sleep(1.1)
