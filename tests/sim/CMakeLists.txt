@@ -25,7 +25,8 @@ set_source_files_properties(${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.
   PROPERTIES COMPILE_DEFINITIONS "KV_BUCKET_KEYS=1;KV_TIER_FACTOR=6")
 set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/request/admission.c PROPERTIES
   COMPILE_OPTIONS "-include;tests/sim/world/admission_window.h;-DADMISSION_WINDOW_US=sim_admission_window_us()")
-set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/disk/committing.c PROPERTIES COMPILE_DEFINITIONS POSTPONED_MS=0)
+set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/disk/committing.c PROPERTIES
+  COMPILE_OPTIONS "-include;tests/sim/world/postponement.h;-DPOSTPONES_COMMITS=sim_postpones_commits()")
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib PkgConfig::ZSTD)
 target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c

@@ -9,8 +9,8 @@
 #include "coordd/node/disk/space_recovery.h"
 #include "storage/state/state_copy.h"
 
-#ifndef POSTPONED_MS /* The simulator postpones nothing, because its short runs need many commits. */
-#define POSTPONED_MS 5000
+#ifndef POSTPONES_COMMITS /* The simulator decides this for each run. */
+#define POSTPONES_COMMITS true
 #endif
 
 enum {
@@ -24,6 +24,7 @@ enum {
     /* Even the smallest commit rewrites about ten pages, so one below these sizes is postponed. */
     SMALL_PAGES = 512,
     SMALL_LOG_BYTES = RAFTLOG_SEGMENT_BYTES / 32,
+    POSTPONED_MS = 5000,
 };
 
 static size_t pages_max(void)
@@ -185,7 +186,8 @@ static bool changes_cluster(const struct node *node)
 static uint64_t due_ms(const struct node *node)
 {
     const struct committing *committing = &node->disk.committing;
-    if (!committing->blocked && !is_large(node) && !is_awaited(node) && !changes_cluster(node))
+    if (POSTPONES_COMMITS && !committing->blocked && !is_large(node) && !is_awaited(node) &&
+        !changes_cluster(node))
         return committing->due_ms + POSTPONED_MS;
     bool repeats = committing->failed_index && committing->failed_index == node->apply.index;
     return committing->due_ms + (repeats ? PAUSE_MAX_MS - COMMIT_MS : 0);
