@@ -214,6 +214,7 @@ enum {
     X(PAUSES_KEPT, 8, "a PUT that omits paused keeps an operator's pause of a schedule")                     \
     X(UPCOMING_SHOWN, 8, "a schedule shows its next five times")                                             \
     X(QUEUE_DELETES_CONTINUE, 8, "a queue that is too large for one entry is deleted by several")            \
+    X(DELETION_RECORDS, 9, "the progress of a queue's deletion is stored as a record")                       \
     X(LARGE_MULTIS, 9, "the data that a multi of znodes deletes or replaces has a separate limit")           \
     X(BLOCKED_RUN_LAST, 9, "blocked requests run again only after the entry's operation has returned")       \
     X(LEASES_PINNED, 9, "an implicit lease that a request names lives until its operation returns")          \

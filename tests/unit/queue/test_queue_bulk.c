@@ -316,6 +316,41 @@ static void a_dependent_in_another_queue_prevents_a_deletion(void **state)
     assert_true(queue_live(&queue.row) == 10 && queue.row.draining && claim(world));
 }
 
+/* Returns what the deferred work stores after the name of the queue. */
+static struct slice stored_deletion(struct coord_world *world)
+{
+    struct key from = key_of(KEY_DEFERRED);
+    struct slice key, value;
+    assert_true(rows_next(world->rows, &from, 1, &key, &value));
+    assert_memory_equal(value.data + 1, "xq", 3);
+    return slice_skip(value, 4);
+}
+
+static void a_deletion_of_level_8_continues_as_a_record(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 8);
+    DO("queue.enqueue", "{'queue':'other'}");
+    for (int id = 1; id < 20; id++) DO("queue.enqueue", "{'queue':'other','after':['%d']}", id);
+    enqueue_alike(world, 5, "");
+    DO("queue.enqueue", "{'queue':'other','after':['25']}");
+    DO("queue.pause", "{'queue':'q'}");
+    thresholds.bulk_tasks = 1;
+    begin_deletion(world);
+    const uint64_t numbers[] = {deletion, 5, 26, 1, UINT64_MAX, 1, 0};
+    struct key released = {.size = 0};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) key_number(&released, numbers[i]);
+    assert_true(slice_equal(stored_deletion(world), key_slice(&released)));
+
+    level_begin(world->rows, 9);
+    DO("pulse", "{}");
+    assert_int_equal(stored_deletion(world).data[0], 1);
+    settle(world);
+    assert_int_equal(deletion_outcome, OUTCOME_QUEUE_NOT_EMPTY);
+    struct queue queue = queue_of(world, "q");
+    assert_true(queue_live(&queue.row) == 5 && queue.row.paused && !queue.row.draining);
+}
+
 static void a_new_dependent_stops_a_deletion(void **state)
 {
     struct coord_world *world = *state;
@@ -372,6 +407,7 @@ int main(void)
         TEST(invalid_cursors_are_rejected),
         TEST(a_deletion_ends_whatever_clients_do),
         TEST(a_dependent_in_another_queue_prevents_a_deletion),
+        TEST(a_deletion_of_level_8_continues_as_a_record),
         TEST(a_new_dependent_stops_a_deletion),
         TEST(a_queue_that_is_being_deleted_gets_no_dead_letters),
         TEST(a_transaction_deletes_a_queue_atomically_or_not_at_all),

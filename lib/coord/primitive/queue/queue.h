@@ -634,7 +634,7 @@ enum queue_work {
     WORK_HAND_OUT = 'h',   /* Deferred work that dispatches the tasks of a queue (queue). */
     WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
     WORK_DEPENDANTS = 'd', /* Deferred: see struct pass in queue_dependencies.c. */
-    WORK_DELETE = 'x',     /* Deferred (queue 0, the numbers of a deletion). */
+    WORK_DELETE = 'x',     /* Deferred (queue 0, the progress of a deletion). */
     WORK_LETTER = 'c',     /* Deferred (id): creates the dead-letter copy. */
     WORK_CONTENTS = 'b',   /* Deferred (id): deletes the body and the result of a deleted task. */
     WORK_PARENTS = 'p'     /* Deferred (child, position of the next parent). */

@@ -101,9 +101,56 @@ struct deletion {
     uint64_t request, tasks;
     uint64_t last_id;       /* The highest task ID at the request, or 0 once the check is complete. */
     uint64_t parent, child; /* The dependency at which the check continues. */
-    uint64_t was_paused, was_draining;
+    bool was_paused, was_draining;
 };
-enum { DELETION_NUMBERS = sizeof(struct deletion) / sizeof(uint64_t) };
+static const struct field deletion_fields[] = {
+    FIELD(1, UINT, deletion, request, "request"),
+    FIELD(2, UINT, deletion, tasks, "tasks"),
+    FIELD(3, UINT, deletion, last_id, "last_id"),
+    FIELD(4, UINT, deletion, parent, "parent"),
+    FIELD(5, UINT, deletion, child, "child"),
+    FIELD(6, BOOL, deletion, was_paused, "was_paused"),
+    FIELD(7, BOOL, deletion, was_draining, "was_draining"),
+};
+static const struct record deletion_record = RECORD("queue_deletion", deletion, deletion_fields);
+
+/* The first byte of a stored deletion. Level 8 stores seven big-endian numbers, and begins with the highest
+ * byte of a log index, which is 0. */
+enum { FORMAT_NUMBERS = 0, FORMAT_RECORD = 1 };
+
+static void encode_deletion(const struct apply *apply, const struct deletion *deletion, struct key *out)
+{
+    if (!rule_holds(apply, RULE_DELETION_RECORDS)) {
+        const uint64_t numbers[] = {deletion->request,     deletion->tasks, deletion->last_id,
+                                    deletion->parent,      deletion->child, deletion->was_paused,
+                                    deletion->was_draining};
+        for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) key_number(out, numbers[i]);
+        return;
+    }
+    struct buffer encoded = {0};
+    record_encode_at(&deletion_record, deletion, apply->level, &encoded);
+    key_byte(out, FORMAT_RECORD);
+    key_bytes(out, buffer_slice(&encoded));
+    buffer_free(&encoded);
+}
+
+static struct deletion decode_deletion(struct slice stored, struct arena *arena)
+{
+    struct deletion deletion = {0};
+    CHECK(stored.size);
+    if (stored.data[0] != FORMAT_NUMBERS) {
+        CHECK(stored.data[0] == FORMAT_RECORD);
+        CHECK(record_decode(&deletion_record, &deletion, slice_skip(stored, 1), arena));
+        return deletion;
+    }
+    uint64_t paused = 0, draining = 0;
+    uint64_t *numbers[] = {&deletion.request, &deletion.tasks, &deletion.last_id, &deletion.parent,
+                           &deletion.child,   &paused,         &draining};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) CHECK(take_u64be(&stored, numbers[i]));
+    deletion.was_paused = paused;
+    deletion.was_draining = draining;
+    return deletion;
+}
 
 static bool is_foreign_and_live(struct queue *queue, uint64_t id)
 {
@@ -193,10 +240,8 @@ static void continue_later(struct queue *queue, const struct deletion *deletion)
 {
     struct apply *apply = queue->apply;
     struct key rest = {.size = 0};
-    uint64_t numbers[DELETION_NUMBERS];
-    memcpy(numbers, deletion, sizeof numbers);
     key_name(&rest, queue->name);
-    for (size_t i = 0; i < DELETION_NUMBERS; i++) key_number(&rest, numbers[i]);
+    encode_deletion(apply, deletion, &rest);
     work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_DELETE, key_slice(&rest)));
     set_closed(queue, deletion, true);
     queue_save(queue);
@@ -221,11 +266,8 @@ static void take_step(struct queue *queue, struct deletion *deletion)
 void queue_deletion_deferred(struct apply *apply, struct slice rest)
 {
     struct queue queue;
-    struct deletion deletion;
-    uint64_t numbers[DELETION_NUMBERS];
     queue_load(&queue, apply, slice_take_until(&rest, 0));
-    for (size_t i = 0; i < DELETION_NUMBERS; i++) CHECK(take_u64be(&rest, &numbers[i]));
-    memcpy(&deletion, numbers, sizeof numbers);
+    struct deletion deletion = decode_deletion(rest, apply->arena);
     CHECK(queue.row.deleting);
     take_step(&queue, &deletion);
 }
