@@ -178,12 +178,13 @@ static struct page take_items(struct slice inside, size_t item_bytes, size_t byt
 }
 
 /* The cursor of every list that a tool offers is the name of the last item. */
-static struct fitted fit_list(struct slice document, size_t bytes, struct arena *arena)
+static struct fitted fit_list(const struct field *items, struct slice document, size_t bytes,
+                              struct arena *arena)
 {
     struct members members = members_of(document, arena);
     struct member *list = members.items, *end = members.items + members.count;
-    while (list < end && list->value.data[0] != '[') list++;
-    size_t count = list < end ? count_items(json_inside(list->value)) : 0;
+    while (list < end && !slice_is(json_unquote(list->name, arena), items->name)) list++;
+    size_t count = list < end && list->value.data[0] == '[' ? count_items(json_inside(list->value)) : 0;
     size_t rest = count ? cost_of(document) - cost_of(list->value) : bytes;
     if (rest >= bytes) return tool_fit_object(document, bytes, arena);
     bytes -= rest;
@@ -324,7 +325,8 @@ struct fitted tool_fit(const struct operation *operation, const struct tool_opti
     if (cost_of(document) <= bytes && !options->field) return (struct fitted){.document = document};
     bytes += uncounted_bytes(document, bytes, arena);
     if (tool_reads_parts(operation)) return fit_parts(operation, *options, document, bytes, arena);
-    if (tool_lists(operation) || (operation->flags & OPERATION_STARTS_WORK))
-        return fit_list(document, bytes, arena);
+    const struct field *items = operation_items(operation);
+    if (items && (tool_lists(operation) || (operation->flags & OPERATION_STARTS_WORK)))
+        return fit_list(items, document, bytes, arena);
     return tool_fit_object(document, bytes, arena);
 }

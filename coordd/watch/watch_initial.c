@@ -223,13 +223,6 @@ static struct slice text_of(const struct field *field, const void *data, struct 
     return text;
 }
 
-static const struct field *items_of(const struct record *result)
-{
-    for (size_t i = 0; i < result->field_count; i++)
-        if (result->fields[i].type == FIELD_LIST) return &result->fields[i];
-    return NULL;
-}
-
 static void put_buffer(struct buffer *buffer, struct slice text)
 {
     buffer->size = 0;
@@ -269,7 +262,7 @@ static bool show_page(struct watches *watches, struct watcher *watcher, const st
 {
     struct initial *initial = watcher->initial;
     const void *args = page_arguments(watches, initial, list);
-    const struct field *items = items_of(list->list->result);
+    const struct field *items = operation_items(list->list);
     if (!args || !items) return false;
     const struct answer *answer = query(watches, watcher, list->list, args);
     if (answer->outcome != OUTCOME_OK || answer->shape != list->list->result) return false;

@@ -349,6 +349,9 @@ bool operation_object(const struct operation *operation, const char *object, con
                       struct buffer *path, bool *prefix);
 /* Returns the field of `page` with that zero-based index, or NULL after the last one. */
 const struct field *operation_page_field(const struct operation *operation, size_t index);
+/* Returns the main list of the result: the first field of `page`, or the only list of an operation without pages.
+ * Returns NULL if there is none. */
+const struct field *operation_items(const struct operation *operation);
 /* Returns true if the result adds nothing to any field of `page`. */
 bool operation_page_is_empty(const struct operation *operation, const void *result);
 /* Returns the nested operation with that zero-based index, or NULL after the last one. */

@@ -42,11 +42,37 @@ static void every_list_of_a_page_is_declared(void **state)
     }
 }
 
+static void the_page_selects_the_main_list(void **state)
+{
+    (void)state;
+    const struct field fields[] = {{.name = "notes", .type = FIELD_LIST},
+                                   {.name = "things", .type = FIELD_LIST}};
+    const struct record result = {.fields = fields, .field_count = 2};
+    assert_ptr_equal(operation_items(&(struct operation){.result = &result, .page = "things notes"}),
+                     &fields[1]);
+    assert_null(operation_items(&(struct operation){.result = &result}));
+}
+
+static void lists_for_watches_and_tools_have_a_main_list(void **state)
+{
+    (void)state;
+    EACH_OPERATION(operation)
+    {
+        bool is_watched = operation->kind == OPERATION_QUERY && operation->object &&
+                          strchr(operation->object, '*') && operation->path &&
+                          operation->path[strlen(operation->path) - 1] != '}';
+        bool is_fitted = operation->tool && (operation->page || (operation->flags & OPERATION_STARTS_WORK));
+        if ((is_watched || is_fitted) && !operation_items(operation)) fail_msg("%s", operation->name);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_write_declares_its_effect),
         cmocka_unit_test(every_list_of_a_page_is_declared),
+        cmocka_unit_test(the_page_selects_the_main_list),
+        cmocka_unit_test(lists_for_watches_and_tools_have_a_main_list),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
