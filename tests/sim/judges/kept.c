@@ -10,6 +10,7 @@
 #include "coord/primitive/lock/lock.h"
 #include "raft/internal.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/world/bandwidth.h"
 
 #include <stdlib.h>
 
@@ -49,6 +50,41 @@ static bool any_stands_still(void)
     bool any = false;
     for (size_t n = 1; n <= world.node_count; n++) any |= nodes[n].node && stands_still(&nodes[n]);
     return any;
+}
+
+/* Returns the round trip in which the simulated links let a leader reach a majority. */
+static uint64_t majority_trip_ms(const struct sim_node *leader)
+{
+    const struct raft_config *config = raft_config_in_force(leader->node->raft);
+    uint64_t sorted[NODES_MAX] = {0};
+    size_t count = 0;
+    for (unsigned n = 1, from = leader->number; n <= world.node_count; n++) {
+        const struct raft_member *member = raft_config_member(config, nodes[n].id);
+        if (!member || member->membership != RAFT_VOTER) continue;
+        if (n != from && (!nodes[n].node || leader->cut[n] || nodes[n].cut[from])) continue;
+        uint64_t trip_ms = n == from ? 0 : bandwidth_crossing_ms(from, n) + bandwidth_crossing_ms(n, from);
+        size_t at = count++;
+        for (; at && sorted[at - 1] > trip_ms; at--) sorted[at] = sorted[at - 1];
+        sorted[at] = trip_ms;
+    }
+    return sorted[raft_config_quorum(config) - 1];
+}
+
+/* "When a lease ends" in api/guide/grants.md allows an expiry three round trips to a majority. The longest
+ * round trip counts for as long as an expiry that it has delayed may still be in progress. */
+static uint64_t expiry_trips_ms;
+
+static void note_round_trips(void)
+{
+    enum { EXPIRY_ROUND_TRIPS = 3 };
+    static uint64_t noted_ms;
+    if (world.now_ms > noted_ms + LATE_MS + expiry_trips_ms) expiry_trips_ms = 0;
+    for (size_t n = 1; n <= world.node_count; n++) {
+        uint64_t trips_ms = leads(&nodes[n]) ? EXPIRY_ROUND_TRIPS * majority_trip_ms(&nodes[n]) : 0;
+        if (trips_ms < expiry_trips_ms) continue;
+        expiry_trips_ms = trips_ms;
+        noted_ms = world.now_ms;
+    }
 }
 
 static void note_leader(void)
@@ -251,7 +287,7 @@ static void look_at_leases(struct arena *arena)
         uint64_t from_ms = ledger_time(&touched, row.id);
         if (from_ms < steady_ms) from_ms = steady_ms;
         if (row.kind == LEASE_MEMBER || row.kind == LEASE_SESSION ||
-            world.now_ms < from_ms + row.ttl_ms + late_ms())
+            world.now_ms < from_ms + row.ttl_ms + late_ms() + expiry_trips_ms)
             continue;
         sim_fail("lease L%llx, of %llu ms, lives on %llu ms after anybody may have renewed it",
                  (number)row.id, (number)row.ttl_ms, (number)(world.now_ms - from_ms));
@@ -265,6 +301,7 @@ void kept_look(void)
     if (world.now_ms < again_ms) return;
     again_ms = world.now_ms + 500;
     note_nodes_behind();
+    note_round_trips();
     struct arena arena = {0};
     look_at_leases(&arena);
     arena_reset(&arena);

@@ -62,3 +62,10 @@ uint64_t bandwidth_queued_bytes(unsigned from, unsigned to)
     if (!link->bytes_per_ms) return UINT64_MAX;
     return (larger(idle_at_ms + link->delay_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
 }
+
+uint64_t bandwidth_crossing_ms(unsigned from, unsigned to)
+{
+    const struct link *link = &links[from][to];
+    uint64_t idle_at_ms = larger(link->idle_at_us[PEER_URGENT], link->idle_at_us[PEER_BULK]) / 1000;
+    return larger(idle_at_ms, world.now_ms) - world.now_ms + link->delay_ms;
+}

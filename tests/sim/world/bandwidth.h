@@ -20,5 +20,7 @@ bool bandwidth_drops(unsigned to, size_t bytes);
 struct transit bandwidth_send(unsigned from, unsigned to, enum peer_lane lane, size_t bytes);
 /* Returns the bytes that have yet to cross a link, or UINT64_MAX if its rate is unlimited. */
 uint64_t bandwidth_queued_bytes(unsigned from, unsigned to);
+/* Returns how long a small frame takes if it is sent now, after the frames that are queued. */
+uint64_t bandwidth_crossing_ms(unsigned from, unsigned to);
 
 #endif
