@@ -46,9 +46,8 @@ struct api_settings {
     bool without_console;       /* Do not serve the web console. */
     unsigned connections_max;   /* 0 derives it from the memory and the open file limit. */
     unsigned address_max;       /* connections from one client address; 0: no separate limit */
-    size_t bytes_max;           /* bytes of large requests and responses in flight; 0 selects 64 MiB */
-    unsigned streams_max;       /* 0 selects STREAMS_DEFAULT_MIN. */
-    unsigned waits_max;         /* At least CALLS_WAITING_MIN applies. */
+    size_t bytes_max;           /* bytes in flight; 0 selects the maximum of base/resource_table.c */
+    unsigned streams_max;       /* 0 selects the maximum of the table. */
     uint64_t slow_request_ms;   /* the threshold for slow requests; 0: none is recorded */
     uint64_t idle_ms;           /* how long an idle connection stays open; 0 selects 75 s */
     struct quota_limits client; /* the quotas of each client */
@@ -73,8 +72,6 @@ enum { API_CONNECTIONS_DEFAULT_MIN = 4096 };
 
 /* Replaces the quotas of each client. Any thread may call this. */
 void api_limit(struct api *api, const struct quota_limits *client);
-/* Returns how many requests this limit has rejected since the start. */
-uint64_t api_refused(const struct api *api, enum metrics_refusal refusal);
 /* Returns the address that has got the most error responses since the previous call, or "none". */
 const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRESS_TEXT]);
 

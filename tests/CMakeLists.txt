@@ -50,7 +50,7 @@ add_tier_test(unit.test_random_all.fresh campaign compute env FRESH_SEEDS=10000 
 
 # These use several threads, so the full tier also runs them under TSan.
 add_custom_target(threaded_units)
-foreach(name backup_stream capacity mailbox pacing password pool quota snapshot_stream state_commit state_copy state_extended
+foreach(name backup_stream capacity mailbox pacing password pool quota resource snapshot_stream state_commit state_copy state_extended
     state_faults state_staged state_view worker)
   add_dependencies(threaded_units test_${name})
   set_property(TEST unit.test_${name} APPEND PROPERTY LABELS threads)

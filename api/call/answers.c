@@ -2,21 +2,16 @@
 #include "api/call/answers.h"
 
 #include "api/call/mailbox.h"
-#include "base/memory_share.h"
-
-#include <stdatomic.h>
+#include "base/resource.h"
 
 enum {
     SMALL_BYTES = 16 * 1024, /* Arenas up to this size are not counted. */
     LARGE_BYTES = 128 * 1024,
 };
 
-static _Atomic size_t backlog_bytes;
-
 static void set_weight(struct call *call, size_t weight)
 {
-    if (weight == call->weight) return;
-    atomic_fetch_add_explicit(&backlog_bytes, weight - call->weight, memory_order_relaxed);
+    resource_resize(RESOURCE_RESULTS, call->weight, weight);
     call->weight = weight;
 }
 
@@ -38,10 +33,10 @@ bool response_is_large(const struct call *call)
 
 size_t response_backlog_bytes(void)
 {
-    return atomic_load_explicit(&backlog_bytes, memory_order_relaxed);
+    return resource_used(RESOURCE_RESULTS);
 }
 
 bool response_backlog_is_full(void)
 {
-    return response_backlog_bytes() > memory_share(MEMORY_RESULTS);
+    return !resource_fits(RESOURCE_RESULTS, 0);
 }

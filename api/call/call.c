@@ -10,6 +10,7 @@
 #include "api/call/accounting.h"
 #include "api/call/release.h"
 #include "base/check.h"
+#include "base/resource.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/primitive/backup.h"
 #include "coord/txn/retry_items.h"
@@ -131,18 +132,30 @@ static size_t large_write_bytes(const struct call *call, const struct request_in
                                                                                           : 0;
 }
 
-static bool has_memory_for(const struct dispatcher *dispatcher, const struct call *call)
+static bool fits_reserve(const struct pool *pool, const struct call *call)
 {
-    const struct pool *pool = dispatcher->shared->pool;
-    bool lasts = call->request.wait_ms || call->request.operation->kind == OPERATION_STREAM;
-    if (lasts && !pool_admits_more(pool, POOL_IDLE, 0, call->request.size + call->excess_bytes, 0))
-        return false;
-    if ((!call->write_bytes || pool_admits_more(pool, POOL_WRITE, 0, 0, dispatcher->write_bytes)) &&
-        pool_admits(pool, POOL_REQUEST, call->excess_bytes) &&
-        pool_admits_overhead(pool, lasts ? POOL_LASTING : POOL_REQUEST, 0))
-        return true;
     return renews_or_releases(call) && pool_admits_more(pool, POOL_VITAL, 0, call->excess_bytes, 0) &&
            (call_is_vital(call->request.operation) || pool_admits_overhead(pool, POOL_VITAL, 0));
+}
+
+/* Returns the first resource that has no capacity for the call, or RESOURCE_NONE. */
+static enum resource lacking_resource(const struct dispatcher *dispatcher, const struct call *call)
+{
+    const struct pool *pool = dispatcher->shared->pool;
+    bool streams = call->request.operation->kind == OPERATION_STREAM,
+         lasts = streams || call->request.wait_ms;
+    if (streams && !resource_fits(RESOURCE_STREAMS, 1)) return RESOURCE_STREAMS;
+    if (has_too_many_calls(dispatcher, call)) return RESOURCE_REQUESTS;
+    if (call->request.wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) return RESOURCE_WAITS;
+    if (lasts && !pool_admits_more(pool, POOL_IDLE, 0, call->request.size + call->excess_bytes, 0))
+        return RESOURCE_BYTES_IN_FLIGHT;
+    bool body_fits =
+        (!call->write_bytes || pool_admits_more(pool, POOL_WRITE, 0, 0, dispatcher->write_bytes)) &&
+        pool_admits(pool, POOL_REQUEST, call->excess_bytes);
+    if ((body_fits && pool_admits_overhead(pool, lasts ? POOL_LASTING : POOL_REQUEST, 0)) ||
+        fits_reserve(pool, call))
+        return RESOURCE_NONE;
+    return body_fits ? RESOURCE_REQUEST_MEMORY : RESOURCE_BYTES_IN_FLIGHT;
 }
 
 /* The protocol counts a large request for as long as its client waits. An abandoned call still has its copy. */
@@ -160,27 +173,10 @@ static void count_memory(struct dispatcher *dispatcher, size_t before, size_t af
 static bool is_within_limits(const struct dispatcher *dispatcher, const struct call *call,
                              struct problem *problem)
 {
-    if (call->request.operation->kind == OPERATION_STREAM &&
-        dispatcher->shared->streams >= dispatcher_streams_max(dispatcher->shared)) {
-        problem->limit = dispatcher_streams_max(dispatcher->shared);
-        problem->detail =
-            SLICE("too many streams are open on this node; use another node, or raise --streams-max");
-    } else if (has_too_many_calls(dispatcher, call)) {
-        problem->limit = dispatcher_calls_max(dispatcher->shared);
-        problem->detail =
-            SLICE("too many requests are in progress on this node; retry later or use another node");
-    } else if (call->request.wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
-        problem->limit = dispatcher_waits_max(dispatcher->shared);
-        problem->detail =
-            SLICE("too many requests are waiting on this node; retry later or use another node");
-    } else if (!has_memory_for(dispatcher, call)) {
-        metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
-        problem->detail = SLICE("the requests in progress use all of this node's memory for requests; retry "
-                                "later or use another node");
-    } else {
-        return true;
-    }
-    problem->outcome = OUTCOME_OVERLOADED;
+    enum resource lacking = lacking_resource(dispatcher, call);
+    if (!lacking) return true;
+    *problem = problem_overloaded(lacking, NULL);
+    if (resource_table[lacking].share.unit == UNIT_ITEMS) problem->limit = resource_limit(lacking);
     return false;
 }
 
@@ -285,10 +281,12 @@ void call_submit(struct exchange *exchange, struct call *call)
     call->request.arrived_ms = dispatcher_now_ms(dispatcher);
     CHAIN_APPEND(&dispatcher->submitted, call, link);
     dispatcher->call_count++;
+    resource_reserve(RESOURCE_REQUESTS, 1);
     call->request_bytes = arena_size(&call->arena);
     count_memory(dispatcher, 0, counted_bytes(call));
     dispatcher->write_bytes += call->write_bytes;
     dispatcher->waiting_count += call->request.wait_ms != 0;
+    resource_reserve(RESOURCE_WAITS, call->request.wait_ms != 0);
     heap_set(&dispatcher->deadlines, &exchange->deadline,
              call->request.arrived_ms + call->request.wait_ms + CALL_TIMEOUT_MS);
 }
@@ -341,9 +339,11 @@ void call_time_out(struct exchange *exchange)
         heap_set(&dispatcher_of(exchange)->deadlines, &exchange->deadline, progress_ms + CALL_TIMEOUT_MS);
         return;
     }
+    struct problem problem = {.outcome = OUTCOME_OUTCOME_UNKNOWN,
+                              .detail = slice_text(resource_table[RESOURCE_RESPONSE_TIME].message)};
     bool read = is_read(exchange);
-    call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
-                                          .detail = SLICE("the node did not respond in time")});
+    if (read) problem = problem_overloaded(RESOURCE_RESPONSE_TIME, NULL);
+    call_fail(exchange, &problem);
 }
 
 void call_abandon(struct exchange *exchange)
@@ -393,10 +393,9 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
 static void withhold(struct exchange *exchange, struct call *call)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
-    struct problem problem = {
-        .outcome = OUTCOME_OVERLOADED,
-        .detail = SLICE("this node is sending too many large responses and has no memory left for this one")};
-    metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
+    struct problem problem = problem_overloaded(
+        RESOURCE_BYTES_IN_FLIGHT,
+        "this node is sending too many large responses and has no memory left for this one");
     accounting_finished(exchange, call, problem.outcome);
     exchange->protocol->send_error(exchange, &problem);
     discard(dispatcher, call);
@@ -421,8 +420,7 @@ static void respond(struct exchange *exchange, struct call *call)
 {
     const struct protocol *protocol = exchange->protocol;
     convert_response(call);
-    if (call->response.outcome == OUTCOME_OVERLOADED)
-        metric_add(&dispatcher_of(exchange)->metrics->refused[REFUSED_BACKLOG], 1);
+    if (call->response.resource) resource_count_rejection(call->response.resource);
     size_t size = protocol->encode_response(exchange, call);
     if (call_is_read(call) && (size == SIZE_MAX || !pool_admits(call->pool, POOL_REQUEST, size))) {
         withhold(exchange, call);
@@ -442,10 +440,12 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
 {
     struct exchange *exchange = call->exchange;
     dispatcher->call_count--;
+    resource_release(RESOURCE_REQUESTS, 1);
     count_memory(dispatcher, counted_bytes(call), 0);
     call_set_reserved(call, 0);
     dispatcher->write_bytes -= call->write_bytes;
     dispatcher->waiting_count -= call->request.wait_ms != 0;
+    resource_release(RESOURCE_WAITS, call->request.wait_ms != 0);
     if (call->stream && call->response.outcome != OUTCOME_OK) {
         stream_free(call->stream);
         call->stream = NULL;

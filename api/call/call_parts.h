@@ -7,6 +7,7 @@
 #include "api/call/pool.h"
 #include "api/call/stream.h"
 #include "base/chain.h"
+#include "base/resource_ids.h"
 #include "coord/access/access.h"
 #include "coord/operation.h"
 
@@ -65,6 +66,7 @@ struct call_request {
 
 struct call_response {
     enum outcome outcome;
+    enum resource resource;     /* with OUTCOME_OVERLOADED, the resource that is full */
     const struct record *shape; /* the layout of `result`, or NULL if there is no result */
     const void *result;
     struct slice detail;

@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>
@@ -14,15 +15,15 @@ enum { UNKNOWN = 1, LOOPBACK };
 struct capacity {
     struct capacity_limits limits;
     pthread_mutex_t mutex;
-    size_t count;            /* all connections */
-    size_t connection_bytes; /* their memory */
-    struct map connections;  /* maps an address to its number of connections (size_t) */
+    struct map connections; /* maps an address to its number of connections (size_t) */
 };
 
 struct capacity *capacity_new(const struct capacity_limits *limits)
 {
     struct capacity *capacity = memory_new(sizeof *capacity);
     capacity->limits = *limits;
+    resource_open(RESOURCE_CONNECTIONS, limits->connections);
+    resource_open(RESOURCE_CONNECTION_MEMORY, limits->connection_bytes);
     CHECK(pthread_mutex_init(&capacity->mutex, NULL) == 0);
     return capacity;
 }
@@ -81,10 +82,10 @@ static enum capacity_result check_limits(const struct capacity *capacity, size_t
     if (limits->address && of_address >= limits->address) return CAPACITY_FULL_FOR_ADDRESS;
     size_t limit = limits->connections + (of_address < limits->others ? limits->others : 0);
     /* An eighth of the memory is likewise reserved for the addresses that use less than that. */
-    size_t eighth = limits->connection_bytes / 8, reserved = of_address * bytes < eighth ? 0 : eighth;
-    if (limits->connection_bytes && capacity->connection_bytes + bytes > limits->connection_bytes - reserved)
-        return CAPACITY_FULL;
-    return capacity->count < limit ? CAPACITY_AVAILABLE : CAPACITY_FULL;
+    size_t eighth = resource_limit(RESOURCE_CONNECTION_MEMORY) / 8,
+           reserved = of_address * bytes < eighth ? 0 : eighth;
+    if (!resource_fits(RESOURCE_CONNECTION_MEMORY, bytes + reserved)) return CAPACITY_FULL;
+    return resource_used(RESOURCE_CONNECTIONS) < limit ? CAPACITY_AVAILABLE : CAPACITY_FULL;
 }
 
 enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address, size_t bytes)
@@ -95,8 +96,8 @@ enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t
     if (result == CAPACITY_AVAILABLE) {
         if (!count) map_put(&capacity->connections, address, count = memory_new(sizeof *count));
         ++*count;
-        capacity->count++;
-        capacity->connection_bytes += bytes;
+        resource_reserve(RESOURCE_CONNECTIONS, 1);
+        resource_reserve(RESOURCE_CONNECTION_MEMORY, bytes);
     }
     pthread_mutex_unlock(&capacity->mutex);
     return result;
@@ -108,8 +109,8 @@ void capacity_remove_connection(struct capacity *capacity, uint64_t address, siz
     size_t *count = map_get(&capacity->connections, address);
     CHECK(count && *count);
     if (--*count == 0) free(map_remove(&capacity->connections, address));
-    capacity->count--;
-    capacity->connection_bytes -= bytes;
+    resource_release(RESOURCE_CONNECTIONS, 1);
+    resource_release(RESOURCE_CONNECTION_MEMORY, bytes);
     pthread_mutex_unlock(&capacity->mutex);
 }
 
@@ -117,10 +118,11 @@ size_t capacity_connections_max(struct capacity *capacity)
 {
     const struct capacity_limits *limits = &capacity->limits;
     pthread_mutex_lock(&capacity->mutex);
-    size_t each = capacity->count ? capacity->connection_bytes / capacity->count : 0;
+    size_t count = resource_used(RESOURCE_CONNECTIONS),
+           each = count ? resource_used(RESOURCE_CONNECTION_MEMORY) / count : 0;
     pthread_mutex_unlock(&capacity->mutex);
-    return each && limits->connection_bytes ? lesser(limits->connections, limits->connection_bytes / each)
-                                            : limits->connections;
+    return each ? lesser(limits->connections, resource_limit(RESOURCE_CONNECTION_MEMORY) / each)
+                : limits->connections;
 }
 
 static size_t seven_eighths(size_t amount)
@@ -130,10 +132,17 @@ static size_t seven_eighths(size_t amount)
 
 bool capacity_is_nearly_full(struct capacity *capacity)
 {
-    size_t bytes_of_one_address = seven_eighths(capacity->limits.connection_bytes);
-    pthread_mutex_lock(&capacity->mutex);
-    bool full = capacity->count > seven_eighths(capacity->limits.connections) ||
-                (bytes_of_one_address && capacity->connection_bytes > seven_eighths(bytes_of_one_address));
-    pthread_mutex_unlock(&capacity->mutex);
-    return full;
+    size_t bytes_of_one_address = seven_eighths(resource_limit(RESOURCE_CONNECTION_MEMORY));
+    return resource_used(RESOURCE_CONNECTIONS) > seven_eighths(capacity->limits.connections) ||
+           resource_used(RESOURCE_CONNECTION_MEMORY) > seven_eighths(bytes_of_one_address);
+}
+
+enum resource capacity_lacking(enum metrics_refusal why)
+{
+    if (why == REFUSED_ADDRESS) return RESOURCE_ADDRESS_CONNECTIONS;
+    /* Compare how full both are, for an address that may not use the reserves. */
+    bool by_memory =
+        resource_used(RESOURCE_CONNECTION_MEMORY) * resource_limit(RESOURCE_CONNECTIONS) >
+        resource_used(RESOURCE_CONNECTIONS) * seven_eighths(resource_limit(RESOURCE_CONNECTION_MEMORY));
+    return by_memory ? RESOURCE_CONNECTION_MEMORY : RESOURCE_CONNECTIONS;
 }

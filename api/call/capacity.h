@@ -3,6 +3,8 @@
 #ifndef COORDD_API_CALL_CAPACITY_H
 #define COORDD_API_CALL_CAPACITY_H
 
+#include "base/resource_ids.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,7 +18,7 @@ struct capacity_limits {
      * cannot take them all. */
     size_t others;
     size_t address;          /* connections from one address; 0: no separate limit */
-    size_t connection_bytes; /* 0: no limit */
+    size_t connection_bytes; /* 0 selects the maximum of the table. */
 };
 struct capacity *capacity_new(const struct capacity_limits *limits);
 void capacity_free(struct capacity *capacity);
@@ -37,5 +39,7 @@ void capacity_remove_connection(struct capacity *capacity, uint64_t address, siz
 size_t capacity_connections_max(struct capacity *capacity);
 /* Returns true if more than 7/8 of the connections that one address could take are open. */
 bool capacity_is_nearly_full(struct capacity *capacity);
+/* Returns the resource that a connection above the limit `why` lacks. */
+enum resource capacity_lacking(enum metrics_refusal why);
 
 #endif

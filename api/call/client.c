@@ -2,10 +2,10 @@
 
 #include "api/call/call_internal.h"
 #include "api/call/accounting.h"
+#include "base/resource.h"
 
 enum {
     BAD_CREDENTIAL_WEIGHT = 10, /* A wrong credential counts as this many errors, to slow down guessing. */
-    BACKUPS_MAX = 2,            /* Each backup in progress takes disk space. */
 };
 
 static struct quota *quota_of(const struct client_connection *connection)
@@ -45,27 +45,15 @@ bool client_connection_count_error(struct client_connection *connection, bool un
 
 /* --- quotas --- */
 
-static void reject(struct dispatcher *dispatcher, const struct quota_answer *answer, struct problem *problem)
+static void reject(const struct quota_answer *answer, struct problem *problem)
 {
-    static const struct {
-        enum metrics_refusal refusal;
-        const char *detail;
-    } limits[] = {
-        [QUOTA_OK] = {REFUSED_NOT, ""},
-        [QUOTA_CONNECTIONS] = {REFUSED_CLIENT_CONNECTIONS,
-                               "this client has too many connections to this node; close some or reuse them"},
-        [QUOTA_WAITING] =
-            {REFUSED_CLIENT_WAITING,
-             "this client has too many waiting requests and streams on this node; retry when one has ended"},
-        [QUOTA_REQUESTS] = {REFUSED_CLIENT_REQUESTS,
-                            "this client has exceeded its limit of requests per second on this node; retry "
-                            "after the time in Retry-After"},
-        [QUOTA_BYTES] = {REFUSED_CLIENT_BYTES, "this client has exceeded its limit of bytes per second on "
-                                               "this node; retry after the time in Retry-After"},
-    };
-    metric_add(&dispatcher->metrics->refused[limits[answer->over].refusal], 1);
+    static const enum resource resources[] = {[QUOTA_CONNECTIONS] = RESOURCE_CLIENT_CONNECTIONS,
+                                              [QUOTA_WAITING] = RESOURCE_CLIENT_WAITS,
+                                              [QUOTA_REQUESTS] = RESOURCE_CLIENT_REQUESTS,
+                                              [QUOTA_BYTES] = RESOURCE_CLIENT_BYTES};
+    resource_count_rejection(resources[answer->over]);
     problem->outcome = OUTCOME_TOO_MANY_REQUESTS;
-    problem->detail = slice_text(limits[answer->over].detail);
+    problem->detail = slice_text(resource_table[resources[answer->over]].message);
     problem->limit = answer->limit;
     problem->retry_s = answer->retry_s;
 }
@@ -104,7 +92,7 @@ enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *c
             answer = quota_request(quota, client, body_size, dispatcher_now_ns(connection->dispatcher));
         if (answer.over != QUOTA_OK) {
             accounting_identify(exchange, caller);
-            reject(connection->dispatcher, &answer, problem);
+            reject(&answer, problem);
             return answer.over;
         }
         exchange->client = client;
@@ -153,19 +141,16 @@ bool exchange_take_waiting_slot(struct exchange *exchange, struct problem *probl
     if (!exchange->client) return true;
     struct quota_answer answer = quota_open(quota_of(exchange->connection), exchange->client, QUOTA_WAITING);
     exchange->has_waiting_slot = answer.over == QUOTA_OK;
-    if (!exchange->has_waiting_slot) reject(exchange->connection->dispatcher, &answer, problem);
+    if (!exchange->has_waiting_slot) reject(&answer, problem);
     return exchange->has_waiting_slot;
 }
 
 bool exchange_take_backup_slot(struct exchange *exchange, struct problem *problem)
 {
-    struct dispatcher_shared *shared = exchange->connection->dispatcher->shared;
-    exchange->has_backup_slot = atomic_fetch_add(&shared->backups, 1) < BACKUPS_MAX;
+    exchange->has_backup_slot = resource_try_reserve(RESOURCE_BACKUPS, 1);
     if (exchange->has_backup_slot) return true;
-    atomic_fetch_sub(&shared->backups, 1);
-    problem->outcome = OUTCOME_OVERLOADED;
-    problem->limit = BACKUPS_MAX;
-    problem->detail = SLICE("other backups are in progress on this node; retry later or use another node");
+    *problem = problem_overloaded(RESOURCE_BACKUPS, NULL);
+    problem->limit = resource_limit(RESOURCE_BACKUPS);
     return false;
 }
 
@@ -181,7 +166,7 @@ void exchange_close(struct exchange *exchange)
     /* The node keeps the file of a backup until it gets this notice. */
     if (exchange->backup_call)
         notify_node(dispatcher, &(struct notice){.kind = NOTICE_GONE, .number = exchange->backup_call});
-    if (exchange->has_backup_slot) atomic_fetch_sub(&dispatcher->shared->backups, 1);
+    if (exchange->has_backup_slot) resource_release(RESOURCE_BACKUPS, 1);
     if (exchange->has_waiting_slot) quota_release(dispatcher->shared->quota, exchange->client, QUOTA_WAITING);
     CHAIN_REMOVE(&exchange->connection->exchanges, exchange, link);
     exchange_open(exchange, exchange->connection);

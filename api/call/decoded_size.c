@@ -16,9 +16,7 @@ bool decoded_size_admits_item(struct argument *argument)
             .detail = SLICE(
                 "the lists of the request have too many items in total; split it into smaller requests")};
     else if (size > CHEAP_BYTES && rejected_bytes > DECODED_BYTES_MAX)
-        *argument->problem = (struct problem){
-            .outcome = OUTCOME_OVERLOADED,
-            .detail = SLICE("this node is receiving too many long lists; retry later or use another node")};
+        *argument->problem = problem_overloaded(RESOURCE_DECODING, NULL);
     else
         return true;
     return false;

@@ -2,26 +2,10 @@
 
 #include "api/call/clock_ns.h"
 #include "api/call/decoded_size.h"
-#include "base/memory_share.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 #include <stdlib.h>
-
-size_t dispatcher_calls_max(const struct dispatcher_shared *shared)
-{
-    enum { CALL_BYTES = 4096, CALLS_PER_WAIT = 4 };
-    return lesser(memory_share(MEMORY_CLIENTS) / CALL_BYTES, CALLS_PER_WAIT * dispatcher_waits_max(shared));
-}
-
-size_t dispatcher_waits_max(const struct dispatcher_shared *shared)
-{
-    return larger(shared->waits_max, CALLS_WAITING_MIN);
-}
-
-size_t dispatcher_streams_max(const struct dispatcher_shared *shared)
-{
-    return shared->streams_max ? shared->streams_max : STREAMS_DEFAULT_MIN;
-}
 
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared, struct metrics *metrics)
 {
@@ -29,8 +13,8 @@ void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *sh
     dispatcher->shared = shared;
     dispatcher->metrics = metrics;
     dispatcher->view = mailbox_view(shared->mailbox);
-    dispatcher->calls_max = dispatcher_calls_max(shared) / shared->threads;
-    dispatcher->waiting_max = dispatcher_waits_max(shared) / shared->threads;
+    dispatcher->calls_max = resource_limit(RESOURCE_REQUESTS) / shared->threads;
+    dispatcher->waiting_max = resource_limit(RESOURCE_WAITS) / shared->threads;
 }
 
 void dispatcher_close(struct dispatcher *dispatcher)

@@ -24,12 +24,6 @@
 #include "api/metrics/node_view.h"
 #include "base/heap.h"
 
-/* These limits apply to the whole node. A node with much memory has higher ones (coordd/process/limits.c). */
-enum {
-    CALLS_WAITING_MIN = 16 * 1024, /* calls in flight that have a wait time */
-    STREAMS_DEFAULT_MIN = 16 * 1024,
-};
-
 /* The state that the dispatchers of all threads share. */
 struct dispatcher_shared {
     struct mailbox *mailbox;
@@ -40,10 +34,6 @@ struct dispatcher_shared {
     struct slow_requests *slow_requests;
     uint64_t slow_request_ms; /* 0: no request counts as slow. */
     unsigned threads;         /* Each thread gets an equal share of the limits on calls. */
-    unsigned streams_max;     /* 0 selects STREAMS_DEFAULT_MIN. */
-    unsigned waits_max;
-    _Atomic size_t streams;   /* of all threads, because one connection can have most of them */
-    _Atomic unsigned backups; /* backups in progress */
 };
 
 /* Protocols may read this struct, but only the files of api/call/ change it. */
@@ -80,11 +70,6 @@ struct dispatcher {
     struct notice_chain barriers, next_barriers; /* `next_barriers` arrived after the countdown began. */
     size_t barrier_passes;                       /* passes until `barriers` are answered */
 };
-
-/* These return the limits of the whole node. */
-size_t dispatcher_calls_max(const struct dispatcher_shared *shared);
-size_t dispatcher_waits_max(const struct dispatcher_shared *shared);
-size_t dispatcher_streams_max(const struct dispatcher_shared *shared);
 
 /* Registers a zeroed dispatcher with the mailbox. */
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared,

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 #include <stdatomic.h>
 
@@ -29,8 +30,7 @@ static const struct {
 };
 
 struct pool {
-    size_t bytes_max, overhead_max;
-    _Atomic size_t bytes, overhead;
+    enum resource bytes, overhead;
     _Atomic size_t moved; /* The sum of all changes of `bytes`. */
     size_t moved_before,
         moved_at_trim; /* At the last pool_should_trim, and at the last that returned true. */
@@ -39,9 +39,10 @@ struct pool {
 struct pool *pool_new(size_t bytes, size_t overhead_bytes)
 {
     struct pool *pool = memory_new(sizeof *pool);
-    CHECK(bytes && overhead_bytes);
-    pool->bytes_max = bytes;
-    pool->overhead_max = overhead_bytes;
+    pool->bytes = RESOURCE_BYTES_IN_FLIGHT;
+    pool->overhead = RESOURCE_REQUEST_MEMORY;
+    resource_open(pool->bytes, bytes);
+    resource_open(pool->overhead, overhead_bytes);
     return pool;
 }
 
@@ -68,9 +69,9 @@ void pool_resize(struct pool *pool, struct metrics *metrics, size_t before, size
 {
     size_t large_before = before > POOL_SMALL_BYTES ? before : 0;
     size_t large_after = after > POOL_SMALL_BYTES ? after : 0;
-    change(&pool->overhead, before - large_before, after - large_after);
+    resource_resize(pool->overhead, before - large_before, after - large_after);
     if (large_after == large_before) return;
-    change(&pool->bytes, large_before, large_after);
+    resource_resize(pool->bytes, large_before, large_after);
     change(&pool->moved, 0, larger(large_before, large_after) - lesser(large_before, large_after));
     if (metrics) metric_add(&metrics->bytes_in_flight, large_after - large_before);
 }
@@ -88,29 +89,31 @@ bool pool_should_trim(struct pool *pool)
 
 /* --- admission --- */
 
-static size_t ceiling_of(size_t budget, enum pool_class class)
+/* The reserve for renewals and outcomes does not shrink when other resources borrow memory. */
+static size_t ceiling_of(enum resource resource, enum pool_class class)
 {
     CHECK(class < POOL_CLASSES);
+    size_t budget = class >= POOL_VITAL ? resource_maximum(resource) : resource_limit(resource);
     return budget * classes[class].ceiling / WHOLE;
 }
 
 bool pool_is_short(const struct pool *pool, enum pool_class class)
 {
-    return load(&pool->bytes) >= ceiling_of(pool->bytes_max, class);
+    return resource_used(pool->bytes) >= ceiling_of(pool->bytes, class);
 }
 
 bool pool_admits_more(const struct pool *pool, enum pool_class class, size_t more, size_t own, size_t others)
 {
     if (more + own + others <= POOL_SMALL_BYTES) return true;
-    size_t ceiling = ceiling_of(pool->bytes_max, class), total = load(&pool->bytes) + more;
+    size_t ceiling = ceiling_of(pool->bytes, class), total = resource_used(pool->bytes) + more;
     if (classes[class].any_size && !pool_is_short(pool, POOL_IDLE)) return true;
     size_t left_free = others * (WHOLE - classes[class].share) / classes[class].share;
-    return total <= ceiling && total + left_free <= larger(ceiling, pool->bytes_max);
+    return total <= ceiling && total + left_free <= larger(ceiling, resource_limit(pool->bytes));
 }
 
 bool pool_admits_overhead(const struct pool *pool, enum pool_class class, size_t bytes)
 {
-    return load(&pool->overhead) + bytes < ceiling_of(pool->overhead_max, class);
+    return resource_used(pool->overhead) + bytes < ceiling_of(pool->overhead, class);
 }
 
 /* --- reservations --- */
@@ -223,7 +226,7 @@ void pool_evict(const struct pool *pool, struct pool_readers *readers, unsigned 
         largest = larger(largest, reader->bytes);
     }
     CHAIN_EACH (reader, readers, link) {
-        if (total <= largest + pool->bytes_max / threads) return;
+        if (total <= largest + resource_maximum(pool->bytes) / threads) return;
         total -= reader->bytes;
         pool_set_unread(readers, reader, 0);
         reader->evicted = true;

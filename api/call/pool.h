@@ -1,8 +1,9 @@
 /* The memory for requests and responses, and the policy for it. Callers report what they use, and ask whether a
- * class of work may have more. They cannot read the counters. README.md summarizes the policy.
+ * class of work may have more. README.md summarizes the policy.
  *
- * There are two budgets, so that neither can displace the other: buffers above POOL_SMALL_BYTES are "bytes in
- * flight", and everything smaller is "overhead". All threads share the pool, but each queue of waiters and each
+ * It has two rows of base/resource.h, so that neither can displace the other: buffers above POOL_SMALL_BYTES are
+ * "bytes in flight", and everything smaller is "overhead", the row of request memory.
+ * All threads share the pool, but each queue of waiters and each
  * list of readers belongs to one thread. */
 #ifndef COORDD_API_CALL_POOL_H
 #define COORDD_API_CALL_POOL_H
@@ -35,6 +36,7 @@ enum pool_class {
     POOL_CLASSES
 };
 
+/* Opens both accounts, so a process has one pool at a time. 0 selects the maximum of the table. */
 struct pool *pool_new(size_t bytes, size_t overhead_bytes);
 void pool_free(struct pool *pool);
 

@@ -1,6 +1,8 @@
 #include "api/call/problem.h"
 
+#include "base/check.h"
 #include "base/json_field.h"
+#include "base/resource.h"
 
 #include <ctype.h>
 
@@ -27,6 +29,7 @@ static void add_edge_facts(struct json *json, const struct problem *problem)
     if (problem->field.size) json_text_field(json, "field", problem->field);
     if (problem->allow) add_methods(json, problem->allow);
     if (problem->limit) json_uint_field(json, "limit", problem->limit);
+    if (problem->resource) json_string_field(json, "resource", resource_table[problem->resource].name);
     if (problem->has_byte_offset) json_uint_field(json, "byte_offset", problem->byte_offset);
     if (problem->warning.size) json_text_field(json, "warning", problem->warning);
 }
@@ -67,6 +70,15 @@ static void add_detail(struct json *json, const struct problem *problem)
     if (shows_token_of_holder(problem)) buffer_add_text(&text, DETAIL_TOKEN_OF_HOLDER);
     json_text_field(json, "detail", buffer_slice(&text));
     buffer_free(&text);
+}
+
+struct problem problem_overloaded(enum resource resource, const char *detail)
+{
+    resource_count_rejection(resource);
+    if (!detail) detail = resource_table[resource].message;
+    CHECK(detail);
+    return (struct problem){
+        .outcome = OUTCOME_OVERLOADED, .detail = slice_text(detail), .resource = resource};
 }
 
 void problem_json(const struct problem *problem, struct buffer *out)

@@ -3,6 +3,7 @@
 #define COORDD_API_CALL_PROBLEM_H
 
 #include "base/buffer.h"
+#include "base/resource_ids.h"
 #include "coord/codec/record.h"
 #include "coord/outcome_table.h"
 
@@ -12,11 +13,12 @@ struct problem {
     const struct record *shape; /* the layout of `facts`, which come from the state machine, or NULL */
     const void *facts;
     /* The API layer adds these details. Each is written only if it is set. */
-    struct slice field;   /* the field or parameter at fault, such as "items[3].id" */
-    const char *allow;    /* the allowed methods, such as "GET, HEAD" */
-    uint64_t limit;       /* the limit that was exceeded */
-    uint64_t retry_s;     /* Retry-After, which every 429 and 503 has; by default from `facts`, or else 1 */
-    bool has_byte_offset; /* `byte_offset` is the position of the error in the body. */
+    struct slice field;     /* the field or parameter at fault, such as "items[3].id" */
+    const char *allow;      /* the allowed methods, such as "GET, HEAD" */
+    uint64_t limit;         /* the limit that was exceeded */
+    enum resource resource; /* the resource that is full */
+    uint64_t retry_s;       /* Retry-After, which every 429 and 503 has; by default from `facts`, or else 1 */
+    bool has_byte_offset;   /* `byte_offset` is the position of the error in the body. */
     uint64_t byte_offset;
     struct slice warning; /* about input that was accepted but may be a mistake; printable ASCII */
 };
@@ -27,6 +29,9 @@ static inline struct slice warning_join(struct arena *arena, struct slice first,
     return arena_printf(arena, "%.*s%s%.*s", SLICE_ARGS(first), first.size && second.size ? "; " : "",
                         SLICE_ARGS(second));
 }
+
+/* Counts a rejection by the resource, and returns its error. If `detail` is NULL, the row's message is used. */
+struct problem problem_overloaded(enum resource resource, const char *detail);
 
 /* Appends one JSON object and a newline. */
 void problem_json(const struct problem *problem, struct buffer *out);

@@ -2,11 +2,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 
 /* --- chunks --- */
-
-static _Atomic uint64_t bytes_alive;
 
 struct chunk *chunk_new(struct slice bytes)
 {
@@ -15,7 +13,7 @@ struct chunk *chunk_new(struct slice bytes)
     atomic_init(&chunk->references, 1);
     chunk->size = (uint32_t)bytes.size;
     memcpy(chunk->bytes, bytes.data, bytes.size);
-    atomic_fetch_add_explicit(&bytes_alive, bytes.size, memory_order_relaxed);
+    resource_reserve(RESOURCE_EVENTS, bytes.size);
     return chunk;
 }
 
@@ -27,18 +25,18 @@ void chunk_hold(struct chunk *chunk)
 void chunk_release(struct chunk *chunk)
 {
     if (atomic_fetch_sub_explicit(&chunk->references, 1, memory_order_acq_rel) != 1) return;
-    atomic_fetch_sub_explicit(&bytes_alive, chunk->size, memory_order_relaxed);
+    resource_release(RESOURCE_EVENTS, chunk->size);
     free(chunk);
 }
 
 uint64_t chunk_bytes_alive(void)
 {
-    return atomic_load_explicit(&bytes_alive, memory_order_relaxed);
+    return resource_used(RESOURCE_EVENTS);
 }
 
 uint64_t chunk_bytes_budget(void)
 {
-    return memory_share(MEMORY_EVENTS);
+    return resource_limit(RESOURCE_EVENTS);
 }
 
 /* The message is built from a copy of the chunks, and it may be larger than they are. */
@@ -52,7 +50,7 @@ uint64_t chunk_bytes_per_revision(void)
 uint64_t chunk_bytes_ceiling(void)
 {
     enum { LARGE_CHUNK = 8 * 1024 * 1024 };
-    return chunk_bytes_budget() + LARGE_CHUNK + chunk_bytes_per_revision();
+    return resource_maximum(RESOURCE_EVENTS) + LARGE_CHUNK + chunk_bytes_per_revision();
 }
 
 /* --- batches --- */

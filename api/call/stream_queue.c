@@ -11,6 +11,8 @@
  * last. */
 #include "api/call/call_internal.h"
 
+#include "base/resource.h"
+
 #include <malloc.h>
 
 enum {
@@ -199,7 +201,7 @@ struct stream *stream_new(struct dispatcher *dispatcher, uint64_t number, enum s
     stream->number = number;
     stream->form = form;
     dispatcher->stream_count++;
-    dispatcher->shared->streams++;
+    resource_reserve(RESOURCE_STREAMS, 1);
     if (dispatcher->stream_count > dispatcher->streams_peak)
         dispatcher->streams_peak = dispatcher->stream_count;
     metric_set(&dispatcher->metrics->streams, dispatcher->stream_count);
@@ -223,7 +225,7 @@ void stream_free(struct stream *stream)
     pop(stream, stream->count);
     free(stream);
     dispatcher->stream_count--;
-    dispatcher->shared->streams--;
+    resource_release(RESOURCE_STREAMS, 1);
     metric_set(&dispatcher->metrics->streams, dispatcher->stream_count);
     trim_memory(dispatcher);
 }

@@ -171,7 +171,8 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
             win(rpc, contender);
     } else if (!contender->predecessor_created &&
                !pool_admits_more(rpc_dispatcher(rpc)->shared->pool, POOL_IDLE, 0, contender->value.size, 0)) {
-        rpc_fail(rpc, RPC_UNAVAILABLE, "coordd: too many large values are waiting on this node; retry later");
+        rpc_finish(rpc, rpc_overloaded(RESOURCE_BYTES_IN_FLIGHT,
+                                       "too many large values are waiting on this node; retry later"));
     } else {
         set_predecessor(rpc, contender, predecessor);
         watch_deletion(rpc, contender->key, revision, &contender->watches[0]);

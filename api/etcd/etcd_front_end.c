@@ -74,12 +74,10 @@ static void on_output(void *context)
     byte_socket_has_output(context);
 }
 
-static bool has_room(void *context)
+static enum resource lacking(void *context)
 {
     struct connection *connection = context;
-    if (connection_has_room(connection)) return true;
-    metric_add(&connection->loop->metrics->refused[connection->over_limit], 1);
-    return false;
+    return connection_has_room(connection) ? RESOURCE_NONE : capacity_lacking(connection->over_limit);
 }
 
 /* --- the choice of the transport --- */
@@ -102,7 +100,7 @@ static bool open_transport(struct connection *connection, bool http2)
                                         .certificate = connection_certificate(connection),
                                         .context = connection,
                                         .on_output = on_output,
-                                        .has_room = has_room});
+                                        .lacking = lacking});
     return true;
 }
 

@@ -28,8 +28,8 @@ struct grpc_options {
     void *context;
     /* There is new output. Call grpc_output later, not from this callback. */
     void (*on_output)(void *context);
-    /* Returns false if the connection exceeds a connection limit, so that it may only renew leases. */
-    bool (*has_room)(void *context);
+    /* If the connection is above a limit, returns that resource. Only vital RPCs are then served. */
+    enum resource (*lacking)(void *context);
 };
 
 struct grpc *grpc_new(const struct grpc_options *options);

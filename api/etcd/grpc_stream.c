@@ -6,6 +6,7 @@
 #include "api/etcd/gzip.h"
 #include "api/http/http.h"
 #include "base/memory.h"
+#include "base/resource.h"
 
 enum {
     PREFIX_SIZE = 5, /* A message begins with a flag for compression and its size in 4 bytes. */
@@ -281,8 +282,7 @@ static size_t announced_size(struct slice bytes)
 
 static void reject_for_capacity(struct grpc_stream *stream)
 {
-    metric_add(&stream->grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
-    reject(stream, RPC_TOO_MANY_LARGE_REQUESTS);
+    reject(stream, rpc_overloaded(RESOURCE_BYTES_IN_FLIGHT, NULL));
 }
 
 static void deliver(struct grpc_stream *stream, struct slice message)
@@ -448,7 +448,7 @@ static void evict(struct pool_reader *reader)
     stream->output_taken = 0;
     stream->finished = false; /* No status may follow the incomplete output. */
     count_buffers(stream);
-    metric_add(&grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
+    resource_count_rejection(RESOURCE_BYTES_IN_FLIGHT);
     nghttp2_submit_rst_stream(grpc->session, NGHTTP2_FLAG_NONE, stream->id, NGHTTP2_INTERNAL_ERROR);
     grpc->options.on_output(grpc->options.context);
 }
@@ -485,28 +485,35 @@ void grpc_stream_free(struct grpc_stream *stream)
 
 /* Beyond its guaranteed streams, a connection takes only as much of the node's memory for streams as it leaves free.
  * Its first stream of renewals is never rejected. */
-static bool has_room_for_stream(const struct grpc_stream *stream, unsigned flags)
+static enum resource lacking_for_stream(const struct grpc_stream *stream, unsigned flags)
 {
     const struct grpc *grpc = stream->grpc;
     const struct pool *pool = pool_of(stream);
+    bool fits;
     if ((flags & RPC_VITAL) && grpc->vital_streams < STREAMS_GUARANTEED)
-        return !grpc->vital_streams || pool_admits_overhead(pool, POOL_VITAL, 0);
-    if (grpc->account.streams <= STREAMS_GUARANTEED)
-        return pool_admits_overhead(pool, flags & RPC_SERVER_STREAM ? POOL_LASTING : POOL_REQUEST, 0);
-    return !rpc_host_is_full(grpc->options.host) && !pool_is_short(pool, POOL_REQUEST) &&
-           pool_admits_overhead(pool, POOL_LASTING, grpc->account.streams * (STREAM_BYTES + RPC_BYTES));
+        fits = !grpc->vital_streams || pool_admits_overhead(pool, POOL_VITAL, 0);
+    else if (grpc->account.streams <= STREAMS_GUARANTEED)
+        fits = pool_admits_overhead(pool, flags & RPC_SERVER_STREAM ? POOL_LASTING : POOL_REQUEST, 0);
+    else if (rpc_host_is_full(grpc->options.host))
+        return RESOURCE_REQUESTS;
+    else if (pool_is_short(pool, POOL_REQUEST))
+        return RESOURCE_BYTES_IN_FLIGHT;
+    else
+        fits = pool_admits_overhead(pool, POOL_LASTING, grpc->account.streams * (STREAM_BYTES + RPC_BYTES));
+    return fits ? RESOURCE_NONE : RESOURCE_REQUEST_MEMORY;
 }
 
 static struct rpc_status check_limits(const struct grpc_stream *stream, unsigned flags)
 {
     struct grpc *grpc = stream->grpc;
-    if (!(flags & RPC_VITAL) && !grpc->options.has_room(grpc->options.context)) {
+    enum resource lacking = flags & RPC_VITAL ? RESOURCE_NONE : grpc->options.lacking(grpc->options.context);
+    if (lacking) {
         grpc_go_away(grpc);
-        return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many connections to this node are open");
+        return rpc_overloaded(lacking, NULL);
     }
-    if (!has_capacity(stream, grpc->head.token.size) || !has_room_for_stream(stream, flags))
-        return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many requests are in progress on this node; "
-                                       "retry later or use another node");
+    if (!has_capacity(stream, grpc->head.token.size)) return rpc_overloaded(RESOURCE_BYTES_IN_FLIGHT, NULL);
+    lacking = lacking_for_stream(stream, flags);
+    if (lacking) return rpc_overloaded(lacking, resource_table[RESOURCE_REQUESTS].message);
     return RPC_SUCCESS;
 }
 
@@ -521,8 +528,8 @@ static bool begin_gateway(struct grpc_stream *stream)
 {
     struct grpc *grpc = stream->grpc;
     bool many = grpc->account.streams > STREAMS_GUARANTEED;
-    if (grpc->account.streams > 1 &&
-        (many ? !has_room_for_stream(stream, 0) : !pool_admits_overhead(pool_of(stream), POOL_OUTCOME, 0))) {
+    if (grpc->account.streams > 1 && (many ? lacking_for_stream(stream, 0) != RESOURCE_NONE
+                                           : !pool_admits_overhead(pool_of(stream), POOL_OUTCOME, 0))) {
         nghttp2_submit_rst_stream(grpc->session, NGHTTP2_FLAG_NONE, stream->id, NGHTTP2_REFUSED_STREAM);
         return false;
     }

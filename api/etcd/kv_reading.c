@@ -2,7 +2,7 @@
 #include "api/etcd/kv_reading.h"
 
 #include "base/memory.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/operation.h"
 
 /* --- calls --- */
@@ -141,7 +141,7 @@ void reading_count_memory(struct rpc *rpc, struct reading *reading, size_t bytes
 bool reading_reserve(struct rpc *rpc, struct reading *reading, size_t bytes)
 {
     if (bytes <= reading->reserved) return true;
-    if (bytes > memory_share(MEMORY_IN_FLIGHT) / 16 * 15) {
+    if (bytes > resource_maximum(RESOURCE_BYTES_IN_FLIGHT) / 16 * 15) {
         rpc_finish(rpc,
                    RPC_STATUS(FAILED_PRECONDITION,
                               "coordd: too_many_keys: this node has too little memory to sort so large a "

@@ -1,8 +1,8 @@
 /* The KV service. Each write or transaction is one call, and kv_range.c implements Range. */
 #include "api/etcd/kv_reading.h"
 
-#include "base/memory_share.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coord/level.h"
 #include "coord/txn/txn.h"
 
@@ -14,7 +14,7 @@ static uint64_t configured_allowance;
 void etcd_kv_set_allowance(uint64_t mib)
 {
     configured_allowance =
-        mib ? mib * MIB : lesser(memory_share(MEMORY_IN_FLIGHT) / 2, DEFAULT_ALLOWANCE_MAX);
+        mib ? mib * MIB : lesser(resource_maximum(RESOURCE_BYTES_IN_FLIGHT) / 2, DEFAULT_ALLOWANCE_MAX);
 }
 
 static uint64_t allowance_of(struct rpc *rpc)

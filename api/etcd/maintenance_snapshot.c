@@ -83,7 +83,7 @@ static void written(struct rpc *rpc, const struct call *call, void *context)
     }
     download->file = fcntl(call->response.file, F_DUPFD_CLOEXEC, 0);
     if (download->file < 0) {
-        rpc_fail(rpc, RPC_UNAVAILABLE, "coordd: overloaded: this node has too many open files");
+        rpc_finish(rpc, rpc_overloaded(RESOURCE_SYSTEM, NULL));
         return;
     }
     download->hash = EVP_MD_CTX_new();

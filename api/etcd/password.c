@@ -3,6 +3,7 @@
 #include "base/blake2b.h"
 #include "base/chain.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/access/etcd_users.h"
 #include "coord/activity.h"
 
@@ -135,6 +136,7 @@ static struct password_job *take_next(void)
         if (job->turn < next->turn) next = job;
     if (next) {
         CHAIN_REMOVE(&queue.waiting, next, link);
+        resource_release(RESOURCE_PASSWORD_CHECKS, 1);
         next->state = RUNNING;
         queue.turn = next->turn;
     }
@@ -173,23 +175,26 @@ static void *work(void *unused)
 
 static bool enqueue(struct password_job *job)
 {
-    size_t count = 0, own = 0;
+    size_t own = 0;
     pthread_t thread;
     job->turn = queue.turn + 1;
     CHAIN_EACH (other, &queue.waiting, link) {
-        count++;
         if (other->address != job->address) continue;
         own++;
         job->turn = other->turn + 1;
     }
     /* The last places are for addresses that have few. */
-    if (own >= PASSWORD_JOBS_PER_ADDRESS || count + own >= PASSWORD_JOBS_MAX) return false;
+    if (own >= PASSWORD_JOBS_PER_ADDRESS || !resource_fits(RESOURCE_PASSWORD_CHECKS, own + 1)) {
+        resource_count_rejection(RESOURCE_PASSWORD_CHECKS);
+        return false;
+    }
     if (!queue.has_thread) {
         if (pthread_create(&thread, NULL, work, NULL)) return false;
         pthread_detach(thread);
         queue.has_thread = true;
     }
     CHAIN_APPEND(&queue.waiting, job, link);
+    resource_reserve(RESOURCE_PASSWORD_CHECKS, 1);
     return true;
 }
 
@@ -232,7 +237,10 @@ void password_job_free(struct password_job *job)
 {
     if (!job) return;
     pthread_mutex_lock(&queue.lock);
-    if (job->state == WAITING) CHAIN_REMOVE(&queue.waiting, job, link);
+    if (job->state == WAITING) {
+        CHAIN_REMOVE(&queue.waiting, job, link);
+        resource_release(RESOURCE_PASSWORD_CHECKS, 1);
+    }
     if (job->state == RUNNING)
         job->state = ABANDONED;
     else

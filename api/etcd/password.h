@@ -11,7 +11,7 @@
 
 #include "base/slice.h"
 
-enum { PASSWORD_JOBS_MAX = 4096, PASSWORD_JOBS_PER_ADDRESS = 512, PASSWORD_SALT_SIZE = 32 };
+enum { PASSWORD_JOBS_PER_ADDRESS = 512, PASSWORD_SALT_SIZE = 32 };
 
 /* The library takes C strings, so a password cannot contain a zero byte. */
 bool password_is_valid(struct slice password);

@@ -2,6 +2,7 @@
 #include "api/etcd/rpc_internal.h"
 
 #include "base/memory.h"
+#include "base/resource.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,11 +132,9 @@ static bool has_capacity(const struct rpc *rpc, size_t more)
 
 static void fail_for_capacity(struct rpc *rpc)
 {
-    metric_add(&rpc->host->dispatcher->metrics->refused[REFUSED_BYTES], 1);
-    rpc_fail_call(
-        rpc, &(struct call){.response.outcome = OUTCOME_OVERLOADED,
-                            .response.detail = SLICE("this node has no memory left for so large a response; "
-                                                     "retry later, or request fewer keys")});
+    rpc_finish(rpc, rpc_overloaded(RESOURCE_BYTES_IN_FLIGHT,
+                                   "this node has no memory left for so large a response; "
+                                   "retry later, or request fewer keys"));
 }
 
 bool rpc_reserve(struct rpc *rpc, size_t bytes)
@@ -231,7 +230,7 @@ void rpc_finish(struct rpc *rpc, struct rpc_status status)
         rpc->transport->finish(rpc->context, status);
         return;
     }
-    metric_add(&host->dispatcher->metrics->refused[REFUSED_REFUSALS], 1);
+    resource_count_rejection(RESOURCE_ADDRESS_ERRORS);
     rpc->delayed = status;
     heap_set(&host->deadlines, &rpc->deadline, dispatcher_now_ms(host->dispatcher) + ERROR_DELAY_MS);
 }
@@ -402,10 +401,9 @@ bool rpc_keep_decoded(struct rpc *rpc, struct arena mark, size_t size)
     if (!fits) {
         arena_rewind(&rpc->arena, mark);
         total = arena_size(&rpc->arena);
-        metric_add(&rpc->host->dispatcher->metrics->refused[REFUSED_BYTES], 1);
     }
     count_bytes(rpc, total);
-    if (!fits) rpc_finish(rpc, RPC_TOO_MANY_LARGE_REQUESTS);
+    if (!fits) rpc_finish(rpc, rpc_overloaded(RESOURCE_BYTES_IN_FLIGHT, NULL));
     return fits;
 }
 

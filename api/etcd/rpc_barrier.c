@@ -28,8 +28,9 @@ void rpc_check_barrier(struct rpc_host *host)
     for (struct rpc *rpc = host->rpcs.first; rpc && host->renewal_holders; rpc = rpc->link.next) {
         rpc->delays_barrier = holds_renewals(rpc) && (first || rpc->delays_barrier);
         if (rpc->delays_barrier && now_ms >= host->barrier_ms + BARRIER_WAIT_MS)
-            rpc_finish(rpc, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this stream sends renewals faster "
-                                                    "than they are processed or their responses are read"));
+            rpc_finish(rpc, rpc_overloaded(RESOURCE_RENEWAL_BATCHES,
+                                           "this stream sends renewals faster "
+                                           "than they are processed or their responses are read"));
         else
             waits |= rpc->delays_barrier;
     }

@@ -157,6 +157,7 @@ static void send_error(struct exchange *exchange, const struct problem *problem)
 {
     complete(call_of(exchange), &(struct call){.request.operation = exchange->operation,
                                                .response.outcome = problem->outcome,
+                                               .response.resource = problem->resource,
                                                .response.detail = problem->detail});
 }
 
@@ -226,14 +227,11 @@ void rpc_shed_streams(struct rpc_host *host)
 {
     uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
     if (chunk_bytes_alive() < chunk_bytes_ceiling() || now_ms < host->shed_ms + SHED_INTERVAL_MS) return;
-    struct rpc_status status =
-        RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many events on this node wait "
-                                "for slow clients; resume the watch");
     host->shed_ms = now_ms;
-    while (host->starved.first) rpc_finish(host->starved.first->rpc, status);
+    while (host->starved.first) rpc_finish(host->starved.first->rpc, rpc_overloaded(RESOURCE_EVENTS, NULL));
     CHAIN_EACH (rpc, &host->rpcs, link)
         if (rpc->has_streams && (rpc->congested || (rpc->awaits_room && rpc_exceeds_share(rpc))))
-            rpc_finish(rpc, status);
+            rpc_finish(rpc, rpc_overloaded(RESOURCE_EVENTS, NULL));
 }
 
 void rpc_stream_written(struct rpc_call *call)
@@ -300,6 +298,7 @@ static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call
     if (!call_prepare(exchange, call, &rpc->info, &problem)) {
         call->response.outcome = problem.outcome;
         call->response.detail = problem.detail;
+        call->response.resource = problem.resource;
         exchange_count_unsubmitted(exchange, call->request.operation, problem.outcome);
         return false;
     }
@@ -369,6 +368,8 @@ struct rpc_status rpc_status_of_call(const struct rpc *rpc, const struct call *c
 {
     if (call->response.outcome == OUTCOME_FORBIDDEN && rpc->library == RPC_LIBRARY_GO)
         return ETCD_PERMISSION_DENIED;
+    if (call->response.resource)
+        return rpc_status_of_resource(call->response.resource, call->response.detail);
     return rpc_status_of(call->response.outcome, call->response.detail, arena);
 }
 

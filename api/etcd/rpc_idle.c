@@ -7,6 +7,7 @@
  * credential needs no separate check. */
 #include "api/etcd/rpc_internal.h"
 
+#include "base/resource.h"
 #include "coord/access/auth.h"
 
 enum { FIRST_CHECK_MS = 1000, CHECK_INTERVAL_MS = 5000 };
@@ -89,12 +90,11 @@ static void check(struct rpc *rpc)
 {
     struct dispatcher *dispatcher = rpc->host->dispatcher;
     if (is_lasting(rpc) && !take_slot(rpc)) {
-        metric_add(&dispatcher->metrics->refused[REFUSED_CLIENT_WAITING], 1);
+        resource_count_rejection(RESOURCE_CLIENT_WAITS);
         rpc_finish(rpc, (struct rpc_status){RPC_UNAVAILABLE, ETCD_TOO_MANY_REQUESTS.message});
     } else if (must_yield(rpc)) {
-        rpc_finish(rpc,
-                   RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node has too many open streams, and "
-                                           "this one is not in use"));
+        rpc_finish(rpc, rpc_overloaded(RESOURCE_REQUEST_MEMORY, "this node has too many open streams, and "
+                                                                "this one is not in use"));
     } else if (!rpc->authenticated && !has_flag(rpc, RPC_PUBLIC_STREAM) &&
                dispatcher_view(dispatcher)->any_access_on) {
         rpc_submit(rpc, rpc_call_new(rpc, operation_by_name(SLICE("auth.me"))), on_identity, NULL);

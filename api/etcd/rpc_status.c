@@ -8,6 +8,9 @@
 #include "api/etcd/rpc_status.h"
 
 #include "api/call/problem.h"
+#include "base/resource.h"
+
+#include <stdio.h>
 
 const char *rpc_code_name(enum rpc_code code)
 {
@@ -66,6 +69,20 @@ static enum rpc_code code_of(const struct outcome_facts *facts)
     default:
         return facts->status < 400 ? RPC_INTERNAL : RPC_FAILED_PRECONDITION;
     }
+}
+
+struct rpc_status rpc_status_of_resource(enum resource resource, struct slice detail)
+{
+    enum { MESSAGE_BYTES = 256 };
+    static __thread char message[MESSAGE_BYTES];
+    snprintf(message, sizeof message, "coordd: overloaded: %.*s (resource: %s)", SLICE_ARGS(detail),
+             resource_table[resource].name);
+    return (struct rpc_status){RPC_UNAVAILABLE, slice_text(message)};
+}
+
+struct rpc_status rpc_overloaded(enum resource resource, const char *detail)
+{
+    return rpc_status_of_resource(resource, problem_overloaded(resource, detail).detail);
 }
 
 struct rpc_status rpc_status_of(enum outcome outcome, struct slice detail, struct arena *arena)

@@ -4,6 +4,7 @@
 #define COORDD_API_ETCD_RPC_STATUS_H
 
 #include "base/arena.h"
+#include "base/resource_ids.h"
 #include "coord/outcome.h"
 
 enum rpc_code {
@@ -34,9 +35,6 @@ struct rpc_status {
 
 #define RPC_STATUS(code, literal) ((struct rpc_status){RPC_##code, SLICE(literal)})
 #define RPC_SUCCESS RPC_STATUS(OK, "")
-#define RPC_TOO_MANY_LARGE_REQUESTS                                                                          \
-    RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node is receiving too many large "                     \
-                            "requests; retry later or use another node")
 
 #define ETCD_EMPTY_KEY RPC_STATUS(INVALID_ARGUMENT, "etcdserver: key is not provided")
 #define ETCD_KEY_NOT_FOUND RPC_STATUS(INVALID_ARGUMENT, "etcdserver: key not found")
@@ -72,5 +70,9 @@ const char *rpc_code_name(enum rpc_code code);
 /* Returns the status for a failed call. If etcd has no equivalent error, the message has coordd's error code
  * and `detail`, and is allocated in the arena. */
 struct rpc_status rpc_status_of(enum outcome outcome, struct slice detail, struct arena *arena);
+/* Returns the status of an `overloaded` error. Its message is valid until this thread creates another one. */
+struct rpc_status rpc_status_of_resource(enum resource resource, struct slice detail);
+/* The same for a new rejection, with the arguments of problem_overloaded. */
+struct rpc_status rpc_overloaded(enum resource resource, const char *detail);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "api/etcd/kv.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/watch/watch_keys.h"
 
 /* IDs are not negative, and the keys of a map are not zero. */
@@ -75,13 +76,12 @@ static void refuse(struct watch_rpc *state, struct slice reason)
  * After "invalid auth token", clientv3 retries without a pause, so only a client that has a token may get it. */
 static void handle_failure(struct watch_rpc *state, const struct call *call)
 {
-    const struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
     const struct outcome_facts *facts = outcome_facts(call->response.outcome);
     struct slice detail = call->response.detail.size ? call->response.detail : slice_text(facts->title);
     struct arena arena = {0};
     struct slice message = rpc_status_of_call(state->rpc, call, &arena).message;
     bool never_fits = call->response.outcome == OUTCOME_OVERLOADED &&
-                      state->by_id.count >= dispatcher_streams_max(dispatcher->shared);
+                      state->by_id.count >= resource_limit(RESOURCE_STREAMS);
     if (call->response.outcome == OUTCOME_FORBIDDEN)
         refuse(state,
                arena_printf(&arena, "rpc error: code = PermissionDenied desc = %.*s", SLICE_ARGS(message)));

@@ -179,9 +179,11 @@ static bool reserve_for_renewal(struct part *part, struct problem *problem)
         flight_add(part->batch->request->connection, bytes);
         return true;
     }
-    problem->outcome = OUTCOME_OVERLOADED;
-    problem->detail =
-        SLICE("this node is overloaded; send the renewal as a separate request, which has priority");
+    enum resource lacking =
+        pool_admits_overhead(pool, POOL_REQUEST, 0) ? RESOURCE_BYTES_IN_FLIGHT : RESOURCE_REQUEST_MEMORY;
+    if (dispatcher->call_count >= dispatcher->calls_max) lacking = RESOURCE_REQUESTS;
+    *problem = problem_overloaded(
+        lacking, "this node is overloaded; send the renewal as a separate request, which has priority");
     return false;
 }
 
@@ -198,16 +200,15 @@ static bool lacks_memory_for_write(const struct part *part)
 static bool admit_part(struct part *part, const struct call *call, struct problem *problem)
 {
     if (loop_now_ms(loop_of(part->batch)) >= part->batch->deadline_ms) {
-        problem->outcome = OUTCOME_OVERLOADED;
-        problem->detail = SLICE("the operation did not run, because the rest of its batch took too long");
+        *problem = problem_overloaded(
+            RESOURCE_RESPONSE_TIME, "the operation did not run, because the rest of its batch took too long");
         return false;
     }
     if (is_renewal(part)) return reserve_for_renewal(part, problem);
     if (lacks_memory_for_write(part)) {
-        metric_add(&loop_of(part->batch)->metrics->refused[REFUSED_BYTES], 1);
-        problem->outcome = OUTCOME_OVERLOADED;
-        problem->detail =
-            SLICE("the operation did not run, because this node has no memory left for its response");
+        *problem = problem_overloaded(
+            RESOURCE_BYTES_IN_FLIGHT,
+            "the operation did not run, because this node has no memory left for its response");
         return false;
     }
     return part == part->batch->parts ||
@@ -415,11 +416,10 @@ void serve_batch(struct request *request, const struct request_head *head, struc
     if (!request_admit(request, call->request.caller, info.body_size, &problem) || !valid) {
         refuse(loop, request->req, NULL, &problem);
     } else if (!pool_admits(loop->api->shared.pool, POOL_REQUEST, reserved_bytes(&items))) {
-        metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
-        refuse(loop, request->req, NULL,
-               &(struct problem){.outcome = OUTCOME_OVERLOADED,
-                                 .detail = SLICE("this node has no memory left for the responses of a batch; "
-                                                 "retry later or use another node")});
+        problem = problem_overloaded(RESOURCE_BYTES_IN_FLIGHT,
+                                     "this node has no memory left for the responses of a batch; "
+                                     "retry later or use another node");
+        refuse(loop, request->req, NULL, &problem);
     } else {
         begin(request, head, &info, &items);
     }

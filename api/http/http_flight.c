@@ -14,6 +14,8 @@
  * therefore ends with connection_linger. */
 #include "api/http/http.h"
 
+#include "base/resource.h"
+
 #include <errno.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -37,7 +39,7 @@ static void evict_reader(struct pool_reader *reader)
 {
     struct connection *connection = CONTAINER_OF(reader, struct connection, reader);
     struct request *request = &http_of(connection)->request;
-    metric_add(&connection->loop->metrics->refused[REFUSED_BYTES], 1);
+    resource_count_rejection(RESOURCE_BYTES_IN_FLIGHT);
     shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
     if (request->batch) batch_abandon(request);
 }

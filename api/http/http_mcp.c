@@ -129,12 +129,7 @@ struct batch {
 
 /* A batch reserves this much for each message when it begins, so that it can always finish with errors. */
 enum { ERROR_BYTES = 1024 };
-#define NO_MEMORY                                                                                            \
-    (struct problem)                                                                                         \
-    {                                                                                                        \
-        .outcome = OUTCOME_OVERLOADED,                                                                       \
-        .detail = SLICE("the call did not run, because this node has no memory left for its response")       \
-    }
+#define NO_MEMORY "the call did not run, because this node has no memory left for its response"
 
 static void continue_batch(struct request *request);
 
@@ -210,9 +205,9 @@ static void reject_in_batch(const struct batch *batch, struct parsed *parsed)
 {
     const struct call *call = parsed->call;
     if (batch->interrupted)
-        parsed->problem = (struct problem){
-            .outcome = OUTCOME_OVERLOADED,
-            .detail = SLICE("the call did not run, because an earlier call of its batch was interrupted")};
+        parsed->problem =
+            problem_overloaded(RESOURCE_RESPONSE_TIME,
+                               "the call did not run, because an earlier call of its batch was interrupted");
     else if (record_number(call->request.operation->args, call->request.args, "wait"))
         parsed->problem =
             (struct problem){.outcome = OUTCOME_BAD_FIELD,
@@ -239,7 +234,7 @@ static void continue_batch(struct request *request)
         if (adds_much &&
             !pool_admits_more(loop->api->shared.pool, POOL_REQUEST, 0, batch->responses.size, 0)) {
             parsed.step = MCP_REJECT;
-            parsed.problem = NO_MEMORY;
+            parsed.problem = problem_overloaded(RESOURCE_BYTES_IN_FLIGHT, NO_MEMORY);
         }
         if (!admit(request, &batch->info, &parsed)) {
             exchange_count_unsubmitted(&request->exchange, parsed.counted_as, parsed.problem.outcome);
@@ -292,7 +287,8 @@ void serve_mcp(struct request *request, const struct request_head *head, struct 
     } else if (!connection_has_room(request->connection)) {
         refuse_over_limit(loop, req, request->connection->over_limit);
     } else if (!pool_admits(loop->api->shared.pool, POOL_REQUEST, reserved_bytes(messages))) {
-        refuse(loop, req, METRICS_PAGES, &NO_MEMORY);
+        struct problem full = problem_overloaded(RESOURCE_BYTES_IN_FLIGHT, NO_MEMORY);
+        refuse(loop, req, METRICS_PAGES, &full);
     } else {
         struct batch *batch = h2o_mem_alloc_shared(&req->pool, sizeof *batch, free_batch);
         *batch = (struct batch){

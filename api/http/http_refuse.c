@@ -6,6 +6,8 @@
  * delayed. */
 #include "api/http/http.h"
 
+#include "base/resource.h"
+
 enum { DELAY_MS = 1000 };
 
 /* A delayed error response. It is stored in the pool of its request. */
@@ -68,7 +70,7 @@ void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, 
         send_reply(loop, req, reply, body);
         return;
     }
-    metric_add(&loop->metrics->refused[REFUSED_REFUSALS], 1);
+    resource_count_rejection(RESOURCE_ADDRESS_ERRORS);
     delay(connection, req, reply, body);
 }
 
@@ -87,14 +89,10 @@ void refuse(struct loop *loop, h2o_req_t *req, const struct operation *operation
 void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal why)
 {
     bool address = why == REFUSED_ADDRESS;
-    metric_add(&loop->metrics->refused[why], 1);
+    struct problem problem = problem_overloaded(capacity_lacking(why), NULL);
+    problem.limit = address ? loop->api->address_max : loop->api->connections_max;
     req->http1_is_persistent = 0;
-    refuse(loop, req, NULL,
-           &(struct problem){
-               .outcome = OUTCOME_OVERLOADED,
-               .limit = address ? loop->api->address_max : loop->api->connections_max,
-               .detail = address ? SLICE("too many connections to this node are open from your address")
-                                 : SLICE("too many connections to this node are open")});
+    refuse(loop, req, NULL, &problem);
 }
 
 struct reply connection_reply_to_problem(const struct connection *connection, const struct problem *problem,
@@ -107,12 +105,9 @@ struct reply connection_reply_to_problem(const struct connection *connection, co
 void refuse_unfinished(struct connection *connection)
 {
     struct loop *loop = connection->loop;
-    struct problem problem = {
-        .outcome = OUTCOME_OVERLOADED,
-        .detail = SLICE("this node is receiving too many large requests; retry later or use another node")};
+    struct problem problem = problem_overloaded(RESOURCE_BYTES_IN_FLIGHT, NULL);
     struct buffer body = {0}, text = {0};
     struct reply reply = connection_reply_to_problem(connection, &problem, &body);
-    metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
     metrics_request(loop->metrics, NULL, problem.outcome, 0);
     loop_view(loop);
     buffer_printf(

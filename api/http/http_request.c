@@ -42,15 +42,12 @@ bool request_admit(struct request *request, const struct caller *caller, size_t 
 /* --- pages --- */
 
 /* Generating a megabyte of metrics takes 4 ms, and unpacking the manual is similar. A burst of such requests
- * must not delay renewals. Returns the reason to reject the page, or NULL. */
-static const char *page_backlog(const struct page *page)
+ * must not delay renewals. */
+static bool has_page_backlog(const struct page *page)
 {
     enum { BYTES_PER_PASS = 8 * 1024 * 1024 };
-    if ((page->metrics || page->traffic) && http_thread.metrics_bytes >= BYTES_PER_PASS)
-        return "too many clients are reading the metrics; retry later";
-    if (page->manual && http_thread.manual_bytes >= BYTES_PER_PASS)
-        return "too many clients are reading the manual; retry later";
-    return NULL;
+    if (page->manual) return http_thread.manual_bytes >= BYTES_PER_PASS;
+    return (page->metrics || page->traffic) && http_thread.metrics_bytes >= BYTES_PER_PASS;
 }
 
 void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, const struct request_head *head,
@@ -63,11 +60,9 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, cons
                                  .allow = "GET, HEAD"});
         return;
     }
-    const char *busy = page_backlog(page);
-    if (busy) {
-        metric_add(&loop->metrics->refused[REFUSED_BACKLOG], 1);
-        refuse(loop, req, METRICS_PAGES,
-               &(struct problem){.outcome = OUTCOME_OVERLOADED, .detail = slice_text(busy)});
+    if (has_page_backlog(page)) {
+        struct problem problem = problem_overloaded(RESOURCE_PAGES, NULL);
+        refuse(loop, req, METRICS_PAGES, &problem);
         return;
     }
     loop->scratch.size = 0;
@@ -80,8 +75,9 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, cons
     if (page->metrics || page->traffic) http_thread.metrics_bytes += loop->scratch.size;
     if (page->manual) http_thread.manual_bytes += loop->scratch.size;
     if (!pool_admits(loop->api->shared.pool, page->vital ? POOL_VITAL : POOL_REQUEST, loop->scratch.size)) {
-        metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
-        refuse(loop, req, METRICS_PAGES, &(struct problem){.outcome = OUTCOME_OVERLOADED});
+        struct problem problem =
+            problem_overloaded(RESOURCE_BYTES_IN_FLIGHT, "this node has no memory left for so large a page");
+        refuse(loop, req, METRICS_PAGES, &problem);
         return;
     }
     exchange_count_unsubmitted(&http_of(connection_of(req))->request.exchange, METRICS_PAGES,
@@ -233,6 +229,7 @@ static bool is_under_v1(struct slice target)
     return slice_starts_with(target, SLICE("/v1/")) &&
            !slice_starts_with(target, SLICE("/v1/openapi.json")) &&
            !slice_starts_with(target, SLICE("/v1/stats")) &&
+           !slice_starts_with(target, SLICE("/v1/capacity")) &&
            !slice_starts_with(target, SLICE("/v1/clients")) &&
            !slice_starts_with(target, SLICE("/v1/slow-requests"));
 }

@@ -332,10 +332,7 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
         problem.detail = SLICE("the chunked body is malformed: each chunk needs a hexadecimal size, and each "
                                "line must end with CRLF");
     } else if (req->res.status == 413 && http_thread.config.max_request_entity_size < HTTP_ENTITY_MAX) {
-        problem.outcome = OUTCOME_OVERLOADED;
-        problem.detail =
-            SLICE("this node is receiving too many large requests; retry later or use another node");
-        metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
+        problem = problem_overloaded(RESOURCE_BYTES_IN_FLIGHT, NULL);
     } else if (req->res.status == 413) {
         problem.outcome = OUTCOME_BODY_TOO_LARGE;
         problem.detail = SLICE(BODY_TOO_LARGE_DETAIL);

@@ -103,8 +103,12 @@ struct reply manual_reply(struct page_request *request, struct buffer *body)
         reply.status = 304;
         return reply;
     }
-    if (!unpack(file, body))
-        return fail(request, OUTCOME_OVERLOADED, "the node is low on memory; retry later", body);
+    if (!unpack(file, body)) {
+        struct problem problem =
+            problem_overloaded(RESOURCE_SYSTEM, "the node is low on memory; retry later");
+        request->outcome = problem.outcome;
+        return reply_to_problem(&problem, body);
+    }
     reply.status = 200;
     reply.type = slice_is(request->path, "/llms.txt") ? MARKDOWN : embedded_type(file);
     return reply;

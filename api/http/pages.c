@@ -3,6 +3,7 @@
 #include "api/http/console.h"
 #include "api/http/manual.h"
 #include "api/http/traffic_pages.h"
+#include "api/metrics/capacity_view.h"
 #include "api/server/server.h"
 #include "base/json_field.h"
 
@@ -46,6 +47,7 @@ static struct reply healthy(const struct page_request *request, struct buffer *b
 static struct reply error_reply(const char *detail, enum outcome outcome, struct buffer *body)
 {
     struct problem problem = {.outcome = outcome, .detail = slice_text(detail)};
+    if (outcome == OUTCOME_OVERLOADED) problem = problem_overloaded(RESOURCE_RESPONSE_TIME, detail);
     return reply_to_problem(&problem, body);
 }
 
@@ -118,6 +120,12 @@ static struct reply write_stats(struct page_request *request, struct buffer *bod
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
+static struct reply write_capacity(struct page_request *request, struct buffer *body)
+{
+    capacity_view_json(request->pages->api->node, body);
+    return (struct reply){.status = 200, .type = "application/json"};
+}
+
 static struct reply write_openapi(struct page_request *request, struct buffer *body)
 {
     buffer_add_slice(body, buffer_slice(&request->pages->openapi));
@@ -141,6 +149,7 @@ static const struct page all[] = {
     {"/metrics", .vital = true, .metrics = true, .write = write_metrics},
     {"/v1/openapi.json", .write = write_openapi},
     {"/v1/stats", .metrics = true, .write = write_stats},
+    {"/v1/capacity", .vital = true, .metrics = true, .write = write_capacity},
     {"/v1/clients", .traffic = true, .write = page_write_clients},
     {"/v1/slow-requests", .traffic = true, .write = page_write_slow_requests},
     {"/llms.txt", .manual = true, .write = manual_reply},

@@ -4,6 +4,7 @@
 #include "api/metrics/clients.h"
 #include "api/metrics/figures.h"
 #include "base/memory.h"
+#include "base/resource.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -193,6 +194,14 @@ const char *metrics_limit(enum metrics_refusal refusal)
     return limits[refusal];
 }
 
+uint64_t metrics_refused(enum metrics_refusal refusal)
+{
+    uint64_t sum = 0;
+    for (enum resource resource = RESOURCE_NONE + 1; resource < RESOURCES; resource++)
+        if (resource_table[resource].metric == refusal) sum += resource_rejections(resource);
+    return sum;
+}
+
 static void certificate(const struct exposition *exposition)
 {
     uint64_t ends = value_of(&exposition->all[0]->certificate_ends);
@@ -207,11 +216,14 @@ static void refusals(const struct exposition *exposition)
     figure_head(exposition->out, "http_refused_total", "counter",
                 "Requests that were rejected because a limit was reached, by limit.");
     for (enum metrics_refusal reason = REFUSED_NOT + 1; reason < METRICS_REFUSALS; reason++) {
-        uint64_t sum = 0;
-        for (size_t i = 0; i < exposition->count; i++) sum += value_of(&exposition->all[i]->refused[reason]);
         buffer_printf(exposition->out, "coordd_http_refused_total{limit=\"%s\"} %llu\n",
-                      metrics_limit(reason), (unsigned long long)sum);
+                      metrics_limit(reason), (unsigned long long)metrics_refused(reason));
     }
+    figure_head(exposition->out, "capacity_rejected_total", "counter",
+                "Requests that were rejected because a resource was full, by resource.");
+    for (enum resource resource = RESOURCE_NONE + 1; resource < RESOURCES; resource++)
+        buffer_printf(exposition->out, "coordd_capacity_rejected_total{resource=\"%s\"} %llu\n",
+                      resource_table[resource].name, (unsigned long long)resource_rejections(resource));
 }
 
 static void roles(struct buffer *out, const struct node_view *view)

@@ -4,6 +4,7 @@
 #define COORDD_API_METRICS_H
 
 #include "api/metrics/node_view.h"
+#include "base/resource_ids.h"
 #include "coord/access/metrics_access.h"
 #include "coord/operation.h"
 #include "coord/outcome_table.h"
@@ -11,21 +12,6 @@
 #include <stdatomic.h>
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2, METRICS_METHODS = 52 };
-
-/* The limit that a connection or request ran into. */
-enum metrics_refusal {
-    REFUSED_NOT,
-    REFUSED_CONNECTION,         /* the node's connection limit */
-    REFUSED_ADDRESS,            /* the connection limit of the client's address */
-    REFUSED_BYTES,              /* the limit on bytes of large requests and responses in flight */
-    REFUSED_CLIENT_CONNECTIONS, /* this and the next three are per-client quotas (api/call/quota.h) */
-    REFUSED_CLIENT_WAITING,
-    REFUSED_CLIENT_REQUESTS,
-    REFUSED_CLIENT_BYTES,
-    REFUSED_REFUSALS, /* an error response was delayed, because its address causes too many of them */
-    REFUSED_BACKLOG,  /* more work was waiting than the node could do in time */
-    METRICS_REFUSALS
-};
 
 typedef _Atomic uint64_t metric;
 
@@ -49,7 +35,6 @@ struct metrics {
     metric connections, connections_max, under_way, waiting, streams; /* gauges */
     metric bytes_in_flight, bytes_in_flight_max;                      /* gauges */
     metric accepted, body_bytes_in, body_bytes_out, gone, undelivered;
-    metric refused[METRICS_REFUSALS];
     metric handshakes, handshakes_failed; /* TLS handshakes */
     metric wrong_tls, wrong_plain;        /* TLS clients on a plaintext port, and the reverse */
     metric certificate_ends;              /* the expiry in seconds since 1970; 0 without a certificate */
@@ -57,6 +42,8 @@ struct metrics {
 
 /* Returns the name of the limit, as it appears in /metrics and in the log. */
 const char *metrics_limit(enum metrics_refusal refusal);
+/* Returns the rejections of all resources that have this label. */
+uint64_t metrics_refused(enum metrics_refusal refusal);
 
 struct metrics *metrics_new(void);
 void metrics_free(struct metrics *metrics);

@@ -4,6 +4,7 @@
 #include "api/call/boottime.h"
 #include "base/check.h"
 #include "api/metrics/clients.h"
+#include "base/resource.h"
 #include "coord/activity.h"
 
 #include <errno.h>
@@ -87,6 +88,16 @@ static size_t passes_to_read_all(const struct loop *loop)
     return 2 + loop->dispatcher.connection_count / EVENTS_PER_PASS;
 }
 
+/* Each thread reports its part of these accounts once in a pass. */
+static void update_accounts(const struct loop *loop)
+{
+    static __thread size_t spares, handshakes;
+    resource_resize(RESOURCE_SPARE_CONNECTIONS, spares, loop->spare_count);
+    resource_resize(RESOURCE_HANDSHAKES, handshakes, loop->handshakes.count);
+    spares = loop->spare_count;
+    handshakes = loop->handshakes.count;
+}
+
 static void pass(struct loop *loop, int32_t wait_ms)
 {
     activity_turn();
@@ -103,6 +114,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
     byte_sockets_flush(loop);
     dispatcher_end_pass(&loop->dispatcher, passes_to_read_all(loop));
     set_alarm(loop);
+    update_accounts(loop);
     clients_tick(loop->metrics->clients, loop_now_ms(loop));
     stats_tick(loop->api->stats, loop_now_ms(loop));
 }

@@ -5,8 +5,8 @@
 #include "api/server/connection_plan.h"
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coord/primitive/diagnosis/headroom.h"
 #include "api/metrics/slow_requests.h"
 
@@ -15,8 +15,7 @@
 #include <sys/resource.h>
 
 enum {
-    IDLE_MS = 75 * 1000,          /* the default time for the next request to begin */
-    BYTES_MAX = 64 * 1024 * 1024, /* the default limit on bytes in flight */
+    IDLE_MS = 75 * 1000, /* the default time for the next request to begin */
 };
 
 static void free_api(struct api *api)
@@ -41,7 +40,7 @@ static void free_api(struct api *api)
 /* Raises the open file limit as far as needed and permitted. */
 static struct connection_plan plan_connections(size_t setting)
 {
-    size_t bytes = memory_share(MEMORY_CONNECTIONS);
+    size_t bytes = resource_maximum(RESOURCE_CONNECTION_MEMORY);
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit)) return connection_plan(setting, bytes, SIZE_MAX);
     struct connection_plan plan = connection_plan(setting, bytes, limit.rlim_max);
@@ -70,21 +69,18 @@ static struct api *make_api(const struct api_settings *settings)
     if (admin_ids(api->shared.admin).size) notify_admins(api);
     api->loop_count = settings->threads ? settings->threads : 1;
     api->shared.threads = api->loop_count;
-    api->shared.waits_max = settings->waits_max;
-    api->shared.streams_max = settings->streams_max;
+    resource_open(RESOURCE_STREAMS, settings->streams_max);
     api->loops = memory_new(api->loop_count * sizeof *api->loops);
     api->metrics = memory_new(api->loop_count * sizeof(struct metrics *));
     struct connection_plan plan = plan_connections(settings->connections_max);
-    size_t bytes_max = settings->bytes_max ? settings->bytes_max : BYTES_MAX;
+    resource_open(RESOURCE_SPARE_CONNECTIONS, plan.spares);
+    resource_open(RESOURCE_HANDSHAKES, 0);
     api->connections_max = plan.regular;
     api->address_max = settings->address_max;
     api->idle_ms = settings->idle_ms ? settings->idle_ms : IDLE_MS;
-    api->shared.capacity =
-        capacity_new(&(struct capacity_limits){.connections = api->connections_max,
-                                               .others = plan.margin,
-                                               .address = api->address_max,
-                                               .connection_bytes = memory_share(MEMORY_CONNECTIONS)});
-    api->shared.pool = pool_new(bytes_max, memory_share(MEMORY_CLIENTS));
+    api->shared.capacity = capacity_new(&(struct capacity_limits){
+        .connections = api->connections_max, .others = plan.margin, .address = api->address_max});
+    api->shared.pool = pool_new(settings->bytes_max, 0);
     api->shared.slow_requests = slow_requests_new();
     api->shared.slow_request_ms = settings->slow_request_ms;
     api->shared.quota = quota_new(&settings->client);
@@ -95,7 +91,7 @@ static struct api *make_api(const struct api_settings *settings)
         loop->spares_max = larger(plan.spares / api->loop_count, 2);
     }
     metric_set(&api->metrics[0]->connections_max, api->connections_max);
-    metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);
+    metric_set(&api->metrics[0]->bytes_in_flight_max, resource_maximum(RESOURCE_BYTES_IN_FLIGHT));
     CHECK(pthread_mutex_init(&api->tls_mutex, NULL) == 0);
     CHECK(pthread_mutex_init(&api->optional_mutex, NULL) == 0);
     api_secure(api, settings->tls);
@@ -158,13 +154,6 @@ void api_limit(struct api *api, const struct quota_limits *client)
     quota_set(api->shared.quota, client);
 }
 
-uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
-{
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < api->loop_count; i++) sum += atomic_load(&api->metrics[i]->refused[refusal]);
-    return sum;
-}
-
 const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
 {
     uint64_t client = quota_most_rejected(api->shared.quota);
@@ -212,15 +201,13 @@ void api_report_occupancy(struct api *api, struct symptom_report *report, struct
     enum { WAIT_BYTES = 6 * 1024 }; /* On a small node, the memory for waits runs out before their limit. */
     struct occupancy connections = {.limit = capacity_connections_max(api->shared.capacity)};
     struct occupancy waits = {
-        .limit = lesser(dispatcher_waits_max(&api->shared), memory_share(MEMORY_CLIENTS) / WAIT_BYTES)};
-    for (unsigned i = 0; i < api->loop_count; i++) {
-        connections.used += api->metrics[i]->connections;
-        waits.used += api->metrics[i]->waiting;
-    }
-    headroom_report(report, arena, RESOURCE_CONNECTIONS, connections);
-    headroom_report(report, arena, RESOURCE_WAITS, waits);
-    headroom_report(report, arena, RESOURCE_STREAMS,
-                    (struct occupancy){api->shared.streams, dispatcher_streams_max(&api->shared)});
+        resource_used(RESOURCE_WAITS),
+        lesser(resource_limit(RESOURCE_WAITS), resource_limit(RESOURCE_REQUEST_MEMORY) / WAIT_BYTES)};
+    for (unsigned i = 0; i < api->loop_count; i++) connections.used += api->metrics[i]->connections;
+    headroom_report(report, arena, HEADROOM_CONNECTIONS, connections);
+    headroom_report(report, arena, HEADROOM_WAITS, waits);
+    headroom_report(report, arena, HEADROOM_STREAMS,
+                    (struct occupancy){resource_used(RESOURCE_STREAMS), resource_limit(RESOURCE_STREAMS)});
     for (const struct port *port = api->ports; port->front_end; port++)
         if (port->front_end->report_symptoms) port->front_end->report_symptoms(port, report, arena);
 }

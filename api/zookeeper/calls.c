@@ -1,6 +1,7 @@
 /* Submits the port's calls, and decides what their failures mean for a client. */
 #include "api/zookeeper/port.h"
 
+#include "base/resource.h"
 #include "coord/codec/record_bounds.h"
 
 struct call *zk_call_new(const struct operation *operation, const void *args)
@@ -115,7 +116,7 @@ void zk_call_stall(struct zk_client *client)
 bool zk_call_exceeds_attempts(struct zk_client *client)
 {
     if (!client_connection_count_error(&client->connection.client, true)) return false;
-    if (!client->stalled_ms) metric_add(&zk_thread.loop->metrics->refused[REFUSED_REFUSALS], 1);
+    if (!client->stalled_ms) resource_count_rejection(RESOURCE_ADDRESS_ERRORS);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "api/zookeeper/port.h"
 
 #include "base/min_max.h"
+#include "base/resource.h"
 
 #include <stdio.h>
 
@@ -83,7 +84,7 @@ static void take_first_frame(struct zk_client *client, enum zk_framing framing, 
                                      : SLICE("the client does not speak ZooKeeper's protocol"));
         zk_client_end(client, ZK_END_PROTOCOL);
     } else if (!connection_has_room(connection)) {
-        metric_add(&connection->loop->metrics->refused[connection->over_limit], 1);
+        resource_count_rejection(capacity_lacking(connection->over_limit));
         zk_client_end(client, ZK_END_LIMIT);
     } else {
         client->phase = ZK_CONNECTING;

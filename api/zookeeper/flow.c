@@ -5,6 +5,7 @@
 
 #include "api/zookeeper/jute.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 /* Some clients do not read while they write a request, so each direction has space for more than the largest one. */
 enum { BUFFERED_EXTRA = 1024 * 1024, EVENTS_BEHIND_MAX = 64 * 1024 * 1024 };
@@ -50,7 +51,7 @@ static bool must_pause(struct zk_client *client)
 static void evict(struct pool_reader *reader)
 {
     struct zk_client *client = CONTAINER_OF(reader, struct zk_client, reader);
-    metric_add(&zk_thread.loop->metrics->refused[REFUSED_BYTES], 1);
+    resource_count_rejection(RESOURCE_BYTES_IN_FLIGHT);
     zk_client_report(client, SLICE("the client reads its replies and events too slowly"));
     zk_client_end(client, ZK_END_LIMIT);
     zk_fifo_free(&client->order.output);
@@ -99,7 +100,7 @@ void zk_flow_count_input(struct zk_client *client)
     size_t before = client->counted_bytes;
     zk_flow_update(client);
     if (client->counted_bytes <= before + POOL_SMALL_BYTES || !pool_is_short(pool(), POOL_OUTCOME)) return;
-    metric_add(&zk_thread.loop->metrics->refused[REFUSED_BYTES], 1);
+    resource_count_rejection(RESOURCE_BYTES_IN_FLIGHT);
     zk_client_report(client, SLICE("the requests in progress use all of this node's memory for requests"));
     zk_client_end(client, ZK_END_LIMIT);
 }

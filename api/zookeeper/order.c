@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/heap.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 enum { RUN_BYTES_MAX = 60 * 1000 }; /* Only a single request may make a command large (call_parts.h). */
 
@@ -119,10 +120,12 @@ static struct zk_watch *enter_watch(struct zk_order *order, const struct zk_requ
 
 static void expect_watch(struct zk_order *order, struct zk_request *request)
 {
-    if (zk_watch_has_capacity(&order->orders->table, &order->watcher))
+    if (zk_watch_has_capacity(&order->watcher)) {
         enter_watch(order, request);
-    else if (!find_watch(order, request->path, request->watch))
+    } else if (!find_watch(order, request->path, request->watch)) {
+        resource_count_rejection(RESOURCE_ZOOKEEPER_WATCHES);
         zk_request_reject(request, ZK_QUOTA_EXCEEDED);
+    }
 }
 
 static void set_watch(struct zk_order *order, const struct zk_request *request)

@@ -16,7 +16,6 @@ struct zk_port {
     struct zookeeper_options options;
     enum stream_form form;
     uint64_t started_ms;
-    struct zk_watch_memory watch_memory;
     struct zk_roster roster;
     struct zk_counts counts[]; /* of each thread */
 };

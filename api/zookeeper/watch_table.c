@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/resource.h"
 
 /* These include the slots in the maps and the allocator's overhead. */
 enum { WATCH_BYTES = 80, TOPIC_BYTES = 96 };
@@ -43,7 +44,7 @@ static struct zk_topic *enter_topic(struct zk_watch_table *table, struct slice p
     topic->recursive = recursive;
     memcpy(topic->path, path.data, path.size);
     map_put(&table->topics, topic->key, topic);
-    table->memory->used += TOPIC_BYTES + path.size;
+    resource_reserve(RESOURCE_ZOOKEEPER_WATCHES, TOPIC_BYTES + path.size);
     return topic;
 }
 
@@ -54,13 +55,13 @@ static void free_topic(struct zk_watch_table *table, struct zk_topic *topic)
     *place = topic->next;
     if (first) map_put(&table->topics, topic->key, first);
     if (!table->topics.count) map_free(&table->topics);
-    table->memory->used -= TOPIC_BYTES + topic->size;
+    resource_release(RESOURCE_ZOOKEEPER_WATCHES, TOPIC_BYTES + topic->size);
     free(topic);
 }
 
-bool zk_watch_has_capacity(const struct zk_watch_table *table, const struct zk_watcher *watcher)
+bool zk_watch_has_capacity(const struct zk_watcher *watcher)
 {
-    return table->memory->used + watcher->bytes < table->memory->max;
+    return resource_fits(RESOURCE_ZOOKEEPER_WATCHES, watcher->bytes + 1);
 }
 
 struct zk_watch *zk_watch_find(const struct zk_watch_table *table, const struct zk_watcher *watcher,
@@ -82,7 +83,7 @@ struct zk_watch *zk_watch_enter(struct zk_watch_table *table, struct zk_watcher 
     map_put(&watcher->watches, (uintptr_t)topic, watch);
     table->count++;
     table->recursive_count += recursive;
-    table->memory->used += WATCH_BYTES;
+    resource_reserve(RESOURCE_ZOOKEEPER_WATCHES, WATCH_BYTES);
     watcher->recursive_count += recursive;
     watcher->bytes += WATCH_BYTES + TOPIC_BYTES + path.size;
     return watch;
@@ -93,7 +94,7 @@ static void free_watch(struct zk_watch_table *table, struct zk_watch *watch)
     struct zk_topic *topic = watch->topic;
     table->count--;
     table->recursive_count -= topic->recursive;
-    table->memory->used -= WATCH_BYTES;
+    resource_release(RESOURCE_ZOOKEEPER_WATCHES, WATCH_BYTES);
     watch->watcher->recursive_count -= topic->recursive;
     watch->watcher->bytes -= WATCH_BYTES + TOPIC_BYTES + topic->size;
     CHAIN_REMOVE(&topic->watches, watch, link);

@@ -6,18 +6,11 @@
 #include "base/map.h"
 #include "base/slice.h"
 
-/* The tables of all threads share this. */
-struct zk_watch_memory {
-    _Atomic size_t used;
-    size_t max;
-};
-
-/* Set `seed` to a random number and `memory`, and zero the rest. */
+/* Set `seed` to a random number, and zero the rest. */
 struct zk_watch_table {
     struct map topics; /* chains of paths, by hash */
     uint64_t seed;
     size_t count, recursive_count;
-    struct zk_watch_memory *memory;
 };
 
 /* The watches of one connection. A struct of zeroes is empty. */
@@ -35,7 +28,7 @@ struct zk_watch {
 };
 
 /* A connection may take only as much memory as it leaves to the others. */
-bool zk_watch_has_capacity(const struct zk_watch_table *table, const struct zk_watcher *watcher);
+bool zk_watch_has_capacity(const struct zk_watcher *watcher);
 struct zk_watch *zk_watch_find(const struct zk_watch_table *table, const struct zk_watcher *watcher,
                                struct slice path, bool recursive);
 /* Finds the watch, or creates it without kinds. */

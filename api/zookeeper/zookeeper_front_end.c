@@ -5,7 +5,7 @@
 #include "api/metrics/figures.h"
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/primitive/diagnosis/symptom.h"
 
 #include <openssl/rand.h>
@@ -73,7 +73,7 @@ static void open_thread(struct loop *loop, const struct port *port)
 {
     static const struct protocol own = {.address = own_address};
     struct zk_port *shared = port->state;
-    struct zk_watch_table table = {.memory = &shared->watch_memory};
+    struct zk_watch_table table = {0};
     CHECK(RAND_bytes((uint8_t *)&table.seed, sizeof table.seed) == 1);
     zk_thread = (struct zk_thread){
         .loop = loop,
@@ -132,7 +132,6 @@ static void start(struct port *port, const struct api_settings *settings)
     shared->options = *(const struct zookeeper_options *)port->options;
     shared->form = zk_feed_add_form();
     shared->started_ms = boottime_ms();
-    shared->watch_memory.max = memory_share(MEMORY_CLIENTS);
     pthread_mutex_init(&shared->roster.mutex, NULL);
     port->state = shared;
 }
@@ -161,7 +160,8 @@ static void report_symptoms(const struct port *port, struct symptom_report *repo
     struct zk_port *shared = port->state;
     if (!shared) return;
     struct zk_watchers watchers = zk_roster_watchers(&shared->roster);
-    size_t percent = 100 * (shared->watch_memory.used + watchers.largest_bytes) / shared->watch_memory.max;
+    size_t percent = 100 * (resource_used(RESOURCE_ZOOKEEPER_WATCHES) + watchers.largest_bytes) /
+                     resource_limit(RESOURCE_ZOOKEEPER_WATCHES);
     if (percent < WARNING_PERCENT) return;
     size_t watches = zk_counts_total(shared->counts, port->api->loop_count, ZK_COUNT_WATCHES);
     struct symptom *symptom =

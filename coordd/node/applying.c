@@ -7,7 +7,7 @@
 #include "api/call/answers.h"
 #include "api/metrics/figures.h"
 #include "base/check.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/level.h"
@@ -106,7 +106,7 @@ static uint64_t allowance_of(const struct command *command)
 static void drop_excess_result(struct apply *apply, const struct command *command)
 {
     enum { LARGE_BYTES = 1024 * 1024 };
-    size_t backlog = response_backlog_bytes(), share = memory_share(MEMORY_IN_FLIGHT);
+    size_t backlog = response_backlog_bytes(), share = resource_maximum(RESOURCE_BYTES_IN_FLIGHT);
     if (apply->unawaited || backlog <= share || arena_size(apply->arena) < LARGE_BYTES) return;
     uint64_t allowance = allowance_of(command);
     if (!allowance || backlog <= share + allowance) return;
@@ -181,12 +181,13 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
 
 /* --- limiting the work of one turn --- */
 
-static bool backlog_is_too_large(const struct node *node, uint64_t committed)
+static void measure_backlog(struct node *node, uint64_t committed)
 {
-    size_t bytes = 0, bytes_max = memory_share(MEMORY_RAFT_ENTRIES) / 2;
+    size_t bytes = 0, bytes_max = resource_limit(RESOURCE_RAFT_ENTRIES) / 2;
     for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= bytes_max; index++)
         bytes += ENTRY_BYTES + raft_entry_at(node->raft, index)->payload.size;
-    return bytes > bytes_max;
+    node->apply.overfull = bytes > bytes_max;
+    resource_set_used(RESOURCE_RAFT_ENTRIES, bytes + node->apply.kept_bytes);
 }
 
 /* The budget grows with the time that the node has been behind, so that an overloaded node does not stay
@@ -210,7 +211,7 @@ static bool budget_is_spent(const struct node *node, uint64_t spent_ms, size_t c
 static void keep_entry(struct node *node, const struct raft_entry *entry)
 {
     struct applying *apply = &node->apply;
-    size_t bytes_max = memory_share(MEMORY_RAFT_ENTRIES) / 4;
+    size_t bytes_max = resource_limit(RESOURCE_RAFT_ENTRIES) / 4;
     while (apply->kept_count == KEPT_ENTRIES ||
            (apply->kept_count && apply->kept_bytes + entry->payload.size > bytes_max))
         apply->kept_bytes -= apply->kept_sizes[(entry->index - apply->kept_count--) % KEPT_ENTRIES];
@@ -240,7 +241,7 @@ void applying_committed(struct node *node)
         spent_ms = node->apply.spent_ms + boottime_ms() - began_ms;
     }
     node->apply.spent_ms = spent_ms;
-    node->apply.overfull = backlog_is_too_large(node, committed);
+    measure_backlog(node, committed);
     if (node->apply.index == committed)
         node->apply.behind_since_ms = 0;
     else if (!node->apply.behind_since_ms)

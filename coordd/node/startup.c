@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/lease/lease_clock.h"
@@ -54,8 +54,8 @@ static void start_raft(struct node *node, const struct raftlog_found *found)
                                      .heartbeat_ms = node->settings.heartbeat_ms,
                                      .election_ms = node->settings.election_ms,
                                      .batch_bytes_max = APPEND_BYTES_MAX,
-                                     .inflight_max =
-                                         memory_share(MEMORY_RAFT_ENTRIES) >> 20 /* messages of 1 MiB */};
+                                     .inflight_max = resource_maximum(RESOURCE_RAFT_ENTRIES) >>
+                                                     20 /* messages of 1 MiB */};
     struct raft_restored restored = {.hard = found->hard,
                                      .config = found->config,
                                      .doubt_term = found->doubt_term,

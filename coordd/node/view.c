@@ -2,6 +2,7 @@
 #include "coordd/node/view.h"
 
 #include "api/metrics/figures.h"
+#include "base/resource.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/primitive/kv/kv_revision.h"
 #include "coord/wall_time.h"
@@ -43,6 +44,18 @@ static void set_full_members(const struct node *node, struct node_view *view)
     }
 }
 
+/* These queues and buffers know their own sizes, which reach the accounts once in each turn. */
+static void update_accounts(const struct node *node)
+{
+    size_t writes = 0;
+    for (size_t i = 0; i < LANES; i++) writes += node->request.admission.lanes[i].waiting.count;
+    resource_set_used(RESOURCE_WRITE_QUEUE, writes);
+    resource_set_used(RESOURCE_READ_QUEUE, node->request.reads.queue.count);
+    resource_set_used(RESOURCE_PROPOSALS, node->request.proposals.count);
+    resource_set_used(RESOURCE_JWT_CHECKS, node->request.jwt_callers.queued);
+    resource_set_used(RESOURCE_WRITE_BUFFERS, state_buffer_bytes(node->contents.state));
+}
+
 void view_publish(struct node *node)
 {
     struct node_view *view = &node->view;
@@ -75,6 +88,7 @@ void view_publish(struct node *node)
     view->waiters = pending_waiting(node->pending);
     view->log_bytes = raftlog_bytes(node->contents.log);
     view->state_rows_dirty = state_dirty(node->contents.state);
+    update_accounts(node);
     set_full_members(node, view);
     view->open = node->settings.open && !node->request.authorization.on;
     view->access_on = node->request.authorization.on;

@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
 #include "base/heap.h"
+#include "base/resource.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 
@@ -484,9 +484,14 @@ static struct peer_link *link_to(const struct peers *peers, uint64_t node, enum 
     return best;
 }
 
+static size_t unsent_bytes(const struct peer_link *link)
+{
+    return link->session.out.size + link->writing.size - link->written;
+}
+
 static size_t queue_max(const struct peers *peers)
 {
-    size_t share = memory_share(MEMORY_PEER_QUEUES) / (peers->target_count ? peers->target_count : 1);
+    size_t share = resource_limit(RESOURCE_PEER_QUEUES) / (peers->target_count ? peers->target_count : 1);
     return share < PEERS_QUEUE_MAX / 2 ? PEERS_QUEUE_MAX / 2
            : share > PEERS_QUEUE_MAX   ? PEERS_QUEUE_MAX
                                        : share;
@@ -502,7 +507,7 @@ bool peers_send_on(struct peers *peers, uint64_t to, enum peer_lane lane, struct
 {
     struct peer_link *link = link_to(peers, to, lane);
     if (!link || !body.size || body.size > PEERS_FRAME_MAX ||
-        link->session.out.size + link->writing.size - link->written + body.size > queue_max(peers))
+        unsent_bytes(link) + body.size > queue_max(peers))
         return false;
     peer_session_send(&link->session, body);
     return true;
@@ -515,4 +520,7 @@ void peers_flush(struct peers *peers)
     for (size_t i = 0; i < peers->link_count; i++)
         waits |= peers->links[i]->session.out.size > 0 && peers->links[i]->is_writing;
     if (waits) pass(peers, 0); /* the write before it may be done: then its callback goes on */
+    size_t bytes = 0;
+    for (size_t i = 0; i < peers->link_count; i++) bytes += unsent_bytes(peers->links[i]);
+    resource_set_used(RESOURCE_PEER_QUEUES, bytes);
 }

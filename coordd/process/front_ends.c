@@ -6,7 +6,7 @@
 #include "api/zookeeper/sasl.h"
 #include "api/zookeeper/zookeeper_front_end.h"
 #include "base/failure.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coordd/config/config_check.h"
 #include "coordd/process/log.h"
 

@@ -1,9 +1,9 @@
 #include "coordd/process/limits.h"
 
 #include "api/call/boottime.h"
-#include "api/call/dispatcher.h"
-#include "base/memory_share.h"
+#include "api/call/capacity.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coordd/process/log.h"
 #include "storage/state/state_map.h"
 
@@ -134,20 +134,6 @@ struct quota_limits limits_of_clients(const struct config *config)
                                  .bytes = config->client_bytes_per_second};
 }
 
-/* An etcd watch takes about a third of STREAM_BYTES. Other streams also count as connections. */
-unsigned limits_of_streams(const struct config *config)
-{
-    enum { STREAM_BYTES = 4096, STREAMS_MAX = 1000000 };
-    size_t fitting = lesser(memory_share(MEMORY_CLIENTS) / STREAM_BYTES, STREAMS_MAX);
-    return (unsigned)(config->streams_max ? config->streams_max : larger(fitting, STREAMS_DEFAULT_MIN));
-}
-
-unsigned limits_of_waits(void)
-{
-    enum { WAIT_BYTES = 16 * 1024, WAITS_MAX = 256 * 1024 };
-    return (unsigned)lesser(memory_share(MEMORY_CLIENTS) / WAIT_BYTES, WAITS_MAX);
-}
-
 void limits_check(const struct api *api, uint64_t connections_max)
 {
     struct rlimit files = {0};
@@ -159,13 +145,13 @@ void limits_check(const struct api *api, uint64_t connections_max)
         {"connections", log_number(api_connections_max(api))}, {"open_files", log_number(files.rlim_cur)});
 }
 
-const char *limits_recently_reached(const struct api *api)
+const char *limits_recently_reached(void)
 {
     enum { RECENT_MS = 60 * 1000 };
     static uint64_t seen[METRICS_REFUSALS], until_ms;
     static const char *limit;
     for (enum metrics_refusal i = REFUSED_NOT + 1; i < METRICS_REFUSALS; i++) {
-        uint64_t refused = api_refused(api, i);
+        uint64_t refused = metrics_refused(i);
         /* REFUSED_REFUSALS only delays requests that have already failed. */
         if (refused == seen[i] || i == REFUSED_REFUSALS) continue;
         seen[i] = refused;
@@ -184,7 +170,7 @@ void limits_tick(struct api *api)
     char text[CAPACITY_ADDRESS_TEXT];
     api_tick(api);
     for (enum metrics_refusal i = REFUSED_NOT + 1; i < METRICS_REFUSALS; i++) {
-        refused[i] = api_refused(api, i);
+        refused[i] = metrics_refused(i);
         all += refused[i] - logged[i];
         pairs[i] = (struct log_pair){metrics_limit(i), log_number(refused[i] - logged[i])};
     }

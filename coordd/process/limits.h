@@ -5,7 +5,7 @@
 #include "api/api.h"
 #include "coordd/config/config.h"
 
-/* Finds out how much memory the process may use, and sizes the shares of base/memory_share.h, the thread
+/* Finds out how much memory the process may use, and sizes the shares of base/resource.h, the thread
  * stacks and the allocator to fit. Call it
  * before any thread starts. */
 void limits_size_memory(void);
@@ -15,9 +15,6 @@ uint64_t limits_of_command_memory(void);
 /* Returns the configured per-client quotas. */
 struct quota_limits limits_of_clients(const struct config *config);
 
-/* These limits of the whole node follow its memory, unless a setting replaces them. */
-unsigned limits_of_streams(const struct config *config);
-unsigned limits_of_waits(void);
 /* Logs a warning if the limit on open files allows fewer than `connections_max` connections. */
 void limits_check(const struct api *api, uint64_t connections_max);
 
@@ -26,6 +23,6 @@ void limits_check(const struct api *api, uint64_t connections_max);
 void limits_tick(struct api *api);
 /* Returns the name of the limit that last rejected a request, if that was in the last minute, and otherwise NULL.
  * Call it about once a second. */
-const char *limits_recently_reached(const struct api *api);
+const char *limits_recently_reached(void);
 
 #endif

@@ -57,7 +57,7 @@ void self_check(const struct secret_set *admin_tokens, struct node *node, struct
     struct arena arena = {0};
     struct symptom_report report = {0};
     struct cluster_load load;
-    node_set_api_health(node, limits_recently_reached(api), api_tls_current().ends_ms);
+    node_set_api_health(node, limits_recently_reached(), api_tls_current().ends_ms);
     api_load(api, &load);
     node_set_api_load(node, &load);
     check_credentials(&report, &arena, admin_tokens, node_peers(node));

@@ -4,7 +4,6 @@
 #include "api/etcd/etcd_front_end.h"
 #include "api/http/http_front_end.h"
 #include "api/zookeeper/zookeeper_front_end.h"
-#include "base/memory_share.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
 #include "coordd/process/front_ends.h"
@@ -38,9 +37,7 @@ struct api_settings serving_api_settings(const struct config *config, const stru
                                     .without_console = !config->ui,
                                     .connections_max = (unsigned)config->connections_max,
                                     .address_max = (unsigned)config->connections_per_address,
-                                    .bytes_max = memory_share(MEMORY_IN_FLIGHT),
-                                    .streams_max = limits_of_streams(config),
-                                    .waits_max = limits_of_waits(),
+                                    .streams_max = (unsigned)config->streams_max,
                                     .slow_request_ms = config->slow_request_ms,
                                     .idle_ms = config->idle_timeout_ms,
                                     .client = limits_of_clients(config),

@@ -3,12 +3,10 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coordd/watch/discovery_loads.h"
 #include "coordd/watch/load_sweep.h"
 #include "coordd/watch/roster_events.h"
-
-#define NO_MEMORY                                                                                            \
-    "this node has no memory left for discovery; use another node, or fewer different selections"
 
 enum { PAGE_BYTES = WATCH_SMALL_BYTES / 2, PAGE_ENTRIES = 1024, SHARED_PAGES = 16 };
 
@@ -57,7 +55,7 @@ struct discovery {
     struct sorted by_selection;
     CHAIN(, feed) feeds;
     struct load_sweeps sweeps;
-    size_t feed_count, bytes;
+    size_t feed_count;
     size_t outdated; /* This many feeds at the front of the chain may be behind the log. */
 };
 
@@ -158,13 +156,12 @@ static struct feed *feed_of(struct discovery *discovery, struct arena *arena,
     struct feed *feed = find_feed(discovery, key);
     if (feed) return feed;
     feed = memory_new(sizeof *feed + key.size);
-    discovery->bytes += sizeof *feed + key.size;
+    resource_reserve(RESOURCE_DISCOVERY, sizeof *feed + key.size);
     key.data = memcpy(feed->key, key.data, key.size);
     feed->by_selection.key = key;
     feed->roster.selection.group = slice_take_until(&key, '\n');
     feed->roster.selection.filter.tag = slice_take_until(&key, '\n');
     feed->roster.selection.filter.version = key;
-    feed->roster.total_bytes = &discovery->bytes;
     sorted_add(&discovery->by_selection, &feed->by_selection);
     CHAIN_APPEND(&discovery->feeds, feed, link);
     discovery->feed_count++;
@@ -192,8 +189,8 @@ void discovery_open(struct watches *watches, struct call *call, const struct wat
     /* The topic only holds the reader. No event has its path. */
     const struct watch_request no_events = {.scopes = {{.path = SLICE(GROUPS_PATH)}}, .scope_count = 1};
     const struct selection *selections = request->selections.items;
-    if (watches->discovery->bytes > chunk_bytes_budget()) {
-        pending_refuse(watches->pending, call, OUTCOME_OVERLOADED, NO_MEMORY);
+    if (!resource_fits(RESOURCE_DISCOVERY, 0)) {
+        pending_overloaded(watches->pending, call, RESOURCE_DISCOVERY);
         return;
     }
     struct watcher *watcher = watcher_new(watches, call, &no_events);
@@ -228,7 +225,7 @@ void discovery_close(struct watches *watches, struct watcher *watcher)
         roster_clear(&feed->roster);
         sorted_remove(&discovery->by_selection, &feed->by_selection);
         CHAIN_REMOVE(&discovery->feeds, feed, link);
-        discovery->bytes -= sizeof *feed + feed->by_selection.key.size;
+        resource_release(RESOURCE_DISCOVERY, sizeof *feed + feed->by_selection.key.size);
         if (--discovery->feed_count < discovery->outdated) discovery->outdated--;
         free(feed);
     }
@@ -239,14 +236,15 @@ void discovery_close(struct watches *watches, struct watcher *watcher)
 static void keep_budget(struct watches *watches)
 {
     struct discovery *discovery = watches->discovery;
-    while (discovery->feeds.first && discovery->bytes > chunk_bytes_budget()) {
+    while (discovery->feeds.first && !resource_fits(RESOURCE_DISCOVERY, 0)) {
         struct feed *largest = discovery->feeds.first;
         CHAIN_EACH (feed, &discovery->feeds, link)
             if (feed->roster.bytes >= largest->roster.bytes) largest = feed;
         for (size_t count = discovery->feed_count; count == discovery->feed_count;) {
             struct watcher *watcher = largest->subscriptions.first->watcher;
-            struct chunk *chunk =
-                watch_control("end", watches->view.applied, false, NO_MEMORY, watcher->form);
+            struct chunk *chunk = watch_control("end", watches->view.applied, false,
+                                                resource_table[RESOURCE_DISCOVERY].message, watcher->form);
+            resource_count_rejection(RESOURCE_DISCOVERY);
             watcher_end(watches, watcher, chunk);
             chunk_release(chunk);
         }

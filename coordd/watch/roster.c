@@ -3,6 +3,7 @@
 #include "api/call/boottime.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 
 /* Absent entries may outnumber the others by this many. Above that, a new list is cheaper for a client. */
 enum { ABSENT_SURPLUS = 64 };
@@ -48,7 +49,7 @@ static void drop_report(struct roster *roster, enum report_kind kind, struct ros
     size_t bytes = sizeof *report + report->value.metrics.size;
     sorted_remove(&roster->reports[kind], &report->by_position);
     roster->bytes -= bytes;
-    *roster->total_bytes -= bytes;
+    resource_release(RESOURCE_DISCOVERY, bytes);
     free(report);
 }
 
@@ -64,7 +65,7 @@ static void drop(struct roster *roster, struct roster_entry *entry)
     roster->floor = larger(roster->floor, entry->revision);
     roster->count--;
     roster->bytes -= bytes;
-    *roster->total_bytes -= bytes;
+    resource_release(RESOURCE_DISCOVERY, bytes);
     free(entry);
 }
 
@@ -91,7 +92,7 @@ static struct roster_entry *take(struct roster *roster, struct slice name)
     sorted_add(&roster->by_name, &entry->by_name);
     roster->count++;
     roster->bytes += bytes;
-    *roster->total_bytes += bytes;
+    resource_reserve(RESOURCE_DISCOVERY, bytes);
     return entry;
 }
 
@@ -168,7 +169,7 @@ void roster_set_report(struct roster *roster, enum report_kind kind, struct rost
     entry->reports[kind] = report;
     sorted_add(&roster->reports[kind], &report->by_position);
     roster->bytes += bytes;
-    *roster->total_bytes += bytes;
+    resource_reserve(RESOURCE_DISCOVERY, bytes);
 }
 
 const struct roster_report *roster_report_after(const struct roster *roster, enum report_kind kind,

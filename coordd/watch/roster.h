@@ -38,7 +38,7 @@ struct roster_entry {
 
 struct roster {
     struct selection selection;
-    size_t *total_bytes, bytes; /* the memory of all rosters, and of this one */
+    size_t bytes; /* its part of RESOURCE_DISCOVERY */
     struct sorted by_name, by_position;
     CHAIN(, roster_entry) absent;
     size_t count, absent_count;

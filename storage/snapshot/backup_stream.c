@@ -2,7 +2,7 @@
 #include "storage/snapshot/backup_stream.h"
 
 #include "base/memory.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/level.h"
 #include "coord/store/memtable.h"
 #include "coord/store/stored.h"

@@ -1,7 +1,7 @@
 /* See state_write.h. */
 #include "storage/state/state_write.h"
 
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/level.h"
 #include "storage/disk.h"
 #include "storage/progress.h"
@@ -193,7 +193,7 @@ int state_write_frozen(struct state *state, enum pacing pacing)
     struct attempt attempt = attempt_of(state, pacing);
     uint64_t bytes = (uint64_t)state->frozen.pages * PAGE_BYTES;
     bool fits = bytes + state->writing.unreusable_pages * PAGE_BYTES + RESERVE_BYTES <= attempt.room;
-    bool has_grown = state->failures > 1 && bytes > memory_share(MEMORY_WRITE_BUFFER);
+    bool has_grown = state->failures > 1 && bytes > write_buffer_maximum();
     int error = fits && !has_grown ? write_whole(&attempt) : -ENOSPC;
     if (error && state->failures) error = write_staged(&attempt);
     if (error) make_pages_reusable(&attempt);

@@ -17,6 +17,7 @@
 #include "api/openapi/openapi.h"
 #include "api/call/boottime.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/lease/lease.h"
 #include "tests/support/calls.h"
 #include "tests/unit/api/api_tables.h"
@@ -188,18 +189,21 @@ int main(int argc, char **argv)
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     setvbuf(stdout, NULL, _IOLBF, 0);
     mailbox = mailbox_new();
+    resource_open(RESOURCE_WAITS, 16384);
+    resource_open(RESOURCE_REQUESTS, 65536);
     SSL_CTX *tls = argc > 6 ? tls_context(argv[5], argv[6]) : NULL;
     struct api_ports ports = {{{&http_front_end, "http://127.0.0.1:0", &(struct http_options){openapi_json}},
                                {&etcd_front_end, argc > 4 ? argv[4] : NULL, NULL}}};
-    struct api *api =
-        api_start(&(struct api_settings){.ports = ports,
-                                         .tls = {.context = tls},
-                                         .threads = argc > 1 ? (unsigned)atoi(argv[1]) : 1,
-                                         .node = "f1",
-                                         .connections_max = argc > 2 ? (unsigned)atoi(argv[2]) : 4096,
-                                         .bytes_max = argc > 3 ? (size_t)atoll(argv[3]) : 0,
-                                         .mailbox = mailbox},
-                  error, sizeof error);
+    struct api *api = api_start(
+        &(struct api_settings){.ports = ports,
+                               .tls = {.context = tls},
+                               .threads = argc > 1 ? (unsigned)atoi(argv[1]) : 1,
+                               .node = "f1",
+                               .connections_max = argc > 2 ? (unsigned)atoi(argv[2]) : 4096,
+                               .bytes_max = argc > 3 && atoll(argv[3]) ? (size_t)atoll(argv[3]) : 64 << 20,
+                               .streams_max = 16384,
+                               .mailbox = mailbox},
+        error, sizeof error);
     SSL_CTX_free(tls);
     if (!api) {
         fprintf(stderr, "%s\n", error);

@@ -26,10 +26,10 @@ static void on_output(void *context)
     (void)context;
 }
 
-static bool has_room(void *context)
+static enum resource lacking(void *context)
 {
     (void)context;
-    return !(mode & OVER_LIMIT);
+    return mode & OVER_LIMIT ? RESOURCE_CONNECTIONS : RESOURCE_NONE;
 }
 
 /* Renewals succeed, so that streams have output. Everything else fails in one of several ways. */
@@ -83,7 +83,7 @@ static void serve(struct client_connection *connection, struct slice input, size
                                                         .origin_check = origin_check,
                                                         .connection = connection,
                                                         .on_output = on_output,
-                                                        .has_room = has_room});
+                                                        .lacking = lacking});
     grpc_input(grpc, SLICE("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"));
     for (size_t at = 0; at < input.size; at += piece) {
         grpc_input(grpc, slice_of(input.data + at, input.size - at < piece ? input.size - at : piece));

@@ -5,6 +5,7 @@
 #include "api/zookeeper/reply.h"
 #include "base/check.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/coord.h"
 #include "coord/event.h"
@@ -16,7 +17,6 @@ static struct world {
     struct zk_orders orders;
     struct zk_order order;
     struct zk_intake intake;
-    struct zk_watch_memory watch_memory;
     struct znode_call call;
     size_t requests, replies;
 } world;
@@ -91,9 +91,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct znode_id ids[] = {{SLICE("ip"), SLICE("127.0.0.1")}, {SLICE("digest"), SLICE("user:hash")}};
     struct zk_framer framer = {.frame_max = size % 2 ? ZK_FIRST_FRAME_MAX : ZNODE_DATA_MAX};
+    resource_open(RESOURCE_ZOOKEEPER_WATCHES, 4096);
     world = (struct world){.rows = rows_memory_begun(),
-                           .orders = {may_see, replied, changed, .table.memory = &world.watch_memory},
-                           .watch_memory.max = 4096,
+                           .orders = {may_see, replied, changed, .table = {.seed = 0}},
                            .order.orders = &world.orders};
     const struct znode_connected *session =
         execute(operation_znode_connect, &(struct znode_connect_args){.timeout_ms = 4000});
@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     coord_check(world.rows, &world.arena);
     zk_order_close(&world.order);
     bool is_unfinished = world.intake.lists > 0;
-    CHECK(world.replies + is_unfinished == world.requests && !world.watch_memory.used);
+    CHECK(world.replies + is_unfinished == world.requests && !resource_used(RESOURCE_ZOOKEEPER_WATCHES));
     zk_fifo_free(&world.intake.unparsed);
     zk_fifo_free(&world.order.output);
     buffer_free(&framer.partial);

@@ -239,7 +239,7 @@ def status(api):
     api.show("history.put", keep="1h")
     api.show("history.get")
     for operation in ("node.health", "node.ready", "node.live", "node.version", "node.metrics", "node.stats", "node.clients",
-                      "node.slow_requests", "backup.get"):
+                      "node.slow_requests", "node.capacity", "backup.get"):
         api.show(operation)
     api.show("backup.report", failed=True, detail="the upload timed out")
 

@@ -95,6 +95,10 @@ def normalized(operation, example):
     if operation == "node.stats":
         windows = {name: response[name] | {"operations": response["hour"]["operations"][:1]} for name in ("minute", "hour")}
         return example | {"response": mapped(response | windows | {"series": response["series"][:1]}, STATS.get)}
+    if operation == "node.capacity":
+        sizes = {"used": 0, "limit": 2 ** 27, "guaranteed": 2 ** 26, "maximum": 2 ** 27,
+                 "used_bytes": 2 ** 20, "ceiling_bytes": 3 * 2 ** 28, "memory_bytes": 2 ** 30}
+        return example | {"response": mapped(response | {"resources": response["resources"][:1]}, sizes.get)}
     if operation == "node.clients":
         return example | {"response": mapped(response, (STATS | {"operation": "kv.put"}).get)}
     if operation == "node.slow_requests":

@@ -1,6 +1,6 @@
 """The limits that are shares of another limit. Each text follows the table of its section in limits.md."""
 
-from tests.reference.markup import paragraph, table
+from tests.reference.markup import paragraph
 
 NOTES = {
     "Requests and connections": [
@@ -8,13 +8,6 @@ NOTES = {
             admits 12.5% more connections from addresses that have few, and then closes connections that have been idle for
             10 s. Finally, it accepts spare connections only for renewals and health checks: 585 for each GiB of memory,
             up to four times the limit, but at least 64."""),
-        "Each of the following may use an eighth of the node's [memory limit](../sizing.md#memory):",
-        table(("Use", "Range", "When the share is used up"), [
-            ("[Bytes in flight](../sizing.md#bytes-in-flight)", "32 MiB to 1 GiB", "Large requests and reads fail."),
-            ("Connections: 8 KiB each, plus 20 KiB with TLS and 24 KiB on the etcd port", "At least 16 MiB",
-             "The node acts as it does at `--connections-max`."),
-            ("Requests in progress and gRPC streams: about 5 to 10 KiB each, plus bodies of up to 16 KiB", "At least 16 MiB",
-             "New waits and streams fail with 503 first, then other requests. Renewals continue.")]),
     ],
     "Cluster and storage": [
         paragraph("""The memory map doubles whenever it is half full, except during a backup or compaction. Growing briefly needs

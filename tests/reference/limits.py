@@ -6,6 +6,7 @@ from collections import defaultdict
 from tests.reference.limit_notes import NOTES
 from tests.reference.markup import described, page, paragraph, table
 from tests.reference.named_limits import NAMED_LIMITS
+from tests.reference.resources import resource_section
 from tests.reference.source import code, constant
 from tests.support.node import TOP
 
@@ -88,7 +89,7 @@ def json_rows():
 
 
 def limits_page(document):
-    sections = []
+    sections = resource_section()
     for heading, limits in NAMED_LIMITS.items():
         rows = [(described(about, name), amount(constant(path, name), unit)) for path, name, unit, about in limits]
         sections += [f"## {heading}", table(("Limit", "Value"), rows), *NOTES.get(heading, ())]

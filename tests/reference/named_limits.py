@@ -13,7 +13,6 @@ NAMED_LIMITS = {
         ("api/http/http_batch.c", "RESPONSES_BYTES", "bytes",
          "Total size of the responses of a batch, above which large ones fail"),
         ("api/call/caller.c", "REASON_MAX", "bytes", "Size of the `Coord-Reason` header"),
-        ("api/call/dispatcher.h", "CALLS_WAITING_MIN", "", "Waiting requests on a node with up to 2 GiB of memory"),
         ("api/http/query.h", "QUERY_WAIT_MAX_MS", "ms", "Duration of a long poll"),
         ("api/call/quota.h", "QUOTA_CLIENTS_MAX", "", "Clients whose quotas one node tracks individually"),
     ],
@@ -103,7 +102,6 @@ NAMED_LIMITS = {
     "Cluster and storage": [
         ("lib/raft/raft.h", "RAFT_VOTERS_MAX", "", "Voting nodes"),
         ("lib/raft/raft.h", "RAFT_MEMBERS_MAX", "", "Nodes, including those that do not vote"),
-        ("api/call/client.c", "BACKUPS_MAX", "", "Backups in progress on one node"),
         ("storage/state/state_map.c", "MAP_BYTES", "bytes",
          "Initial size of the state's memory map; it grows, so [the disk limits the data](../sizing.md#size-of-the-data)"),
     ],

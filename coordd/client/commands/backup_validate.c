@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/failure.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/coord.h"
 #include "coordd/client/signals.h"
 #include "coordd/offline/backup_file.h"

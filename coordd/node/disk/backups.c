@@ -106,7 +106,9 @@ static void fail_download(struct node *node, uint64_t number, const char *why)
 static void reject(struct node *node, const char *why, enum outcome outcome, const char *detail)
 {
     record_failure(node, why);
-    pending_refuse(node->pending, take_first(node), outcome, detail);
+    struct call *call = take_first(node);
+    if (outcome == OUTCOME_OVERLOADED) call->response.resource = RESOURCE_SYSTEM;
+    pending_refuse(node->pending, call, outcome, detail);
 }
 
 static void reject_unwritable(struct node *node, const char *why)

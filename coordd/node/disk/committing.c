@@ -1,7 +1,7 @@
 /* See committing.h. */
 #include "coordd/node/disk/committing.h"
 
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_sender.h"
@@ -21,7 +21,7 @@ enum {
 
 static size_t pages_max(void)
 {
-    return memory_share(MEMORY_WRITE_BUFFER) / PAGE_BYTES;
+    return resource_limit(RESOURCE_WRITE_BUFFERS) / 2 / PAGE_BYTES;
 }
 
 /* The node learns that the disk or the memory map is full only from commits. The buffered changes must fit
@@ -164,7 +164,7 @@ static bool must_commit_here(const struct node *node)
     const struct committing *committing = &node->disk.committing;
     const struct state *state = node->contents.state;
     if (state_is_staged(state) && !committing->failed_index) return state_pages(state) >= pages_max();
-    return state_buffer_bytes(state) >= committing->failed_bytes + memory_share(MEMORY_WRITE_BUFFER) &&
+    return state_buffer_bytes(state) >= committing->failed_bytes + write_buffer_maximum() &&
            space_history_is_short(node);
 }
 

@@ -2,7 +2,7 @@
 #include "coordd/node/disk/oversized.h"
 
 #include "base/check.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/store/stored.h"
 #include "coordd/process/log.h"
 #include "coordd/node/applying.h"
@@ -31,7 +31,7 @@ static void replay(struct node *node, struct state *copy, uint64_t last)
 {
     struct arena arena = {0};
     struct raft_entry entry;
-    rows_limit_buffer(state_rows(copy), memory_share(MEMORY_WRITE_BUFFER), commit_copy, copy);
+    rows_limit_buffer(state_rows(copy), write_buffer_maximum(), commit_copy, copy);
     for (uint64_t index = state_mark(copy).applied + 1; index <= last; index++) {
         CHECK(raftlog_read(node->contents.log, index, &arena, &entry) == 0);
         applying_entry(node, copy, &entry, false);

@@ -2,7 +2,7 @@
 #include "coordd/node/disk/oversized.h"
 
 #include "base/check.h"
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/store/stored.h"
 #include "storage/disk.h"
 

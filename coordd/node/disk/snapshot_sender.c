@@ -1,8 +1,8 @@
 /* See snapshot_sender.h. */
 #include "coordd/node/disk/snapshot_sender.h"
 
-#include "base/memory_share.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
@@ -87,7 +87,8 @@ static bool send_chunk(struct node *node, const struct catch_up *member, uint64_
 static void send_chunks(struct node *node, struct catch_up *member)
 {
     struct transfer *transfer = &member->transfer;
-    size_t bytes_max = transfer->next ? lesser(STREAM_BYTES_MAX, memory_share(MEMORY_PEER_QUEUES) / 4) : 0;
+    size_t bytes_max =
+        transfer->next ? lesser(STREAM_BYTES_MAX, resource_maximum(RESOURCE_PEER_QUEUES) / 4) : 0;
     snapshot_stream_advance(member->stream, transfer->next, bytes_max,
                             peer_info_level(node, member->node) >= COMPRESSION_LEVEL);
     while (transfer_may_send(transfer, node->now_ms)) {

@@ -1,7 +1,7 @@
 /* See space_recovery.h. */
 #include "coordd/node/disk/space_recovery.h"
 
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "coord/footprint.h"
 #include "coord/history/history.h"
 #include "coord/level.h"
@@ -123,8 +123,7 @@ bool space_delays_work(const struct node *node)
 {
     return node->disk.committing.blocked &&
            (buffer_is_large(node) ||
-            (state_buffer_bytes(node->contents.state) >= memory_share(MEMORY_WRITE_BUFFER) &&
-             is_recovering(node)));
+            (state_buffer_bytes(node->contents.state) >= write_buffer_maximum() && is_recovering(node)));
 }
 
 bool space_is_exhausted(const struct node *node)

@@ -3,8 +3,8 @@
 
 #include "api/call/release.h"
 #include "base/check.h"
-#include "base/memory_share.h"
 #include "base/min_max.h"
+#include "base/resource.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
 
@@ -167,7 +167,8 @@ static uint64_t overdue_ms(const struct admission *admission)
 /* The API threads limit the memory of large requests. */
 static bool has_excess(const struct admission_lane *lane)
 {
-    return fair_has_excess(&lane->waiting) || lane->waiting_bytes > memory_share(MEMORY_RAFT_ENTRIES) / 2;
+    return fair_has_excess(&lane->waiting) ||
+           lane->waiting_bytes > resource_maximum(RESOURCE_RAFT_ENTRIES) / 2;
 }
 
 struct ticket *admission_excess(const struct node *node)

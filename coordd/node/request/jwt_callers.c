@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/access/access.h"
 #include "coord/issuer/issuer.h"
 #include "coordd/process/clock.h"
@@ -12,7 +13,7 @@
 
 #include <stdlib.h>
 
-enum { GENERATION_MAX = 32768, QUEUE_MAX = 4096, TURN_BUDGET_US = 2000 };
+enum { GENERATION_MAX = 32768, TURN_BUDGET_US = 2000 };
 
 /* --- the cache --- */
 
@@ -109,8 +110,8 @@ static void verify(struct node *node, struct call *call)
 static void enqueue(struct node *node, struct call *call)
 {
     struct jwt_callers *callers = &node->request.jwt_callers;
-    if (callers->queued == QUEUE_MAX) {
-        pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many JWTs are waiting to be verified");
+    if (callers->queued == resource_limit(RESOURCE_JWT_CHECKS)) {
+        pending_overloaded(node->pending, call, RESOURCE_JWT_CHECKS);
         return;
     }
     call->work.wait = CALL_AWAITS_JWT;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/primitive/kv/kv.h"
 #include "coordd/watch/held.h"
 
@@ -231,6 +232,12 @@ void pending_reply_with_ttls(struct pending *pending, struct call *call, const s
 void pending_refuse(struct pending *pending, struct call *call, enum outcome outcome, const char *detail)
 {
     pending_reply(pending, call, &(struct answer){.outcome = outcome, .detail = slice_text(detail)}, 0);
+}
+
+void pending_overloaded(struct pending *pending, struct call *call, enum resource resource)
+{
+    call->response.resource = resource;
+    pending_refuse(pending, call, OUTCOME_OVERLOADED, resource_table[resource].message);
 }
 
 static void finish(struct pending *pending, struct wait *wait, const struct answer *answer, uint64_t revision,

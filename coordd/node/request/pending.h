@@ -104,6 +104,7 @@ uint64_t pending_next_ms(const struct pending *pending);
 
 /* These respond immediately to a call that was never passed to pending_add. */
 void pending_refuse(struct pending *pending, struct call *call, enum outcome outcome, const char *detail);
+void pending_overloaded(struct pending *pending, struct call *call, enum resource resource);
 void pending_reply(struct pending *pending, struct call *call, const struct answer *answer,
                    uint64_t revision);
 

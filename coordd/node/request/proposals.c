@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/access/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
@@ -33,9 +34,6 @@
 #include "coordd/peers/peers.h"
 
 #include <stdlib.h>
-
-#define LINKS_FULL_DETAIL                                                                                    \
-    "the links between the nodes are too slow or too busy to replicate this write in time; retry later"
 
 enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, UNPARK_MS = 1000 };
 
@@ -93,7 +91,7 @@ void proposals_add_call(struct node *node, struct call *call)
     }
     link_window_refresh(node);
     if (link_window_is_too_late(node, call)) {
-        pending_refuse(node->pending, call, OUTCOME_OVERLOADED, LINKS_FULL_DETAIL);
+        pending_overloaded(node->pending, call, RESOURCE_LINK_WINDOW);
         return;
     }
     pending_add(node->pending, call);
@@ -157,7 +155,7 @@ static void suspend_proposal(struct node *node, struct proposal *proposal, const
     struct proposals *proposals = &node->request.proposals;
     if (proposal->call) {
         fail_proposal(node, proposal, OUTCOME_OPERATION_SUSPENDED, detail);
-    } else if (!proposal->operation->may || proposals->parked_count >= PROPOSALS_MAX) {
+    } else if (!proposal->operation->may || proposals->parked_count >= resource_limit(RESOURCE_PROPOSALS)) {
         drop(node, proposal);
     } else {
         if (proposal->term) queue_again(node, proposal, NULL);
@@ -187,21 +185,26 @@ static struct proposal *proposal_of(struct ticket *ticket)
     return CONTAINER_OF(ticket, struct proposal, ticket);
 }
 
+static void reject(struct node *node, struct ticket *ticket, enum resource resource)
+{
+    ticket->call->response.resource = resource;
+    fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED,
+                  resource == RESOURCE_BYTES_IN_FLIGHT
+                      ? "this node has no memory left for so large a response; retry later, or with "
+                        "fewer writes in one batch or connection"
+                      : resource_table[resource].message);
+}
+
 static void queue_admitted(struct node *node)
 {
     link_window_sample(node);
     for (struct ticket *ticket; (ticket = admission_next(node));) {
         CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
-        if (link_window_is_too_late(node, ticket->call))
-            fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED, LINKS_FULL_DETAIL);
+        if (link_window_is_too_late(node, ticket->call)) reject(node, ticket, RESOURCE_LINK_WINDOW);
     }
     for (struct ticket *ticket; (ticket = admission_excess(node));) {
         CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
-        fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED,
-                      ticket->waiter.waits
-                          ? "this node has no memory left for so large a response; retry later, or with "
-                            "fewer writes in one batch or connection"
-                          : "more writes are waiting than the cluster can apply in time; retry later");
+        reject(node, ticket, ticket->waiter.waits ? RESOURCE_BYTES_IN_FLIGHT : RESOURCE_WRITE_QUEUE);
     }
 }
 

@@ -11,7 +11,6 @@
 
 enum {
     PROPOSED_BYTES_MAX = 2 * 1024 * 1024, /* The most that is proposed between two writes of the log. */
-    PROPOSALS_MAX = 65536                 /* The most commands that may wait to be committed. */
 };
 
 /* A command of a client of this node, or of the node itself, until this node has applied its entry.

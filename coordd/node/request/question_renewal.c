@@ -172,8 +172,7 @@ static bool survives(const struct node *node, const struct question *question, e
 static void fail(struct node *node, struct question *question, struct question_failure *failure)
 {
     if (!failure->ends_all && is_queued_batch(node, question))
-        pending_refuse(node->pending, question->call, OUTCOME_OVERLOADED,
-                       "more batches of renewals are waiting than this node can serve in time");
+        pending_overloaded(node->pending, question->call, RESOURCE_RENEWAL_BATCHES);
     else
         pending_refuse(node->pending, question->call, failure->outcome, failure->detail);
 }

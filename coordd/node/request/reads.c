@@ -188,7 +188,7 @@ static void serve_call(struct node *node, const struct queued_read *read)
 bool reads_drop_abandoned(struct node *node, struct call *call)
 {
     if (!call->abandoned) return false;
-    pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "");
+    pending_overloaded(node->pending, call, RESOURCE_READ_QUEUE);
     return true;
 }
 
@@ -229,8 +229,9 @@ static void reject_excess(struct node *node)
     struct fair_queue *queue = &node->request.reads.queue;
     for (struct fair_item *item; fair_has_excess(queue) && (item = fair_victim(queue));) {
         fair_remove(queue, item);
-        reject(node, read_of(item), OUTCOME_OVERLOADED,
-               "more reads are waiting than this node can serve in time; retry later or use another node");
+        struct queued_read *read = read_of(item);
+        if (read->call) pending_overloaded(node->pending, read->call, RESOURCE_READ_QUEUE);
+        discard(node, read);
     }
 }
 

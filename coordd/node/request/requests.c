@@ -4,6 +4,7 @@
 
 #include "api/call/release.h"
 #include "base/check.h"
+#include "base/resource.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -52,10 +53,9 @@ static void submit_command(struct node *node, struct call *call)
     const char *keys_error = issuer_keys_error(call->work.operation, call->work.args);
     if (keys_error)
         pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
-    else if (node->request.proposals.count >= PROPOSALS_MAX &&
+    else if (node->request.proposals.count >= resource_limit(RESOURCE_PROPOSALS) &&
              !command_releases(call->work.operation, call->work.args))
-        pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
-                       "too many requests are waiting to be committed; retry later");
+        pending_overloaded(node->pending, call, RESOURCE_PROPOSALS);
     else if (!places_resume(node, call))
         proposals_add_call(node, call);
 }

@@ -1,7 +1,7 @@
 // links: daemon -Wl,--wrap=fopen
 /* The memory limit is the lowest one of the process's cgroup and its ancestors. */
-#include "base/memory_share.h"
 #include "coordd/process/limits.h"
+#include "base/resource.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

@@ -33,10 +33,11 @@ static void a_secret_depends_on_the_salt_and_needs_the_password(void **state)
 static void another_address_overtakes_a_full_queue(void **state)
 {
     (void)state;
-    static struct password_job *flood[PASSWORD_JOBS_MAX];
+    static struct password_job *flood[2 * PASSWORD_JOBS_PER_ADDRESS];
     struct slice result;
     size_t count = 0;
-    while ((flood[count] = password_hash(1, SLICE("flood")))) assert_true(++count < PASSWORD_JOBS_MAX / 4);
+    while ((flood[count] = password_hash(1, SLICE("flood"))))
+        assert_true(++count < sizeof flood / sizeof(struct password_job *));
     struct password_job *other = password_hash(2, SLICE("other"));
     assert_true(count >= PASSWORD_JOBS_PER_ADDRESS && other && password_hash_is_valid(result_of(other)));
     assert_false(password_job_result(flood[count - 1], &result));

@@ -3,6 +3,7 @@
 #include "coordd/node/applying.c" // NOLINT(bugprone-suspicious-include): the test needs its limits
 
 #include "base/memory.h"
+#include "base/resource.h"
 #include "tests/unit/node/fake/node.h"
 
 /* Applies a backlog without ever committing the state, and returns the most entries that one turn applied. */
@@ -54,7 +55,7 @@ static void the_entries_in_memory_are_bounded_in_bytes(void **state)
     while (node->apply.index < fake.raft.status.commit) applying_committed(node);
     assert_false(node->apply.overfull);
     assert_int_equal(node->apply.kept_count,
-                     memory_share(MEMORY_RAFT_ENTRIES) / 4 / fake.raft.entry.payload.size);
+                     resource_maximum(RESOURCE_RAFT_ENTRIES) / 4 / fake.raft.entry.payload.size);
     fake.raft.status.commit = 3000;
     fake.raft.entry.payload.size = 100;
     while (node->apply.index < fake.raft.status.commit) applying_committed(node);

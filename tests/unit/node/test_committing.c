@@ -2,7 +2,7 @@
 /* When the node begins a commit of the state, slows down writes, and blocks. */
 #include "coordd/node/disk/committing.h"
 
-#include "base/memory_share.h"
+#include "base/resource.h"
 #include "tests/unit/node/fake/node.h"
 
 static int open_node(void **state)

@@ -3,6 +3,7 @@
 #include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): the test needs its limits
 
 #include "tests/unit/access/jwt_world.h"
+#include "base/resource.h"
 #include "tests/unit/node/fake/node.h"
 
 #include <openssl/sha.h>
@@ -120,14 +121,15 @@ static void forged_jwts_delay_neither_the_turn_nor_known_clients(void **state)
     (void)state;
     turn(call_with("one", 1, NULL));
     struct call *calls = call_with("one", 1, NULL);
-    for (uint64_t i = 0; i < QUEUE_MAX + 9; i++) calls = call_with("forged", i, calls);
+    for (uint64_t i = 0; i < resource_limit(RESOURCE_JWT_CHECKS) + 9; i++)
+        calls = call_with("forged", i, calls);
     signature_checks = 0;
     assert_int_equal(turn(call_with("one", 2, calls)), 2);
     assert_true(signature_checks == CHECKS_PER_TURN && overloaded == 10 && the_node.run_again);
     assert_null(jwt_callers_admit(&the_node, (struct call_chain){0}).first); /* The turn's budget is spent. */
     size_t valid = turn(call_with("one", 3, NULL));
     while (the_node.run_again) valid += turn(NULL);
-    assert_true(valid == 1 && signature_checks == QUEUE_MAX + 1);
+    assert_true(valid == 1 && signature_checks == resource_limit(RESOURCE_JWT_CHECKS) + 1);
 }
 
 static void a_client_that_disconnects_leaves_the_queue(void **state)

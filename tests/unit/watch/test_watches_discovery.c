@@ -1,7 +1,7 @@
 // links: daemon support
 /* Discovery streams when the node runs out of time or memory, or misses changes. tests/api/test_discover.py has the rest. */
-#include "base/memory_share.h"
 #include "coordd/watch/discovery_loads.h"
+#include "base/resource.h"
 #include "coordd/watch/roster.h"
 
 #define OTHER_PRIMITIVE (&group_primitive)

@@ -1,8 +1,8 @@
 // links: daemon support
 /* Large revisions, large events and large initial states: the limits on memory and time, and that every event
  * arrives once and in order. */
-#include "base/memory_share.h"
 #include "coord/level.h"
+#include "base/resource.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/store/stored.h"
 

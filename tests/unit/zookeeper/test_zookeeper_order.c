@@ -4,6 +4,7 @@
 #include "api/zookeeper/jute.h"
 #include "api/zookeeper/order.h"
 #include "api/zookeeper/reply.h"
+#include "base/resource.h"
 #include "tests/unit/cmocka_all.h"
 
 enum { SEEDS = 300, STEPS = 600, CLIENTS = 3, PATHS = 5, CHANGES_MAX = STEPS };
@@ -23,7 +24,6 @@ static struct world {
     uint64_t random, zxid, revision, changed_at;
     bool exists[PATHS];
     struct zk_orders orders;
-    struct zk_watch_memory watch_memory;
     struct client clients[CLIENTS];
     struct change {
         enum znode_event_kind kind;
@@ -181,10 +181,8 @@ static void changed(struct zk_order *order)
 static void begin(uint64_t seed, size_t watch_bytes)
 {
     world = (struct world){
-        .random = seed,
-        .exists = {true},
-        .orders = {may_see, replied, changed, .table = {.seed = seed, .memory = &world.watch_memory}},
-        .watch_memory.max = watch_bytes};
+        .random = seed, .exists = {true}, .orders = {may_see, replied, changed, .table = {.seed = seed}}};
+    resource_open(RESOURCE_ZOOKEEPER_WATCHES, watch_bytes);
     for (size_t i = 0; i < CLIENTS; i++) world.clients[i].order.orders = &world.orders;
 }
 
@@ -195,14 +193,14 @@ static void end(void)
         zk_fifo_free(&client->order.output);
         buffer_free(&client->expected);
     }
-    assert_int_equal(world.watch_memory.used + world.orders.table.count, 0);
+    assert_int_equal(resource_used(RESOURCE_ZOOKEEPER_WATCHES) + world.orders.table.count, 0);
 }
 
 static void delays_change_nothing(void **state)
 {
     (void)state;
     for (unsigned seed = 1; seed <= SEEDS; seed++) {
-        begin(seed, SIZE_MAX);
+        begin(seed, 0);
         for (size_t i = 0; i < STEPS; i++) step(1 + seed % 8, false);
         for (size_t i = 0; i < (size_t)STEPS * 4; i++) step(8, true);
         for (struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
@@ -236,7 +234,7 @@ static size_t watch_until_rejected(struct zk_order *order)
         rejected = run->requests[0].rejection == ZK_QUOTA_EXCEEDED;
         run->answered = 1;
         zk_order_finish(order);
-        assert_true(world.watch_memory.used < world.watch_memory.max);
+        assert_true(resource_fits(RESOURCE_ZOOKEEPER_WATCHES, 1));
     }
     return order->watcher.watches.count;
 }

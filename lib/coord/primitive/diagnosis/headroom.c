@@ -8,9 +8,9 @@
 static const struct {
     const char *code, *name;
 } resources[CLIENT_RESOURCES] = {
-    [RESOURCE_CONNECTIONS] = {"used_connections", "connections"},
-    [RESOURCE_WAITS] = {"used_waits", "waiting requests"},
-    [RESOURCE_STREAMS] = {"used_streams", "streams and watches"},
+    [HEADROOM_CONNECTIONS] = {"used_connections", "connections"},
+    [HEADROOM_WAITS] = {"used_waits", "waiting requests"},
+    [HEADROOM_STREAMS] = {"used_streams", "streams and watches"},
 };
 
 void headroom_report(struct symptom_report *report, struct arena *arena, enum client_resource resource,

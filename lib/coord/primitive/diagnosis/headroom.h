@@ -4,7 +4,7 @@
 
 #include "coord/primitive/diagnosis/symptom.h"
 
-enum client_resource { RESOURCE_CONNECTIONS, RESOURCE_WAITS, RESOURCE_STREAMS, CLIENT_RESOURCES };
+enum client_resource { HEADROOM_CONNECTIONS, HEADROOM_WAITS, HEADROOM_STREAMS, CLIENT_RESOURCES };
 
 struct occupancy {
     uint64_t used, limit;
