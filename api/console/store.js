@@ -18,7 +18,7 @@ import { asProblem, node, send, withQuery } from "./api.js";
 export const ROUND_MS = 2000;
 const HANG_MS = 7000;
 const FORBIDDEN_RETRY_MS = 60_000; // Nodes log and throttle rejected requests, so the console rarely repeats them.
-const LOCAL = /^(cluster|(stats|clients|slow-requests)$)/; // A node responds to these without a leader.
+const LOCAL = /^(cluster|(stats|capacity|clients|slow-requests)$)/; // A node responds to these without a leader.
 
 /** @type {Map<string, Resource>} */
 let inView = new Map();

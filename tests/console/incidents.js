@@ -195,6 +195,10 @@ export async function theOverviewShowsTheLinksBetweenTheNodes(t) {
   await see(await t.newTab(""), firstRow("Links"), "n1", /\d+ ms/);
 }
 
+export async function theClientsPageShowsHowFullEachResourceIs(t) {
+  await see(await t.newTab("clients"), firstRow("Capacity"), "bytes_in_flight", /\d+%/, "fail with 503");
+}
+
 export async function anEphemeralZnodeLeadsToItsSession(t) {
   const { page } = await stage(t);
   await click(page, "Znodes");

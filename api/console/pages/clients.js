@@ -6,6 +6,7 @@ import { heading, loaded, note, panel, tabs } from "../layout.js";
 import { route } from "../route.js";
 import { read } from "../store.js";
 import { capped, table } from "../table.js";
+import { capacity } from "./capacity.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -63,5 +64,6 @@ export function clients() {
     cluster && panel("All nodes", memberLoads(cluster)),
     capped(panel("Top clients", [orders, loaded(read("clients", { sort }), topClients)])),
     panel("Slow requests", loaded(read("slow-requests"), slowRequests)),
+    capacity(),
   ];
 }
