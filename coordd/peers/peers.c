@@ -8,8 +8,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/memory_share.h"
 #include "base/heap.h"
+#include "base/resource.h"
+#include "coordd/peers/peer_congestion.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 
@@ -406,6 +407,7 @@ static uint64_t tend(struct peers *peers, uint64_t now_ms)
     for (size_t i = 0; i < peers->link_count; i++) {
         uint64_t at_ms = peer_link_tend(peers->links[i], now_ms, peers->settings.heartbeat_ms,
                                         peer_heard_ms(peers, peers->links[i]));
+        peer_congestion_tend(peers->links[i], now_ms);
         if (peer_link_up(peers->links[i]) && peer_session_too_old(&peers->links[i]->session))
             peer_link_end(peers->links[i], "that node does not support the new cluster level");
         if (at_ms < next_ms) next_ms = at_ms;
@@ -484,9 +486,14 @@ static struct peer_link *link_to(const struct peers *peers, uint64_t node, enum 
     return best;
 }
 
+static size_t unsent_bytes(const struct peer_link *link)
+{
+    return link->session.out.size + link->writing.size - link->written;
+}
+
 static size_t queue_max(const struct peers *peers)
 {
-    size_t share = memory_share(MEMORY_PEER_QUEUES) / (peers->target_count ? peers->target_count : 1);
+    size_t share = resource_limit(RESOURCE_PEER_QUEUES) / (peers->target_count ? peers->target_count : 1);
     return share < PEERS_QUEUE_MAX / 2 ? PEERS_QUEUE_MAX / 2
            : share > PEERS_QUEUE_MAX   ? PEERS_QUEUE_MAX
                                        : share;
@@ -502,7 +509,7 @@ bool peers_send_on(struct peers *peers, uint64_t to, enum peer_lane lane, struct
 {
     struct peer_link *link = link_to(peers, to, lane);
     if (!link || !body.size || body.size > PEERS_FRAME_MAX ||
-        link->session.out.size + link->writing.size - link->written + body.size > queue_max(peers))
+        unsent_bytes(link) + body.size > queue_max(peers))
         return false;
     peer_session_send(&link->session, body);
     return true;
@@ -515,4 +522,7 @@ void peers_flush(struct peers *peers)
     for (size_t i = 0; i < peers->link_count; i++)
         waits |= peers->links[i]->session.out.size > 0 && peers->links[i]->is_writing;
     if (waits) pass(peers, 0); /* the write before it may be done: then its callback goes on */
+    size_t bytes = 0;
+    for (size_t i = 0; i < peers->link_count; i++) bytes += unsent_bytes(peers->links[i]);
+    resource_set_used(RESOURCE_PEER_QUEUES, bytes);
 }
