@@ -107,9 +107,7 @@ static bool would_time_out(const struct node *node, const struct call *call, uin
 {
     uint64_t ms = link_window_forecast_ms(node, bytes);
     uint64_t waited_ms = node->now_ms - lesser(call->work.arrived_ms, node->now_ms);
-    if (ms <= LINK_QUEUE_MS) ms = 0;
-    if (ms && bytes >= LARGE_BYTES) ms += larger(QUEUE_MARGIN * link_window_forecast_ms(node, 0), waited_ms);
-    if (ms) ms += undisturbed_ms(node);
+    if (bytes >= LARGE_BYTES) ms += QUEUE_MARGIN * link_window_forecast_ms(node, 0);
     if (bytes >= LARGE_BYTES && waited_ms > BAD_DELAY_MS)
         ms = larger(ms, node->request.link_window.expected_ms);
     return ms && waited_ms + ms > call->request.wait_ms + CALL_TIMEOUT_MS;

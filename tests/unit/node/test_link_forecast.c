@@ -122,21 +122,6 @@ static void a_command_that_cannot_cross_in_time_is_rejected(void **state)
     assert_false(link_window_is_too_late(&follower, waiter));
 }
 
-static void a_large_command_that_has_waited_needs_a_margin_on_a_slow_route(void **state)
-{
-    (void)state;
-    struct slice words = arena_printf(&world.arena, "key=k value=%0*d", LINK_WINDOW_MIN, 0);
-    struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
-    struct cluster_link slow = {.connected = true, .bytes_per_s = BACKLOG / 4}, fast = {.connected = true};
-    call->request.size = LINK_WINDOW_MIN;
-    report(slow, slow);
-    assert_false(link_window_is_too_late(&follower, call));
-    follower.now_ms += 2500;
-    assert_true(link_window_is_too_late(&follower, call));
-    report(fast, fast);
-    assert_false(link_window_is_too_late(&follower, call));
-}
-
 /* Sends full windows, which take a fixed time plus the time for their bytes. Returns the resulting window. */
 static size_t fly(size_t count, uint64_t fixed_ms, uint64_t bytes_per_ms)
 {
@@ -173,6 +158,78 @@ static void a_hidden_queue_rejects_late_commands_but_one_pause_does_not(void **s
     assert_true(link_window_is_too_late(&follower, call));
 }
 
+static void a_narrow_link_gets_longer_samples(void **state)
+{
+    (void)state;
+    pass(1, 0, BACKLOG);
+    for (int i = 0; i < 30; i++) {
+        fake.network.traffic.delivered_bytes += RATE * LINK_RATE_INTERVAL_MS / 1000;
+        follower.now_ms += LINK_RATE_INTERVAL_MS;
+        link_rates_tick(&follower);
+    }
+    assert_int_equal(link_rates_of(&follower, follower_id(), world.leader.identity.node), RATE);
+}
+
+static void one_slow_sample_barely_changes_a_rate(void **state)
+{
+    (void)state;
+    uint64_t rate = pass(10, 10 * (uint64_t)INTERVAL_BYTES, BACKLOG);
+    assert_in_range(pass(1, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
+}
+
+/* Applies one command, which has waited for the window and has then been in flight. */
+static void apply_after(uint64_t waited_ms, uint64_t flight_ms, size_t bytes)
+{
+    struct ticket ticket = {
+        .requested_ms = follower.now_ms, .admitted_ms = follower.now_ms + waited_ms, .flight_bytes = bytes};
+    follower.now_ms += waited_ms + flight_ms;
+    link_window_applied(&follower, &ticket);
+    link_window_sample(&follower);
+}
+
+static void a_quick_flight_neither_inflates_nor_shrinks_the_window(void **state)
+{
+    (void)state;
+    size_t window = fly(1, 1, UINT64_MAX);
+    assert_int_equal(window, 4 * LINK_WINDOWS_INITIAL / 3);
+    apply_after(0, 1, LINK_WINDOW_MIN);
+    assert_int_equal(follower.request.admission.link_window_bytes, window);
+}
+
+static void a_longer_route_widens_the_window_but_a_queue_in_the_network_does_not(void **state)
+{
+    (void)state;
+    struct cluster_link link = {.connected = true, .bytes_per_s = BACKLOG, .rtt_ms = 1, .last_rtt_ms = 400};
+    report(link, link);
+    assert_true(fly(5, 400, UINT64_MAX) > LINK_WINDOWS_INITIAL);
+    link.last_rtt_ms = 2000;
+    report(link, link);
+    assert_int_equal(fly(5, 2000, UINT64_MAX), LINK_WINDOW_MIN);
+}
+
+static void a_slow_disk_does_not_shrink_the_window(void **state)
+{
+    (void)state;
+    follower.disk.saving.flush_us = 500000;
+    assert_true(fly(6, 1500, UINT64_MAX) > LINK_WINDOWS_INITIAL);
+}
+
+static void delayed_and_rejected_writes_count_as_hindered(void **state)
+{
+    (void)state;
+    struct cluster_link slow = {.connected = true, .bytes_per_s = RATE};
+    apply_after(2000, 1, LINK_WINDOW_MIN);
+    assert_true(fitness_report(&follower).hindered);
+    apply_after(CALL_TIMEOUT_MS, 1000, RATE);
+    assert_false(fitness_report(&follower).hindered);
+    report(slow, slow);
+    apply_after(0, 1000, RATE);
+    assert_true(fitness_report(&follower).hindered);
+    follower.now_ms += CALL_TIMEOUT_MS;
+    assert_true(rejects_put(6 * RATE, BACKLOG));
+    assert_true(fitness_report(&follower).hindered);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -184,9 +241,14 @@ int main(void)
         TEST(slow_start_on_a_long_link_sets_no_rate),
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
-        TEST(a_large_command_that_has_waited_needs_a_margin_on_a_slow_route),
         TEST(only_a_queue_limits_the_window),
         TEST(a_hidden_queue_rejects_late_commands_but_one_pause_does_not),
+        TEST(a_narrow_link_gets_longer_samples),
+        TEST(one_slow_sample_barely_changes_a_rate),
+        TEST(a_quick_flight_neither_inflates_nor_shrinks_the_window),
+        TEST(a_longer_route_widens_the_window_but_a_queue_in_the_network_does_not),
+        TEST(a_slow_disk_does_not_shrink_the_window),
+        TEST(delayed_and_rejected_writes_count_as_hindered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
