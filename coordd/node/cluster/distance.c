@@ -70,13 +70,19 @@ static uint64_t shortest_trip_ms(const struct node *node, uint64_t from, uint64_
     return trip_ms && !peer_info_is_full(node, to) ? trip_ms : UINT64_MAX;
 }
 
+static uint64_t newest_trip_ms(const struct node *node, uint64_t from, uint64_t to, uint64_t bytes)
+{
+    return larger(shortest_trip_ms(node, from, to, bytes), link_between(node, from, to).last_rtt_ms);
+}
+
 struct placement distance_placement(const struct node *node, uint64_t member)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     bool own = member == node->identity.node;
     struct placement place = {.priority =
                                   own ? node->settings.leader_priority : peer_info_of(node, member).priority,
-                              .quorum_ms = distance_to_quorum(node, member, shortest_trip_ms, 0)};
+                              .quorum_ms = distance_to_quorum(node, member, shortest_trip_ms, 0),
+                              .newest_ms = distance_to_quorum(node, member, newest_trip_ms, 0)};
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].node == member || config->members[i].membership != RAFT_VOTER) continue;
         struct cluster_link link = link_between(node, member, config->members[i].node);

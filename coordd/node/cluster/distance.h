@@ -23,6 +23,7 @@ struct round_trip {
 struct placement {
     uint64_t priority;
     uint64_t quorum_ms; /* The round trip in which it reaches a quorum; 0 if that is unknown. */
+    uint64_t newest_ms; /* The same by the newest samples, which may include queues. */
     uint64_t unreached; /* The number of voters to which it has no link. */
 };
 

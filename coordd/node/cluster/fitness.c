@@ -38,8 +38,8 @@ static struct wire_report report_of(const struct node *node, uint64_t id)
  * pending. If writes remain hindered, a brief queue is therefore evidence enough. */
 static uint64_t suspected_rate(const struct node *node, uint64_t voter)
 {
-    uint64_t since_ms = node->cluster.fitness.suffering_ms;
-    if (!since_ms || node->now_ms < since_ms + LASTING_MS) return 0;
+    const struct fitness *fitness = &node->cluster.fitness;
+    if (fitness->state == FITNESS_FIT || node->now_ms < fitness->fit_ms + LASTING_MS) return 0;
     bool hindered = report_of(node, voter).hindered || fitness_report(node).hindered;
     return hindered ? link_rates_recent(node, voter) : 0;
 }
@@ -71,16 +71,38 @@ static bool writes_suffer(const struct node *node)
     return false;
 }
 
-static bool is_in_doubt(const struct node *node)
+enum fitness_state fitness_decide(enum fitness_state state, struct fitness_facts facts)
 {
-    uint64_t since_ms = node->cluster.fitness.doubted_ms;
-    return since_ms && node->now_ms >= since_ms + DOUBT_MS;
+    if (!facts.writes_suffer) return FITNESS_FIT;
+    if (state == FITNESS_FIT) return FITNESS_SUFFERING;
+    if (state == FITNESS_SUFFERING && facts.links_limit) return FITNESS_LIMITED;
+    if (state == FITNESS_LIMITED && facts.state_ms >= DOUBT_MS) return FITNESS_IN_DOUBT;
+    return state;
+}
+
+static void update_state(struct node *node)
+{
+    struct fitness *fitness = &node->cluster.fitness;
+    bool suffer = node->leader.term && writes_suffer(node);
+    uint64_t served = suffer ? served_bytes_per_s(node) : 0;
+    struct fitness_facts facts = {suffer, served != 0, node->now_ms - fitness->entered_ms};
+    enum fitness_state next = fitness_decide(fitness->state, facts);
+    if (fitness->state == FITNESS_FIT) fitness->fit_ms = node->now_ms;
+    if (next != fitness->state) fitness->entered_ms = node->now_ms;
+    fitness->state = next;
+    if (next != FITNESS_IN_DOUBT) return;
+    if (served && served <= STALLED_BYTES_PER_S) fitness->stalled_ms = node->now_ms;
+}
+
+bool fitness_exceeds(const struct node *node, uint64_t voter, uint64_t bytes_per_s)
+{
+    return report_of(node, voter).quorum_bytes_per_s > BETTER_FACTOR * bytes_per_s;
 }
 
 bool fitness_prefers(const struct node *node, uint64_t voter)
 {
-    uint64_t own = is_in_doubt(node) ? served_bytes_per_s(node) : 0;
-    return own && report_of(node, voter).quorum_bytes_per_s > BETTER_FACTOR * own;
+    uint64_t own = node->cluster.fitness.state == FITNESS_IN_DOUBT ? served_bytes_per_s(node) : 0;
+    return own && fitness_exceeds(node, voter, own);
 }
 
 bool fitness_links_have_stalled(const struct node *node)
@@ -194,7 +216,8 @@ struct wire_report fitness_report(const struct node *node)
         .term = node->status.term,
         .hindered = hindered_ms && node->now_ms < hindered_ms + CALL_TIMEOUT_MS,
         .stalled = node->readiness.stalled,
-        .wants_echoes = is_in_doubt(node),
+        .wants_echoes =
+            node->cluster.fitness.state == FITNESS_IN_DOUBT || node->leader.succession.wants_echoes,
         .quorum_bytes_per_s =
             has_echoes(node) ? inverse(distance_to_quorum(node, node->identity.node, echo_cost, 0)) : 0,
         .was_unfit = unfit_ms && node->now_ms < unfit_ms + INCIDENT_WINDOW_MS};
@@ -205,14 +228,7 @@ void fitness_tick(struct node *node)
     struct fitness *fitness = &node->cluster.fitness;
     if (node->now_ms < fitness->check_ms) return;
     fitness->check_ms = node->now_ms + CHECK_MS;
-    if (!node->leader.term || !writes_suffer(node))
-        fitness->doubted_ms = fitness->suffering_ms = 0;
-    else if (!fitness->suffering_ms)
-        fitness->suffering_ms = node->now_ms;
-    else if (!fitness->doubted_ms && served_bytes_per_s(node))
-        fitness->doubted_ms = node->now_ms;
-    uint64_t served = is_in_doubt(node) ? served_bytes_per_s(node) : 0;
-    if (served && served <= STALLED_BYTES_PER_S) fitness->stalled_ms = node->now_ms;
+    update_state(node);
     if (node->leader.term || !report_of(node, node->status.leader).wants_echoes) return;
     if (has_echoes(node))
         repeat_lost_echoes(node);

@@ -12,11 +12,25 @@
 
 struct node;
 
+enum fitness_state {
+    FITNESS_FIT,       /* This node does not lead, or no writes suffer. */
+    FITNESS_SUFFERING, /* Writes suffer, but nothing points to the leader's links. */
+    FITNESS_LIMITED,   /* The links have limited every quorum, which may be a brief congestion. */
+    FITNESS_IN_DOUBT   /* Writes have kept suffering since then, so the followers test their links. */
+};
+
+struct fitness_facts {
+    bool writes_suffer; /* This node leads, and a member reports hindered or stalled writes. */
+    bool links_limit;   /* Every quorum includes a voter that is stalled or has a slow link to this node. */
+    uint64_t state_ms;  /* How long the current state has lasted. */
+};
+
 /* A struct of zeroes is idle. */
 struct fitness {
+    enum fitness_state state;
+    uint64_t entered_ms;               /* When that state began. */
+    uint64_t fit_ms;                   /* The last check that began in FITNESS_FIT. */
     uint64_t check_ms;                 /* When the next check is due. */
-    uint64_t suffering_ms;             /* Since when writes have suffered under this leader, or 0. */
-    uint64_t doubted_ms;               /* Since when this leader has been in doubt, or 0. */
     uint64_t stalled_ms;               /* When the links of this leader last carried no writes, or 0. */
     uint64_t echo_term, echo_until_ms; /* The results of the echoes count in that term, until that time. */
     struct echo {
@@ -26,9 +40,13 @@ struct fitness {
     } echoes[RAFT_MEMBERS_MAX];
 };
 
+/* Returns the next state. This is a pure function. */
+enum fitness_state fitness_decide(enum fitness_state state, struct fitness_facts facts);
 void fitness_tick(struct node *node);
 struct wire_report fitness_report(const struct node *node);
 void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_echo *wire);
+/* Whether the echoes of a voter have reached a quorum at far more than that rate. */
+bool fitness_exceeds(const struct node *node, uint64_t voter, uint64_t bytes_per_s);
 /* Whether this leader is in doubt, and the voter has shown that it would do much better. */
 bool fitness_prefers(const struct node *node, uint64_t voter);
 /* Whether this node led a moment ago, and its links carried no writes. They will do no better now. */

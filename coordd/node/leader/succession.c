@@ -19,6 +19,8 @@ static const struct {
     const char *reason, *message;
     uint64_t delay_ms, retry_ms;
 } motives[MOTIVES] = {
+    [MOTIVE_DELAYED] = {"distant", "transferring leadership to a node that is nearer to a quorum", 15000,
+                        60000},
     [MOTIVE_DISTANT] = {"distant", "transferring leadership to a node that is nearer to a quorum", 10000,
                         60000},
     [MOTIVE_PRIORITY] = {"priority", "transferring leadership to a node with a higher priority", 5000, 60000},
@@ -48,9 +50,9 @@ static bool is_slow(const struct candidate *candidate)
     return candidate->flush_ms > DISK_SLOW_MS;
 }
 
-static bool is_much_nearer(const struct placement *one, const struct placement *other)
+static bool is_much_nearer(uint64_t one_ms, uint64_t other_ms)
 {
-    return one->quorum_ms && 2 * one->quorum_ms + NEARER_MS < other->quorum_ms;
+    return one_ms && 2 * one_ms + NEARER_MS < other_ms;
 }
 
 static enum motive motive_for(const struct node *node, const struct placement *own,
@@ -65,7 +67,10 @@ static enum motive motive_for(const struct node *node, const struct placement *o
         return MOTIVE_NONE;
     if (other->unstable) return MOTIVE_NONE;
     if (other->place.priority > own->priority) return MOTIVE_PRIORITY;
-    return is_much_nearer(&other->place, own) ? MOTIVE_DISTANT : MOTIVE_NONE;
+    /* Under a write load, quorum_ms may date from before a change of the routes. */
+    if (is_much_nearer(own->newest_ms, other->place.newest_ms)) return MOTIVE_NONE;
+    if (is_much_nearer(other->place.quorum_ms, own->quorum_ms)) return MOTIVE_DISTANT;
+    return is_much_nearer(other->place.newest_ms, own->newest_ms) ? MOTIVE_DELAYED : MOTIVE_NONE;
 }
 
 static bool is_better(const struct candidate *one, const struct candidate *other)
@@ -74,8 +79,8 @@ static bool is_better(const struct candidate *one, const struct candidate *other
     if (is_slow(one) != is_slow(other)) return is_slow(other);
     if (one->unstable != other->unstable) return other->unstable;
     if (one->place.priority != other->place.priority) return one->place.priority > other->place.priority;
-    if (is_much_nearer(&other->place, &one->place)) return false;
-    return is_much_nearer(&one->place, &other->place) || one->match > other->match;
+    if (is_much_nearer(other->place.quorum_ms, one->place.quorum_ms)) return false;
+    return is_much_nearer(one->place.quorum_ms, other->place.quorum_ms) || one->match > other->match;
 }
 
 static struct candidate best_candidate(const struct node *node)
@@ -87,7 +92,9 @@ static struct candidate best_candidate(const struct node *node)
     struct candidate best = {0};
     bool sends_snapshot = false;
     /* A round trip includes the wait for this node's next turn. That load may follow the leadership. */
-    own.quorum_ms -= lesser(own.quorum_ms, node->leader.succession.usual_turn_us / 1000);
+    uint64_t turn_ms = node->leader.succession.usual_turn_us / 1000;
+    own.quorum_ms -= lesser(own.quorum_ms, turn_ms);
+    own.newest_ms -= lesser(own.newest_ms, turn_ms);
     for (size_t i = 0; i < count; i++) {
         struct peer_info peer = peer_info_of(node, peers[i].node);
         enum member_problem problem = quorum_problem_now(node, peers[i].node);
@@ -127,6 +134,15 @@ static bool is_due(const struct succession *succession, const struct candidate *
            now_ms >= succession->retry_ms[motive];
 }
 
+/* Under a write load, a long round trip is either a long route or a queue. A queue would follow the leadership,
+ * unless the voter's links carry far more than the load. */
+static bool carries_the_load(const struct node *node, uint64_t voter)
+{
+    const struct succession *succession = &node->leader.succession;
+    uint64_t bytes = node->apply.bytes - succession->since_bytes;
+    return fitness_exceeds(node, voter, bytes * 1000 / larger(node->now_ms - succession->since_ms, 1));
+}
+
 void succession_begin_turn(struct node *node, uint64_t busy_ms)
 {
     node->leader.succession.turn_ms = busy_ms;
@@ -162,9 +178,14 @@ void succession_check(struct node *node)
     if (continue_transfer(node)) return;
     succession->usual_turn_us = (7 * succession->usual_turn_us + 1000 * succession->turn_ms) / 8;
     struct candidate best = best_candidate(node);
-    if (best.motive != succession->motive) succession->since_ms = node->now_ms;
+    if (best.motive != succession->motive) {
+        succession->since_ms = node->now_ms;
+        succession->since_bytes = node->apply.bytes;
+    }
     succession->motive = best.motive;
-    if (!is_due(succession, &best, node->now_ms)) return;
+    bool due = is_due(succession, &best, node->now_ms);
+    succession->wants_echoes = due && best.motive == MOTIVE_DELAYED;
+    if (!due || (succession->wants_echoes && !carries_the_load(node, best.id))) return;
     succession->retry_ms[best.motive] = node->now_ms + motives[best.motive].retry_ms;
     if (raft_transfer(node->raft, best.id) != RAFT_ACCEPTED) return;
     succession->reason = motives[best.motive].reason;
@@ -195,6 +216,7 @@ void succession_stop_leading(struct node *node)
 {
     node->leader.succession.reason = NULL;
     node->leader.succession.motive = MOTIVE_NONE;
+    node->leader.succession.wants_echoes = false;
     node->leader.succession.heir = 0;
 }
 

@@ -17,6 +17,7 @@ struct node;
 
 enum motive {
     MOTIVE_NONE,
+    MOTIVE_DELAYED, /* Only the newest round trips make the leader distant. */
     MOTIVE_DISTANT,
     MOTIVE_PRIORITY,
     MOTIVE_SLOW,
@@ -29,8 +30,10 @@ enum motive {
 struct succession {
     const char *reason; /* Why a transfer is in progress, for the log and the metrics; NULL if none is. */
     bool tried_at_shutdown;
+    bool wants_echoes;          /* A transfer for MOTIVE_DELAYED is due. */
     enum motive motive;         /* The most urgent one, at the last check. */
     uint64_t since_ms;          /* Since when it has been that. */
+    uint64_t since_bytes;       /* applying.bytes at that time. */
     uint64_t check_ms;          /* When the next check is due. */
     uint64_t retry_ms[MOTIVES]; /* The earliest time of another attempt for each motive. */
     uint64_t turn_ms,

@@ -256,6 +256,95 @@ static void an_optional_transfer_skips_unstable_voters(void **state)
     rows_memory_free(node->rows);
 }
 
+static void the_members_share_the_initial_window(void **state)
+{
+    struct node *node = *state;
+    fake.raft.config.member_count = 5;
+    link_window_refresh(node);
+    assert_int_equal(node->request.admission.link_window_bytes, LINK_WINDOWS_INITIAL / 5);
+}
+
+/* Like lead_for, while clients write 400 kB/s and the leader's round trips take that long. */
+static uint64_t lead_under_load(struct node *node, unsigned seconds, uint64_t trip_ms)
+{
+    uint64_t heir = 0;
+    for (unsigned i = 0; i < seconds && !heir; i++) {
+        node->apply.bytes += 400000;
+        for (size_t id = 2; id <= 3; id++)
+            distance_add_sample(&told[id].clock.round_trip, trip_ms, node->apply.bytes);
+        heir = lead_for(node, 1);
+    }
+    return heir;
+}
+
+static void a_distant_leader_under_load_leaves_for_a_voter_that_carries_the_load(void **state)
+{
+    struct node *node = *state;
+    told[3].report = (struct wire_report){.term = node->status.term, .quorum_bytes_per_s = 800000};
+    assert_int_equal(lead_under_load(node, 100, 2), 0);
+    assert_int_equal(lead_under_load(node, 14, 200), 0);
+    assert_false(fitness_report(node).wants_echoes);
+    assert_int_equal(lead_under_load(node, 100, 200), 0);
+    assert_true(fitness_report(node).wants_echoes);
+    told[3].report.quorum_bytes_per_s = 2000000;
+    assert_int_equal(lead_under_load(node, 1, 200), 3);
+    assert_string_equal(node->leader.succession.reason, "distant");
+}
+
+static void an_outdated_round_trip_does_not_attract_leadership(void **state)
+{
+    across[2]->last_rtt_ms = across[3]->last_rtt_ms = 400;
+    assert_int_equal(lead_for(*state, 100), 0);
+}
+
+static void doubt_needs_lasting_harm_and_limiting_links(void **state)
+{
+    (void)state;
+    static const struct {
+        struct fitness_facts facts;
+        enum fitness_state from, to;
+    } rows[] = {
+        {{true, true, 9000}, FITNESS_FIT, FITNESS_SUFFERING},
+        {{true, false, 9000}, FITNESS_SUFFERING, FITNESS_SUFFERING},
+        {{true, true, 0}, FITNESS_SUFFERING, FITNESS_LIMITED},
+        {{true, true, 2999}, FITNESS_LIMITED, FITNESS_LIMITED},
+        {{true, false, 3000}, FITNESS_LIMITED, FITNESS_IN_DOUBT},
+        {{true, false, 0}, FITNESS_IN_DOUBT, FITNESS_IN_DOUBT},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        assert_int_equal(fitness_decide(rows[i].from, rows[i].facts), rows[i].to);
+        assert_int_equal(fitness_decide(rows[i].from, (struct fitness_facts){.links_limit = true}),
+                         FITNESS_FIT);
+    }
+}
+
+static void slow_links_toward_the_leader_count_too(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    for (size_t id = 2; id <= 3; id++) {
+        struct peer_links *links = &node->cluster.peer_infos.links[id];
+        links->items[links->count++] =
+            (struct cluster_link){.id = 1, .connected = true, .bytes_per_s = 50000};
+        told[id].report.stalled = false;
+        told[id].report.hindered = true;
+    }
+    assert_int_equal(lead_for(node, 5), 2);
+}
+
+static void a_stalled_leader_repeats_its_transfer_and_then_rejects_writes(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    assert_int_equal(lead_for(node, 5), 2);
+    assert_int_equal(lead_for(node, 1), 2);
+    node->leader.term = 0;
+    lead_for(node, 4);
+    assert_true(fitness_links_have_stalled(node));
+    lead_for(node, 1);
+    assert_false(fitness_links_have_stalled(node));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_node, fake_node_tear_down)
 
 int main(void)
@@ -274,6 +363,12 @@ int main(void)
         TEST(one_pause_does_not_spoil_the_test_of_a_link),
         TEST(a_lost_echo_is_sent_again_once_the_link_is_idle),
         TEST(an_optional_transfer_skips_unstable_voters),
+        TEST(the_members_share_the_initial_window),
+        TEST(a_distant_leader_under_load_leaves_for_a_voter_that_carries_the_load),
+        TEST(an_outdated_round_trip_does_not_attract_leadership),
+        TEST(doubt_needs_lasting_harm_and_limiting_links),
+        TEST(slow_links_toward_the_leader_count_too),
+        TEST(a_stalled_leader_repeats_its_transfer_and_then_rejects_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
