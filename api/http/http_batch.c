@@ -190,8 +190,8 @@ static bool reserve_for_renewal(struct part *part, struct problem *problem)
         return true;
     }
     enum resource lacking =
-        pool_admits_overhead(pool, POOL_REQUEST, 0) ? RESOURCE_BYTES_IN_FLIGHT : RESOURCE_REQUEST_MEMORY;
-    if (dispatcher->call_count >= dispatcher->calls_max) lacking = RESOURCE_REQUESTS;
+        pool_admits_overhead(pool, class, 0) ? RESOURCE_BYTES_IN_FLIGHT : RESOURCE_REQUEST_MEMORY;
+    if (dispatcher->call_count >= dispatcher->calls_max + reserve) lacking = RESOURCE_REQUESTS;
     *problem = problem_overloaded(
         lacking, "this node is overloaded; send the renewal as a separate request, which has priority");
     return false;
