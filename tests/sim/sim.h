@@ -153,6 +153,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(DISK_HUNG)                                                                                             \
     X(LINK_CLOGGED)                                                                                          \
     X(GENERATED_GRANTED)                                                                                     \
+    X(WAIT_MOVED)                                                                                            \
     X(ANSWER_REPLAYED)                                                                                       \
     X(QUERY_COMPARED)                                                                                        \
     X(EVENTS_COMPARED)                                                                                       \

@@ -40,6 +40,8 @@ void connection_ask_at(struct connection *connection, struct sim_node *at, struc
 void connection_part(struct connection *connection, enum parting how);
 /* The same request once more. */
 struct call *call_again(const struct call *call);
+/* Adds a Coord-Attempt if the call has an idempotency key and may wait. */
+void call_number_attempt(struct call *call);
 /* Under an Idempotency-Key (empty: none) and a Coord-Fence (token 0: none). */
 void call_guard(struct call *call, struct slice key, struct slice fence_lock, uint64_t fence_token);
 

@@ -251,6 +251,74 @@ static void follower_is_slow(void)
     CHECK(commits_of_handoff(named_lock, 0, 1, false) == 1);
 }
 
+/* --- waits that move --- */
+
+enum old_node { OLD_NODE_RUNS, OLD_NODE_FREEZES, OLD_CLIENT_LEAVES, OLD_NODE_DIES, OLD_NODE_FATES };
+enum grant_time {
+    GRANT_BEFORE_RETRY,
+    GRANT_WITH_RETRY,
+    GRANT_AFTER_RETRY,
+    GRANT_AFTER_OLD_NODE,
+    GRANT_TIMES
+};
+
+static struct actor retrier, rival;
+
+static struct call *next_attempt(const struct call *call)
+{
+    struct call *again = call_again(call);
+    call_number_attempt(again);
+    return again;
+}
+
+/* The object is freed once. The retry must get it, although a rival has waited since before the retry was sent.
+ * An attempt between the first one and the retry is stuck in the old node, and reaches the log late. */
+static void wait_moves(const struct kind *kind, enum old_node fate, enum grant_time time)
+{
+    struct sim_node *old = node_at(1);
+    char key[16];
+    snprintf(key, sizeof key, "k%u", object);
+    contend(kind, old, slice_text(key));
+    connection_ask_at(&rival.connection, leader(), take_call(kind));
+    run_for(QUIET_MS);
+    if (fate == OLD_NODE_FREEZES || fate == OLD_CLIENT_LEAVES) {
+        old->paused_until_ms = world.now_ms + 3 * (uint64_t)QUIET_MS;
+        connection_ask_at(&other.connection, old, next_attempt(waiter.connection.call));
+    }
+    struct call *retry = next_attempt(waiter.connection.call);
+    if (fate == OLD_CLIENT_LEAVES) {
+        connection_part(&waiter.connection, PARTING_CLOSED);
+        connection_part(&other.connection, PARTING_CLOSED);
+    }
+    if (fate == OLD_NODE_DIES) crash(old);
+
+    if (time == GRANT_BEFORE_RETRY) ask(&holder, leader(), give_call(kind));
+    connection_ask_at(&retrier.connection, node_at(2), retry);
+    if (time == GRANT_WITH_RETRY) ask(&holder, node_at(2), give_call(kind));
+    run_for(QUIET_MS);
+    if (time == GRANT_AFTER_RETRY) ask(&holder, leader(), give_call(kind));
+    run_for(fate == OLD_NODE_DIES ? SESSION_OVER_MS : 3 * QUIET_MS);
+    await_cluster();
+    if (time == GRANT_AFTER_OLD_NODE) ask(&holder, leader(), give_call(kind));
+    run_for(QUIET_MS);
+
+    if (retrier.connection.call || !outcome_is_good(retrier.outcome) || !retrier.token ||
+        !rival.connection.call)
+        sim_fail("the retry of %s has lost its grant (fate %d, time %d)", kind->take, (int)fate, (int)time);
+    if (waiter.connection.call || (outcome_is_good(waiter.outcome) && waiter.token != retrier.token))
+        sim_fail("the old attempt of %s still waits, or has a grant of its own", kind->take);
+    connection_part(&rival.connection, PARTING_CLOSED);
+}
+
+static void waits_move(void)
+{
+    open_actor(&retrier);
+    open_actor(&rival);
+    for (const struct kind *kind = kinds; kind < kinds + sizeof kinds / sizeof *kinds; kind++)
+        for (enum old_node fate = 0; fate < OLD_NODE_FATES; fate++)
+            for (enum grant_time time = 0; time < GRANT_TIMES; time++) wait_moves(kind, fate, time);
+}
+
 void handoffs_run(void)
 {
     open_actor(&holder);
@@ -275,4 +343,5 @@ void handoffs_run(void)
     }
     node_dies_after_the_response(0);
     node_dies_after_the_response(1);
+    waits_move();
 }

@@ -107,8 +107,19 @@ static size_t body_size(const struct call *call)
     return bytes.size;
 }
 
+/* A retry is created after its earlier attempts, so the numbers of their calls increase. */
+void call_number_attempt(struct call *call)
+{
+    if (!call->request.guard || !call->request.wait_ms) return;
+    struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
+    *guard = *(const struct guarded_args *)call->request.guard;
+    guard->attempt = guard->retry_key.size ? call->number : 0;
+    call->request.guard = guard;
+}
+
 void connection_ask_at(struct connection *connection, struct sim_node *at, struct call *call)
 {
+    if (!world.script && world.seed % 8 >= 6) call_number_attempt(call);
     callers_name(call);
     call->request.arrived_ms = node_clock_ms(at);
     call->request.size = body_size(call);
@@ -226,6 +237,7 @@ static void note_outcome(const struct call *call)
     if (call->response.outcome == OUTCOME_STORAGE_FULL) mark(MARK_DISK_FULL_SURVIVED);
     if (call->response.outcome == OUTCOME_LOCK_HELD && call->request.wait_ms) mark(MARK_WAIT_TIMED_OUT);
     if (call->response.outcome == OUTCOME_NO_QUORUM) mark(MARK_RENEWAL_REFUSED);
+    if (call->response.outcome == OUTCOME_RETRY_IN_FLIGHT && call->times.waited) mark(MARK_WAIT_MOVED);
     if (call->response.replayed) mark(MARK_ANSWER_REPLAYED);
 }
 

@@ -318,6 +318,13 @@ static inline void crossing_request(struct crossing *crossing)
 
 /* --- invalidating them --- */
 
+/* The first retry has no number. The second one takes over the wait, if the level allows that. */
+static inline void crossing_retry(struct crossing *crossing, struct guarded_args guard)
+{
+    guard.attempt = crossing->send(&guard).index;
+    if (level_of(crossing->rows) >= WAIT_MOVE_LEVEL) crossing->send(&guard);
+}
+
 /* Returns a request of the admin that invalidates the surrounding, or an empty item if that has been done. */
 static inline struct operation_item
 crossing_invalidation(struct crossing *crossing, const struct crossed_request *wait, enum surrounding which)
@@ -344,7 +351,7 @@ crossing_invalidation(struct crossing *crossing, const struct crossed_request *w
             *crossing->time_ms += RETRY_KEPT_MS;
             crossing->propose(operation_timer, &(struct timer_args){0}, 0);
         }
-        crossing->send(&wait->guard);
+        crossing_retry(crossing, wait->guard);
         break;
     case WITH_QUOTA:
         return crossing_quota(crossing, 1);
