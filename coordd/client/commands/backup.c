@@ -376,6 +376,7 @@ static bool fetch(struct backup *backup)
         return fail_write(backup, "written");
     struct request request = {.target = backup->old_cluster ? "/v1/snapshot" : "/v1/snapshot?confirm=true",
                               .accept = "application/octet-stream",
+                              .pacing = RETRY_UNPACED,
                               .on_data = handle_chunk,
                               .context = backup};
     if (client_send(backup->client, &request, &backup->response) && backup->response.complete &&

@@ -452,6 +452,7 @@ int work_command(int argc, char **argv)
                         .waiting = {.args = &args,
                                     .owner = worker ? worker : waiting_default_owner(),
                                     .description = "a task",
+                                    .pacing = RETRY_AT_ANY_PLACE,
                                     .is_granted = has_task,
                                     .retry_code = "queue_not_found",
                                     .confirm = confirm,

@@ -14,6 +14,8 @@ enum {
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 1000,
     FDS = 2,
+    ESTABLISHED_MS =
+        1000, /* A wait or stream that fails after this time has probably failed with many others. */
     RENEWAL_INTERVALS = 3, /* An attempt to renew stays in flight for this multiple of request.attempt_ms. */
     QUIET_WAIT_MS =
         6000 /* A node that has a waiting request is probed after this time without any response. */
@@ -36,12 +38,13 @@ struct client {
     void *context;
     bool cancelled;
     const struct request *request; /* the request in flight */
-    const char *key;               /* its idempotency key, or NULL */
+    struct idempotency_key *key;   /* that of the request, or NULL */
     struct response *response;
     bool streaming; /* request->on_data has received part of the body */
     bool rerouted;  /* The attempt has ended because the client has chosen another node or cluster. */
     uint64_t retry_after_ms;
     uint64_t next_stream_ms; /* no stream is opened before this time */
+    bool stream_was_lost;    /* The next stream is paced. */
 };
 
 uint64_t boot_ms(void)
@@ -49,6 +52,13 @@ uint64_t boot_ms(void)
     struct timespec now;
     clock_gettime(CLOCK_BOOTTIME, &now);
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+uint32_t client_random(void)
+{
+    uint32_t random;
+    if (getrandom(&random, sizeof random, 0) != sizeof random) abort();
+    return random;
 }
 
 /* --- opening --- */
@@ -158,6 +168,11 @@ void client_hold(struct client *client)
     router_hold(&client->router);
 }
 
+bool client_is_in_crowd(const struct client *client)
+{
+    return client->router.crowd->window_ms > 0;
+}
+
 bool client_has_left_cluster(const struct client *client)
 {
     const char *pinned = client->router.cluster->id, *chosen = client->router.choice->cluster;
@@ -229,7 +244,8 @@ static size_t index_of(const struct client *client, const struct known_node *nod
     return (size_t)(node - client->router.choice->nodes);
 }
 
-static struct exchange *start_attempt(struct client *client, struct known_node *node, uint64_t limit_ms)
+static struct exchange *start_attempt(struct client *client, struct known_node *node, uint64_t limit_ms,
+                                      uint64_t slack_ms)
 {
     struct router *router = &client->router;
     struct exchange *exchange = router_add(router, node, purpose_of(client->request), client->request);
@@ -239,6 +255,7 @@ static struct exchange *start_attempt(struct client *client, struct known_node *
              *pinned ? pinned : router->choice->cluster);
     exchange->key = client->key;
     exchange->limit_ms = limit_ms;
+    exchange->slack_ms = slack_ms;
     client->node_index = index_of(client, node);
     exchange_start(exchange);
     return exchange;
@@ -272,21 +289,31 @@ static bool check_attempt(struct choice *choice, const struct exchange *exchange
 {
     struct node_attempt attempt = exchange->attempt;
     const struct known_node *node = attempt.node;
-    int64_t now = (int64_t)boot_ms();
+    int64_t now = (int64_t)boot_ms(), slack = (int64_t)exchange->slack_ms;
     if (exchange->from_node) return choice_is_foreign(choice, node) && choice_abandons(choice, attempt);
     /* A frozen node keeps its connections open. A wait gives up its place only after a probe has failed. */
-    if (exchange->request.wait_ms && now - attempt.sent >= QUIET_WAIT_MS &&
-        now - node->heard_at >= QUIET_WAIT_MS) {
+    if (exchange->request.wait_ms && now - attempt.sent >= QUIET_WAIT_MS + slack &&
+        now - node->heard_at >= QUIET_WAIT_MS + slack) {
         if (node->health == NODE_DOWN && choice->current->health == NODE_UP) return true;
         attempt.purpose = FOR_CALL;
     }
-    choice_pending(choice, attempt, now);
+    /* The search for a faster node costs handshakes. */
+    if (now - attempt.sent >= slack / 2) choice_pending(choice, attempt, now);
     return choice_abandons(choice, exchange->attempt);
+}
+
+/* Returns by how much an attempt may exceed its usual timeout. */
+static uint64_t slack_until(const struct client *client, uint64_t until_ms)
+{
+    const struct request *request = client->request;
+    uint64_t slack_ms = crowd_slack_ms(client->router.crowd);
+    uint64_t end_ms = boot_ms() + (request->attempt_ms ? request->attempt_ms : EXCHANGE_ATTEMPT_MS);
+    return request->on_data ? slack_ms : lesser(slack_ms, larger(until_ms, end_ms) - end_ms);
 }
 
 static enum failure send_to_one_node(struct client *client, uint64_t until_ms)
 {
-    struct exchange *exchange = start_attempt(client, chosen_node(client), 0);
+    struct exchange *exchange = start_attempt(client, chosen_node(client), 0, slack_until(client, until_ms));
     response_free(client->response);
     client->response->sent_ms = exchange->response.sent_ms; /* request.on_data may read it */
     bool may_retry = boot_ms() < until_ms;
@@ -314,7 +341,8 @@ static struct exchange *find_renewal(const struct client *client, const struct k
     return found;
 }
 
-/* Prefers a node without an attempt in flight. A busy endpoint may still lead to another node. */
+/* Prefers a node without an attempt in flight. A busy endpoint may still lead to another node.
+ * Returns NULL if all nodes are busy and a further handshake would only add to the load of a crowd. */
 static struct known_node *next_for_renewal(const struct client *client, struct known_node *previous)
 {
     const struct choice *choice = client->router.choice;
@@ -323,6 +351,7 @@ static struct known_node *next_for_renewal(const struct client *client, struct k
     for (size_t left = client_node_count(client); left && find_renewal(client, node); left--)
         node = choice_after(choice, node);
     const struct exchange *slow = find_renewal(client, node);
+    if (slow && client_is_in_crowd(client) && client_node_count(client) > 1) return NULL;
     if (slow) exchange_avoid_address(slow);
     return node;
 }
@@ -332,10 +361,13 @@ static struct known_node *next_for_renewal(const struct client *client, struct k
 static enum failure send_renewal_round(struct client *client, uint64_t until_ms)
 {
     uint64_t interval_ms = larger(client->request->attempt_ms, 1), limit_ms = RENEWAL_INTERVALS * interval_ms;
-    uint64_t now = boot_ms(), next_ms = now + interval_ms, end_ms = larger(until_ms, now + limit_ms);
+    uint64_t now = boot_ms(), next_ms = now + interval_ms,
+             end_ms = larger(until_ms, now + limit_ms + crowd_slack_ms(client->router.crowd));
     struct known_node *first = chosen_node(client), *latest = first;
     enum failure failure = FAILURE_TRANSIENT;
-    start_attempt(client, first, limit_ms);
+    struct crowd *crowd = client->router.crowd;
+    crowd_begin_renewal(crowd, now);
+    start_attempt(client, first, limit_ms, crowd_slack_ms(crowd));
     router_advance(&client->router);
     for (struct exchange *each; (each = find_renewal(client, NULL)); now = boot_ms()) {
         if (each->done || client->cancelled) {
@@ -350,22 +382,26 @@ static enum failure send_renewal_round(struct client *client, uint64_t until_ms)
             poll_once(client, next_ms - now);
         } else {
             next_ms = now + interval_ms;
-            if (now >= end_ms) continue;
-            latest = next_for_renewal(client, latest);
-            start_attempt(client, latest, lesser(limit_ms, end_ms - now));
+            struct known_node *next = now < end_ms ? next_for_renewal(client, latest) : NULL;
+            if (!next) continue;
+            latest = next;
+            start_attempt(client, latest, lesser(limit_ms, end_ms - now), crowd_slack_ms(crowd));
         }
     }
     for (struct exchange *each; (each = find_renewal(client, NULL));) each->detached = true;
+    crowd_end_renewal(crowd, is_retryable(client->response), boot_ms());
     return failure;
 }
 
 /* --- retries across nodes --- */
 
-static void new_idempotency_key(char key[33])
+static void new_idempotency_key(struct idempotency_key *key)
 {
     uint64_t random[2];
     if (getrandom(random, sizeof random, 0) != sizeof random) abort();
-    snprintf(key, 33, "%016llx%016llx", (unsigned long long)random[0], (unsigned long long)random[1]);
+    key->created_ms = boot_ms();
+    snprintf(key->text, sizeof key->text, "%016llx%016llx", (unsigned long long)random[0],
+             (unsigned long long)random[1]);
 }
 
 /* Sets when the current endpoint may be tried again. */
@@ -409,15 +445,60 @@ static bool all_failed_with(const struct client *client, enum failure at_least)
     return true;
 }
 
+static bool was_established(const struct response *response)
+{
+    return boot_ms() >= response->sent_ms + ESTABLISHED_MS;
+}
+
 /* Returns an additional pause for a wait or stream that was established when it failed. All clients of a node
  * lose theirs together, and the pause lets their renewals reach the next node first. */
 static uint64_t stagger_ms(const struct response *response)
 {
-    enum { ESTABLISHED_MS = 1000, LEAST_MS = 100, RANGE_MS = 400 };
-    uint32_t random;
-    if (boot_ms() < response->sent_ms + ESTABLISHED_MS) return 0;
-    if (getrandom(&random, sizeof random, 0) != sizeof random) abort();
-    return LEAST_MS + random % RANGE_MS;
+    enum { LEAST_MS = 100, RANGE_MS = 400 };
+    return was_established(response) ? LEAST_MS + client_random() % RANGE_MS : 0;
+}
+
+/* Returns how long a crowd may delay the request after `waited_ms` of its wait. A stream with a method holds a grant. */
+static uint64_t pacing_limit_ms(const struct request *request, uint64_t waited_ms)
+{
+    if (request->pacing == RETRY_UNPACED) return 0;
+    if (request->on_data) return request->method ? 0 : UINT64_MAX;
+    uint64_t limit_ms = (larger(request->wait_ms, waited_ms) - waited_ms) / 4;
+    bool place_expires = request->method && !request->idempotent && request->pacing == RETRY_KEEPS_PLACE;
+    return place_expires ? lesser(limit_ms, CROWD_KEYED_PAUSE_MS) : limit_ms;
+}
+
+/* Lets the renewals of a crowd go first, and returns how long it has paused. The poll hook renews meanwhile. */
+static uint64_t pace(struct client *client, uint64_t limit_ms)
+{
+    uint64_t start_ms = boot_ms(), paused_ms = 0;
+    while (!client->cancelled) {
+        uint64_t pause_ms = crowd_pause_ms(client->router.crowd, paused_ms, limit_ms, client_random());
+        if (!pause_ms) break;
+        client_pause(client, start_ms + paused_ms + pause_ms);
+        paused_ms = boot_ms() - start_ms;
+    }
+    return paused_ms;
+}
+
+/* A caller that sets request.until_ms repeats a wait after that time, so its last failure is paced too. */
+static uint64_t pace_retry(struct client *client, uint64_t until_ms)
+{
+    const struct request *request = client->request;
+    const struct response *response = client->response;
+    bool overloaded = strcmp(response_string(response, "code"), "overloaded") == 0;
+    bool is_final = response->permanent || (!request->until_ms && boot_ms() >= until_ms);
+    if (is_final || !(overloaded || was_established(response))) return 0;
+    return pace(client, pacing_limit_ms(request, boot_ms() - response->sent_ms));
+}
+
+/* Returns the paced part of the pause. */
+static uint64_t pause_before_stream(struct client *client)
+{
+    client_pause(client, client->next_stream_ms);
+    uint64_t paused_ms = client->stream_was_lost ? pace(client, pacing_limit_ms(client->request, 0)) : 0;
+    client->stream_was_lost = client->cancelled = false;
+    return paused_ms;
 }
 
 /* Moves to the next endpoint and waits until it is due. Returns false if the request should fail instead. */
@@ -439,18 +520,19 @@ static bool prepare_retry(struct client *client, uint64_t until_ms)
 
 bool client_send(struct client *client, const struct request *request, struct response *response)
 {
-    char key[33];
-    bool keyed = request->method && !request->idempotent;
-    uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
+    struct idempotency_key own_key = {0}, *key = request->key ? request->key : &own_key;
+    bool keyed = request->method && !request->idempotent, resumes = key->attempts > 0;
+    bool was_paced = false;
     struct response misconfigured = {0};
     enum failure failure;
     bool maybe_applied = false;
-    if (keyed) new_idempotency_key(key);
-    if (request->on_data && boot_ms() < client->next_stream_ms) client_pause(client, client->next_stream_ms);
+    if (keyed && !resumes) new_idempotency_key(key);
     client->request = request;
     client->key = keyed ? key : NULL;
     client->response = response;
     client->streaming = client->cancelled = false;
+    uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
+    if (request->on_data) until_ms += pause_before_stream(client);
     memset(client->retries, 0, client->router.table->capacity * sizeof *client->retries);
     for (size_t reroutes = 0;;) {
         failure = request->renews ? send_renewal_round(client, until_ms) : send_to_one_node(client, until_ms);
@@ -460,6 +542,12 @@ bool client_send(struct client *client, const struct request *request, struct re
         if (client->cancelled || client->streaming || !is_retryable(response) ||
             (request->no_retry_on_rejection && response_is_rejection(response)))
             break;
+        if (resumes && response->status == 409) break;
+        uint64_t paused_ms = pace_retry(client, until_ms);
+        if (client->cancelled) break;
+        if (!was_paced && !request->until_ms)
+            until_ms += paused_ms; /* A lasting overload must end the retries. */
+        was_paced |= paused_ms > 0;
         if (client->rerouted && reroutes++ < client_node_count(client)) continue;
         back_off(client, failure);
         if (!prepare_retry(client, until_ms)) break;
@@ -472,6 +560,9 @@ bool client_send(struct client *client, const struct request *request, struct re
         response->tls_failed = misconfigured.tls_failed;
         response->misdirected = misconfigured.misdirected;
     }
-    if (client->streaming) client->next_stream_ms = boot_ms() + stagger_ms(response);
+    if (client->streaming) {
+        client->next_stream_ms = boot_ms() + stagger_ms(response);
+        client->stream_was_lost = was_established(response);
+    }
     return response->status >= 200 && response->status < 300;
 }

@@ -30,6 +30,20 @@ struct cluster {
     uint64_t rejected_ms; /* since when all nodes have rejected the client certificate; 0: they have not */
 };
 
+/* A struct of zeroes gets a new key when it is first used. */
+struct idempotency_key {
+    char text[33];
+    uint32_t attempts; /* how often it has been sent */
+    uint64_t created_ms;
+};
+
+/* How long a wait or stream may pause in a crowd (crowd.h) after it has failed. */
+enum retry_pacing {
+    RETRY_KEEPS_PLACE,
+    RETRY_AT_ANY_PLACE, /* It may lose its place in the queue, like the claim of an idle worker. */
+    RETRY_UNPACED       /* The stream is the response to an ordinary call. */
+};
+
 struct request {
     const char *method; /* NULL: GET */
     const char *target; /* path and query string, such as "/v1/locks/deploy?..." */
@@ -38,6 +52,10 @@ struct request {
     const char *fence;  /* value of the Coord-Fence header, or NULL */
     bool idempotent;    /* safe to send twice, so it needs no Idempotency-Key */
     bool renews;        /* After attempt_ms, the attempt stays in flight while another node is tried. */
+    /* If set, the caller keeps the key, so that a later client_send can take over the wait of this one. That later
+     * call does not retry `duplicate_in_flight`, which is how a cluster below level 9 responds. */
+    struct idempotency_key *key;
+    enum retry_pacing pacing;
     bool no_retry_on_rejection; /* never retry a response for which response_is_rejection is true */
     uint64_t wait_ms;           /* how long the node may hold the request (long poll) */
     /* The timeout of one attempt, in addition to wait_ms (0: 5 s). It also caps the pause between
@@ -77,6 +95,7 @@ struct response {
 
 /* Returns the time in milliseconds of a monotonic clock that keeps running while the machine is suspended. */
 uint64_t boot_ms(void);
+uint32_t client_random(void);
 
 struct client;
 
@@ -95,6 +114,8 @@ enum survey_extent { SURVEY_MAJORITY, SURVEY_ALL };
 void client_survey(struct client *client, enum survey_extent extent);
 /* Returns true if requests will fail with `other_cluster`. */
 bool client_has_left_cluster(const struct client *client);
+/* Returns true if the nodes have so many clients that waits and streams pause after a failure. */
+bool client_is_in_crowd(const struct client *client);
 /* Declares that the client renews a grant until it is closed. With TLS, it then stays connected to a second node. */
 void client_hold(struct client *client);
 

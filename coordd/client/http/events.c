@@ -74,8 +74,8 @@ json_t *events_current_objects(struct client *client, const char *prefix, struct
     bool all = false;
     for (uint64_t pause_ms = EVENTS_PAUSE_MS;; pause_ms = events_next_pause_ms(pause_ms)) {
         json_array_clear(found);
-        all = events_read(client, &(struct request){.target = target_text(&target)}, collect_object, found,
-                          response);
+        all = events_read(client, &(struct request){.target = target_text(&target), .pacing = RETRY_UNPACED},
+                          collect_object, found, response);
         if (all || response->status != 200) break;
         response->status = 0; /* the stream was interrupted */
         snprintf(response->reason, sizeof response->reason,

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-enum { CONNECT_MS = 5000, ATTEMPT_MS = 5000 };
+enum { CONNECT_MS = 5000 };
 
 static const struct curl *curl;
 
@@ -80,6 +80,8 @@ static size_t on_header(char *data, size_t item_size, size_t size, void *context
         remember_node(exchange, line);
     else if (take_header(&line, "Coord-Cluster:"))
         remember_cluster(exchange, line);
+    else if (take_header(&line, "Coord-Reconnect-Ms:"))
+        exchange->reconnect_ms = crowd_parse_window(line);
     else if (take_header(&line, "Coord-Sandbox:"))
         exchange->response.from_sandbox = true;
     else if (take_header(&line, "Coord-Warning:"))
@@ -111,6 +113,15 @@ static struct curl_slist *add_header(struct curl_slist *list, const char *name, 
     return list;
 }
 
+/* The number lets a retry take over the wait of an earlier attempt. */
+static struct curl_slist *add_key(struct curl_slist *list, const struct idempotency_key *key)
+{
+    char attempt[16];
+    snprintf(attempt, sizeof attempt, "%u", key->attempts);
+    list = add_header(list, "Idempotency-Key", key->text);
+    return add_header(list, "Coord-Attempt", key->attempts > 1 ? attempt : NULL);
+}
+
 static struct curl_slist *headers_of(const struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
@@ -120,7 +131,7 @@ static struct curl_slist *headers_of(const struct exchange *exchange)
     struct curl_slist *list =
         add_header(NULL, "Accept", request->accept ? request->accept : "application/json");
     list = add_header(list, "Authorization", token->size && has_caller(exchange) ? bearer : NULL);
-    list = add_header(list, "Idempotency-Key", exchange->key);
+    if (exchange->key) list = add_key(list, exchange->key);
     list = add_header(list, "Priority", exchange->optional ? "u=7" : NULL);
     list = add_header(list, "Coord-Cluster", *exchange->expected_cluster ? exchange->expected_cluster : NULL);
     list = add_header(list, "Coord-Fence", request->fence);
@@ -213,8 +224,8 @@ static void use_credentials(struct exchange *exchange)
 static void prepare(struct exchange *exchange, const struct request *request, const char *url)
 {
     CURL *easy = exchange->easy;
-    long limit_ms = (long)(request->attempt_ms ? request->attempt_ms : ATTEMPT_MS);
-    limit_ms = (long)larger((uint64_t)limit_ms, exchange->limit_ms);
+    long limit_ms = (long)(request->attempt_ms ? request->attempt_ms : EXCHANGE_ATTEMPT_MS);
+    limit_ms = (long)(larger((uint64_t)limit_ms, exchange->limit_ms) + exchange->slack_ms);
     curl->reset(easy);
     curl->setopt(easy, CURLOPT_FORBID_REUSE, (long)exchange->closes);
     curl->setopt(easy, CURLOPT_FRESH_CONNECT, (long)exchange->lists);
@@ -232,7 +243,8 @@ static void prepare(struct exchange *exchange, const struct request *request, co
     curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
     curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
-    curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, limit_ms < CONNECT_MS ? limit_ms : (long)CONNECT_MS);
+    curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS,
+                 (long)lesser((uint64_t)limit_ms, CONNECT_MS + 2 * exchange->slack_ms));
     if (chooses_address(exchange)) {
         curl->setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
         curl->setopt(easy, CURLOPT_OPENSOCKETDATA, exchange);
@@ -346,6 +358,7 @@ void exchange_start(struct exchange *exchange)
                   exchange->request.target);
     prepare(exchange, &exchange->request, target_text(&url));
     buffer_free(&url);
+    if (exchange->key) exchange->key->attempts++;
     exchange->headers = headers_of(exchange);
     set_address(exchange);
     curl->setopt(exchange->easy, CURLOPT_UNIX_SOCKET_PATH, endpoint->socket);

@@ -6,6 +6,8 @@
 #include "coordd/client/http/endpoints.h"
 #include "coordd/client/http/node_table.h"
 
+enum { EXCHANGE_ATTEMPT_MS = 5000 }; /* the default of request.attempt_ms */
+
 enum failure {
     FAILURE_TRANSIENT,
     FAILURE_UNREACHABLE,  /* no connection could be established */
@@ -21,9 +23,10 @@ struct exchange {
     char fixed_address[NODE_ADDRESS_SIZE]; /* "" if libcurl chooses the address */
     struct node_attempt attempt;
     struct request request;
-    const char *key; /* the idempotency key, or NULL */
+    struct idempotency_key *key; /* may be NULL */
     char expected_cluster[CLUSTER_ID_SIZE];
     uint64_t limit_ms; /* the timeout, if it is longer than request.attempt_ms */
+    uint64_t slack_ms; /* It is added to the timeouts. */
     bool spread;
     bool lists;    /* It sends nothing. Its body gets the addresses of the name, each followed by a space. */
     bool closes;   /* The connection is not kept. */
@@ -37,6 +40,7 @@ struct exchange {
     CURLcode code;
     long status; /* also that of a server that is not a node */
     uint64_t retry_after_ms;
+    uint64_t reconnect_ms; /* the Coord-Reconnect-Ms header, or 0 */
     bool done;
     bool resolving; /* A name lookup has started, and has not produced an address. */
     bool from_node; /* The response has a Coord-Node header. */

@@ -7,6 +7,7 @@
 
 #include "base/slice.h"
 #include "coordd/client/http/choice.h"
+#include "coordd/client/http/crowd.h"
 
 enum { NODE_ADDRESS_SIZE = 64 };
 
@@ -22,6 +23,7 @@ struct node_table {
     char *list;
     size_t endpoint_count, capacity;
     struct choice choice;
+    struct crowd crowd;
     struct node_entry entries[]; /* indexed like choice.nodes */
 };
 

@@ -19,6 +19,7 @@ void router_open(struct router *router)
     const char *list = router->cluster->endpoints;
     router->table = node_table_of(list ? list : "", router->endpoints.count);
     router->choice = &router->table->choice;
+    router->crowd = &router->table->crowd;
 }
 
 static struct node_entry *entry_of(const struct router *router, const struct known_node *node)
@@ -92,13 +93,22 @@ static void maintain_spare(struct router *router, uint64_t now)
     struct choice *choice = router->choice;
     struct known_node *node = choice_spare(choice);
     if (router->spare && router->spare != node) {
+        /* The failure of a spare node needs no pacing, because each client notices it at a different time. */
+        bool failed = router->spare->health == NODE_DOWN, paced = router->crowd->window_ms && !failed;
         router->spare = NULL;
-        router->spare_due_ms = lesser(router->spare_due_ms, now + SPARE_RETRY_MS);
+        router->spare_due_ms =
+            paced ? now + crowd_spare_pause_ms(router->crowd, client_random())
+                  : lesser(router->spare_due_ms, now + (failed ? SPARE_RETRY_MS : SPARE_DELAY_MS));
     }
     if (now < router->spare_due_ms) return;
+    if (!router->spare && router->had_spare && crowd_is_strained(router->crowd, now)) {
+        router->spare_due_ms = now + SPARE_RETRY_MS;
+        return;
+    }
     router->spare_due_ms = now + (node->probing ? SPARE_DELAY_MS : SPARE_REFRESH_MS);
     if (node == choice->renewals || !router_endpoint(router, node)->tls) return;
     router->spare = node;
+    router->had_spare = true;
     choice_begin_probe(node, (int64_t)now);
 }
 
@@ -123,12 +133,14 @@ static bool has_probe(const struct router *router, const struct known_node *node
 static void start_probe(struct router *router, struct known_node *node, int64_t now)
 {
     struct choice *choice = router->choice;
-    if (now - node->probed_at >= PROBE_MS) {
+    uint64_t slack_ms = crowd_slack_ms(router->crowd);
+    if (now - node->probed_at >= PROBE_MS + (int64_t)slack_ms) {
         choice_failed(choice, (struct node_attempt){node, FOR_PROBE, node->probed_at});
         return;
     }
     struct exchange *probe =
         router_add(router, node, FOR_PROBE, &(struct request){.target = "/livez", .attempt_ms = PROBE_MS});
+    probe->slack_ms = slack_ms;
     probe->optional = node == router->spare;
     probe->closes = !probe->optional && node != choice->current && node != choice->renewals &&
                     choice->current->health != NODE_SILENT;
@@ -151,6 +163,9 @@ static void record(struct router *router, struct exchange *exchange, uint64_t no
     if (exchange->recorded || !(exchange->done || exchange->streaming) || (is_probe && is_obsolete(exchange)))
         return;
     exchange->recorded = true;
+    if (exchange->from_node)
+        crowd_observe(router->crowd, exchange->streaming ? 200 : exchange->status, exchange->reconnect_ms,
+                      now);
     /* A leftover node without a quorum must not determine the cluster of a new process. */
     if (exchange->status >= 500 && !*choice->cluster) *exchange->identity.cluster = 0;
     if (is_probe ? exchange->status && exchange->status < 500

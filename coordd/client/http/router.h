@@ -13,10 +13,12 @@ struct router {
     CURLM *multi;
     struct node_table *table;
     struct choice *choice; /* that of the table */
+    struct crowd *crowd;   /* likewise */
     bool surveying;        /* Reports are postponed, because the client may yet change its cluster. */
     struct exchange *exchanges;
     struct known_node *spare; /* the node of the spare connection, or NULL */
     uint64_t spare_due_ms;    /* when to open or refresh that connection; 0: the client needs none */
+    bool had_spare;
 };
 
 /* The caller has set the first three fields, and frees them after router_close. */

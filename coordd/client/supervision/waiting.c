@@ -1,5 +1,6 @@
 #include "coordd/client/supervision/waiting.h"
 
+#include "coordd/client/http/crowd.h"
 #include "coordd/client/supervision/nesting.h"
 #include "coordd/client/signals.h"
 #include "coordd/client/wording.h"
@@ -11,7 +12,8 @@
 #include <unistd.h>
 
 enum {
-    WAIT_MAX_MS = 600000, /* the longest wait that a node accepts in one request */
+    WAIT_MAX_MS = 600000,    /* the longest wait that a node accepts in one request */
+    KEY_AGE_MAX_MS = 480000, /* A node stores a response for 10 minutes, which must cover all retries. */
     PAUSE_MS = 1000,
     CONNECT_PAUSE_MS = 250, /* between attempts to reach a node that may still be starting */
     DEADLOCK_CHECK_MS = 2000,
@@ -149,6 +151,7 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
                           struct response *response)
 {
     struct buffer full_target = {0};
+    if (boot_ms() < waiting->short_waits_end_ms) wait_ms = lesser(wait_ms, CROWD_SHORT_CLAIM_MS);
     buffer_add_text(&full_target, target);
     target_parameter(&full_target, "lease");
     buffer_printf(&full_target, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
@@ -156,10 +159,12 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
                               .target = target_text(&full_target),
                               .body = waiting->body,
                               .idempotent = waiting->idempotent,
+                              .key = &waiting->key,
+                              .pacing = waiting->pacing,
                               .wait_ms = wait_ms,
                               .until_ms = boot_ms() + CLIENT_RETRY_MS};
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
-    waiting->requested_ms = boot_ms();
+    if (!waiting->key.attempts) waiting->requested_ms = boot_ms();
     bool granted = client_send(waiting->client, &request, response) &&
                    (!waiting->is_granted || response_is_truncated(response) || waiting->is_granted(response));
     buffer_free(&full_target);
@@ -209,6 +214,34 @@ static void explain_denied_lease(const struct waiting *waiting, struct response 
              waiting->args->operands[0]);
 }
 
+/* A request with an unknown outcome may have attached a grant to the lease. The next request must therefore have the
+ * same key, which also lets it take over the wait, or else a new lease. */
+static void keep_key_or_drop_lease(struct waiting *waiting, const struct response *response)
+{
+    uint64_t now = boot_ms();
+    bool is_unknown = is_unavailable(response) && !waiting->idempotent && !waiting->deadlocked;
+    bool can_retry = !response->permanent && now < waiting->key.created_ms + KEY_AGE_MAX_MS &&
+                     now + GRACE_MS < waiting->end_ms;
+    if (is_unknown && can_retry) return;
+    if (is_unknown) *waiting->lease.id = 0;
+    waiting->key = (struct idempotency_key){0};
+}
+
+/* This is how a cluster below level 9 rejects such a request. */
+static bool cannot_take_over(const struct response *response)
+{
+    const char *code = response_string(response, "code");
+    return strcmp(code, "duplicate_in_flight") == 0 || strcmp(code, "idempotency_key_reused") == 0;
+}
+
+/* If a proxy cuts off long claims, a worker in a crowd would pause after each of them. */
+static void shorten_claims_if_cut(struct waiting *waiting, const struct response *response)
+{
+    bool was_cut = !response->status && boot_ms() > response->sent_ms + CROWD_SHORT_CLAIM_MS;
+    if (was_cut && waiting->pacing == RETRY_AT_ANY_PLACE && client_is_in_crowd(waiting->client))
+        waiting->short_waits_end_ms = boot_ms() + CROWD_SHORT_CLAIMS_FOR_MS;
+}
+
 /* Makes one attempt: creates a lease if there is none, and otherwise requests the grant on it. Returns
  * false on an error that retrying will not fix. */
 static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
@@ -218,12 +251,15 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
     *granted = false;
     if (*waiting->lease.id) {
         *granted = request_grant(waiting, target, wait_ms, response);
-        bool lease_ended = response->status == 410 || response->other_cluster || !*waiting->lease.id;
-        if (lease_ended || (is_unavailable(response) && !waiting->idempotent && !waiting->deadlocked))
-            *waiting->lease.id = 0; /* start again with a new lease */
+        bool lease_ended = response->status == 410 || response->other_cluster || !*waiting->lease.id ||
+                           cannot_take_over(response);
+        if (lease_ended) *waiting->lease.id = 0; /* start again with a new lease */
+        keep_key_or_drop_lease(waiting, response);
+        shorten_claims_if_cut(waiting, response);
         proceed = *granted || lease_ended || response->status == 423 || response->status == 200;
         proceed |= waiting->retry_code && strcmp(response_string(response, "code"), waiting->retry_code) == 0;
     } else {
+        waiting->key = (struct idempotency_key){0};
         proceed =
             client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner, response);
         /* A command that is restarted after each loss would otherwise begin at a stray node every time. */

@@ -15,6 +15,7 @@ struct waiting {
     const char *retry_code;   /* an error code after which the wait starts again, or NULL */
     struct slice body;        /* JSON arguments in addition to those of the target, if any */
     bool idempotent;          /* as in struct request */
+    enum retry_pacing pacing; /* likewise */
     bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
     struct client_lease lease;                           /* the lease to which the grant is attached */
     /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
@@ -23,6 +24,8 @@ struct waiting {
     uint64_t requested_ms; /* when the latest request for the grant was first sent, before any retry */
     /* Internal state: */
     struct client *client, *renewer;
+    struct idempotency_key key;  /* that of the latest request, while its outcome is unknown */
+    uint64_t short_waits_end_ms; /* Until then, requests wait only briefly. */
     int fds[2], signal;
     uint64_t end_ms;            /* when --wait expires */
     uint64_t connect_end_ms;    /* when to give up if no node has ever responded */
