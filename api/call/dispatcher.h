@@ -24,12 +24,6 @@
 #include "api/metrics/node_view.h"
 #include "base/heap.h"
 
-/* These limits apply to the whole node. A node with much memory has higher ones (coordd/process/limits.c). */
-enum {
-    CALLS_WAITING_MIN = 16 * 1024, /* calls in flight that have a wait time */
-    STREAMS_DEFAULT_MIN = 16 * 1024,
-};
-
 /* The state that the dispatchers of all threads share. */
 struct dispatcher_shared {
     struct mailbox *mailbox;
@@ -40,10 +34,6 @@ struct dispatcher_shared {
     struct slow_requests *slow_requests;
     uint64_t slow_request_ms; /* 0: no request counts as slow. */
     unsigned threads;         /* Each thread gets an equal share of the limits on calls. */
-    unsigned streams_max;     /* 0 selects STREAMS_DEFAULT_MIN. */
-    unsigned waits_max;
-    _Atomic size_t streams;   /* of all threads, because one connection can have most of them */
-    _Atomic unsigned backups; /* backups in progress */
 };
 
 /* Protocols may read this struct, but only the files of api/call/ change it. */
@@ -61,6 +51,7 @@ struct dispatcher {
     struct digest_cache digests;
 
     struct call_chain submitted;  /* These go to the node at the end of the pass. */
+    struct call_chain gathered;   /* See dispatcher_gather. */
     struct call_chain large;      /* Large responses, of which each pass sends one. */
     size_t call_count, calls_max; /* Abandoned calls count until the node returns them. */
     size_t waiting_count, waiting_max;
@@ -80,11 +71,6 @@ struct dispatcher {
     struct notice_chain barriers, next_barriers; /* `next_barriers` arrived after the countdown began. */
     size_t barrier_passes;                       /* passes until `barriers` are answered */
 };
-
-/* These return the limits of the whole node. */
-size_t dispatcher_calls_max(const struct dispatcher_shared *shared);
-size_t dispatcher_waits_max(const struct dispatcher_shared *shared);
-size_t dispatcher_streams_max(const struct dispatcher_shared *shared);
 
 /* Registers a zeroed dispatcher with the mailbox. */
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared,
@@ -111,6 +97,11 @@ bool dispatcher_begin_pass(struct dispatcher *dispatcher);
  * loop is sure to read every request that has reached the machine by now, on all `connection_count`
  * connections. */
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all);
+
+/* Delays a renewal that was submitted in this pass, so that many share one read round, which costs much more than
+ * a renewal. It goes to the node with the next other call, before an expiry barrier, or after GATHER_MS. */
+enum { GATHER_MS = 50 };
+void dispatcher_gather(struct dispatcher *dispatcher, struct call *call);
 
 /* While this is true, a protocol must accept its whole listen backlog in each pass. */
 static inline bool dispatcher_has_barrier(const struct dispatcher *dispatcher)
