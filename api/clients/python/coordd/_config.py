@@ -27,7 +27,7 @@ class Endpoint(Node):
         self.tls = parts.scheme == "https"
         self.host, self.port = parts.hostname, parts.port or (443 if self.tls else 80)
         self.authority, self.prefix = parts.netloc, parts.path.rstrip("/")
-        self.last_response = 0.0  # When this node last responded to any request.
+        self.last_response = 0.0  # When this node last responded to any request, or sent data on a stream.
         self.probe_failed = 0.0
         self.address, self.lookup_error = self.socket_path, "the lookup timed out"  # A host name has no address.
         with suppress(ValueError):

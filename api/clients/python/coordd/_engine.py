@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 from . import _flows as flows
 from ._discovery_stream import DiscoveryStream
 from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
+from ._joint import Round, due_rounds
 from ._renewer import Renewer
 from ._retry import Flow, Nodes
 from ._standby import Slot, standby
@@ -59,7 +60,7 @@ class Engine:
         self._reserving: set[asyncio.Task[Any]] = set()
         self.tenures: set[Tenure] = set()
         self._renewals: set[asyncio.Task[Any]] = set()
-        self._due: deque[list[Tenure]] = deque()  # Renewals that wait for a connection, the most urgent first.
+        self._due: deque[Round] = deque()  # Renewals that wait for a connection, the most urgent first.
         self._cleanups: set[asyncio.Task[Any]] = set()
         self._cleanup_slots = asyncio.Semaphore(CONCURRENT_CLEANUPS)
         self._timer: asyncio.TimerHandle | None = None
@@ -191,12 +192,16 @@ class Engine:
                 tenure.renew_at = min(tenure.renew_at, time)
             if tenure.renew_at <= time and not tenure.may_renew(time):
                 tenure.renew_at = time + tenure.ttl / 50
-        self._due = deque(flows.due_renewals([tenure for tenure in tenures if tenure.may_renew(time)], time))
+        self._due = deque(due_rounds(self.nodes, [tenure for tenure in tenures if tenure.may_renew(time)], time))
         self._start_renewals()
-        due_soon = any(time > (each.renewed_at + each.renew_at) / 2 for each in tenures)
+        due_soon = any(time > each.halfway for each in tenures)
         if due_soon and not (self._renewals or self._reserving or self._renewal_streams.has_reserve(self.nodes.for_renewals)):
             self._spawn(self._reserving, self._reserve(tenures))
         times = [self._next_event(each, time) if each.renew_at > time else min(each.stop_at, each.limit) for each in tenures]
+        if self._due:  # Slightly more than the head start, because the renewals in flight begin after this tick.
+            times.append(now() + max(1.1 * flows.HEAD_START, len(tenures) * TICK_PAUSE))
+        if self.nodes.router.crowd.window:  # The standby's handshakes would add to the load.
+            times += [each.attend(time) for each in tenures]
         self._tick_by(min([time + (SANDBOX_TICK if self.nodes.sandbox else TICK_LIMIT), *times]))
         if self._settings:
             standby.revive()
@@ -212,15 +217,17 @@ class Engine:
             self._next_tick, self._timer = time, self.renewal_loop.call_later(time - now(), self._tick)
 
     def _has_slot_for(self, tenure: Tenure) -> bool:
+        slow = flows.renewals_lag(self.nodes, 2, tenure) or now() - self._renewal_streams.busy_since >= flows.HEAD_START
         return len(self._renewals) < CONCURRENT_RENEWALS or (
-            flows.renewals_lag(self.nodes, 2, tenure) and len(self._renewals) * len(tenure.names) < CONCURRENT_SLOW_RENEWALS)
+            slow and len(self._renewals) * len(tenure.names) < CONCURRENT_SLOW_RENEWALS)
 
     def _start_renewals(self) -> None:
-        while self._due and self._has_slot_for(self._due[0][0]):
-            if group := [tenure for tenure in self._due.popleft() if tenure in self.tenures and tenure.valid()]:
+        while self._due and self._has_slot_for(self._due[0].tenures[0]):
+            tenures, joint = self._due.popleft()
+            if group := [tenure for tenure in tenures if tenure in self.tenures and tenure.valid()]:
                 for tenure in group:
                     tenure.renewing = True
-                self._spawn(self._renewals, self._renew(group))
+                self._spawn(self._renewals, self._renew(group, joint))
 
     def _end_renewals(self) -> None:
         self._lose_all("the client was closed" if self.closed else "its event loop was closed")
@@ -232,10 +239,10 @@ class Engine:
         with _hurry(tenures):
             await self._renewal_streams.reserve(self.nodes.for_renewals)
 
-    async def _renew(self, group: list[Tenure]) -> None:
+    async def _renew(self, group: list[Tenure], joint: bool) -> None:
         try:
             with _hurry(group):
-                await self._renewal_streams.renew(group)
+                await self._renewal_streams.renew(group, joint)
         except Exception as error:
             log.exception("a renewal failed unexpectedly")
             for tenure in group:

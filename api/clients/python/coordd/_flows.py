@@ -27,6 +27,7 @@ CLEANUP_LIMIT = 15.0  # A node that has died keeps its waiting requests for 10 s
 LOCK_CONNECTIONS = 512  # Further callers that wait for a lock poll for it,
 LOCK_POLLS = 200  # together at most about this often per second.
 DRAIN_LIMIT = 5.0
+HEAD_START = 0.25  # Other renewals wait this long for the connection of a slow one.
 LOAD_MAX = 1_000_000_000
 HEALTHS = ("pass", "warn", "fail")
 ENDED = (404, 409, 410)
@@ -96,6 +97,10 @@ def renewal_interval(tenures: Sequence[Tenure]) -> float:
     return min(min(tenure.ttl for tenure in tenures) / 6, RESPONSE_LIMIT)
 
 
+def renewal_limit(nodes: Nodes, tenures: Sequence[Tenure]) -> float:
+    return 3 * renewal_interval(tenures) + nodes.router.crowd.slack
+
+
 def renewal_pause(tenures: Sequence[Tenure]) -> float:
     return random.uniform(0.1, 0.3) * renewal_interval(tenures)
 
@@ -109,13 +114,14 @@ def _send_renewals(nodes: Nodes, tenure: Tenure, requests: list[Request], route:
     """The locks of a set share one connection, unless the node is too slow for that."""
     attempts = [nodes.send_once(request, route, limit) for request in requests]
     replies: list[Reply] = []
-    while attempts and not route.excused:
-        if len(attempts) > 1 and route.kind == "renewal" and renewals_lag(nodes, len(attempts), tenure):
-            outcomes = yield Together(attempts)
+    while (rest := attempts[len(replies):]) and not route.excused:
+        if len(rest) > 1 and route.kind == "renewal":
+            outcomes = yield Together(rest, 0 if renewals_lag(nodes, len(rest), tenure) else HEAD_START)
             if errors := [each for each in outcomes if isinstance(each, BaseException)]:
                 raise errors[0]
-            return [*replies, *outcomes]
-        replies.append((yield from attempts.pop(0)))
+            replies += outcomes
+        else:
+            replies.append((yield from rest[0]))
     return replies
 
 
@@ -123,7 +129,7 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
     """Makes one attempt to renew a single grant, or a batch of grants that own their leases. Returns whether it has decided.
 
     The outcome is ignored if another attempt has decided first."""
-    first, limit = tenures[0], 3 * renewal_interval(tenures)
+    first, limit = tenures[0], renewal_limit(nodes, tenures)
     ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
     try:
         requests = first.renewals() if len(tenures) == 1 else [Request("lease.renew_many", {"ids": ids}, pin=pin)]
@@ -163,17 +169,13 @@ def _apply_batch(tenures: Sequence[Tenure], reply: Reply, pin: Pin) -> None:
 
 
 def due_renewals(tenures: Sequence[Tenure], time: float) -> list[list[Tenure]]:
-    """Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal."""
+    """Groups the renewals that are not joint. A batch of leases includes grants that are halfway to their renewal."""
     idle = [tenure for tenure in tenures if not tenure.renewing]
     groups = [[tenure] for tenure in idle if not tenure.owns_lease and tenure.renew_at <= time]
     if any(tenure.owns_lease and tenure.renew_at <= time for tenure in idle):
-        batch = [tenure for tenure in idle if tenure.owns_lease and (tenure.renewed_at + tenure.renew_at) / 2 <= time]
+        batch = [tenure for tenure in idle if tenure.owns_lease and tenure.halfway <= time]
         groups += [batch[start:start + 2000] for start in range(0, len(batch), 2000)]
-
-    def deadline(group: list[Tenure]) -> float:
-        return min(tenure.stop_at for tenure in group)
-
-    return sorted(groups, key=deadline)
+    return groups
 
 
 def release(nodes: Nodes, tenure: Tenure, patience: float = math.inf) -> Flow[str | None]:

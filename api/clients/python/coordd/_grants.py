@@ -44,6 +44,8 @@ class Tenure:
     limit = math.inf  # An end that no renewal postpones.
     session: "Tenure | None" = None
     renewing = asked_to_yield = asked_for_progress = crashed = persistent = False
+    alone = False  # Its latest renewal has failed as an item of a batch, so the next one is a single request.
+    attended_until = 0.0  # The standby leaves the grant to this process until then, even if it is overdue.
     home: Post | None = None  # It posts to the holder's event loop.
     block: Block | None = None
     ran_at = math.inf  # When the holder was last known to be running. The engine sets it when the work starts.
@@ -76,6 +78,11 @@ class Tenure:
     @property
     def inherited(self) -> bool:
         return self.process != Tenure._process
+
+    @property
+    def halfway(self) -> float:
+        """From then on, the grant joins the renewal of other grants."""
+        return (self.renewed_at + self.renew_at) / 2
 
     def count_from(self, sent: float, response: Json) -> None:
         lifetime: float = response["expires_in_ms"] / 1000
@@ -114,7 +121,7 @@ class Tenure:
             self.ask_to_yield()
         if self.reason is None:
             self.count_from(sent, response)
-            self.last_error, self.lag = "", 0.0
+            self.last_error, self.lag, self.alone = "", 0.0, False
             self.publish()
 
     def _describe(self) -> tuple[Any, ...]:
@@ -134,9 +141,19 @@ class Tenure:
     def publish(self) -> None:
         """Must follow each change to what a renewal sends."""
         while slot := self.slot:
-            standby.update(slot, record := self._describe(), self.overdue_at)
+            standby.update(slot, record := self._describe(), max(self.overdue_at, self.attended_until))
             if record == self._describe():  # Otherwise, this thread may have overwritten the newer record of another.
                 break
+
+    def attend(self, time: float) -> float:
+        """Holds the standby back while only the nodes are slow. Returns when the renewing thread must call this again."""
+        if not self.slot or self.lag > self.ttl / 100:
+            return math.inf
+        grace = self.ttl * (OVERDUE_AT - RENEW_AT)
+        if time >= max(self.overdue_at, self.attended_until) - grace * 3 / 4:
+            self.attended_until = time + grace
+            self.publish()
+        return max(self.overdue_at, self.attended_until) - grace / 2
 
     def adopt(self, token: int, sent: float, response: Json) -> None:
         """Applies a report of the standby. A report without a time is a loss."""

@@ -4,7 +4,9 @@ import asyncio
 import math
 
 from . import _flows as flows
+from . import _joint
 from ._config import Endpoint
+from ._crowd import SLOW_RENEWAL
 from ._grants import Tenure
 from ._retry import Nodes, probe_node
 from ._routing import Route
@@ -20,6 +22,17 @@ class Renewer(Streams):
     def __init__(self, nodes: Nodes, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(nodes, loop)
         self._spare_due = math.inf  # It is infinite while the client holds no grant.
+        self._last_spare: Endpoint | None = None  # Its probe has succeeded, so a different node needs no pause.
+        self._had_spare, self._replace_spare_at = False, -math.inf
+        self._rounds: dict[object, float] = {}  # When each round in flight began, the oldest first.
+        self._struggling = False  # The latest round has failed or was slow.
+
+    @property
+    def busy_since(self) -> float:
+        return next(iter(self._rounds.values()), math.inf)
+
+    def _report_strain(self) -> None:
+        self._router.crowd.strained_from = -math.inf if self._struggling else self.busy_since + SLOW_RENEWAL
 
     def _needs(self, node: Endpoint) -> bool:
         return super()._needs(node) or node is self._router.choice.spare and self._wants_spare()
@@ -34,21 +47,35 @@ class Renewer(Streams):
         if Nodes.redirect:
             return
         if not holding:
-            self._spare_due = math.inf
+            self._spare_due, self._had_spare, self._struggling = math.inf, False, False
+            self._report_strain()
         elif self._spare_due == math.inf:
-            self._spare_due = time + SPARE_DELAY
+            self._spare_due, self._last_spare = time + SPARE_DELAY, None
         if not holding or time < self._router.shortage_until:
             self._prune()
-        elif time >= self._spare_due and self._wants_spare() and (spare := choice.spare) is not choice.choose("renewal"):
-            if not self.has_reserve(spare, SPARE_IDLE_LIMIT) and choice.begin_probe(spare, time):
-                self._spare_due = time + SPARE_PAUSE
+        elif self._wants_spare() and (spare := choice.spare) is not choice.choose("renewal"):
+            if self._last_spare not in (None, spare):
+                self._spare_due = time
+            if self._spare_needs_probe(spare, time) and time >= self._spare_due and choice.begin_probe(spare, time):
+                self._spare_due, self._last_spare = time + SPARE_PAUSE, None
                 self._detach(self._open_spare(spare))
         if holding:
             self._start_probes()
 
+    def _spare_needs_probe(self, spare: Endpoint, time: float) -> bool:
+        """A crowd loses its second connections together, and replaces them after its waits have moved."""
+        had, self._had_spare = self._had_spare, self.has_reserve(spare)
+        if self._had_spare:
+            return not self.has_reserve(spare, SPARE_IDLE_LIMIT)
+        if had:
+            self._replace_spare_at = time + self._router.crowd.spare_delay()
+        return time >= self._replace_spare_at and not self._router.crowd.strained
+
     async def _open_spare(self, node: Endpoint) -> None:
-        if await self.run(probe_node(node, optional=True)) and not self.has_reserve(node):
-            self._router.note_shortage()
+        if await self.run(probe_node(node, self._router.crowd, optional=True)):
+            self._last_spare = node
+            if not self.has_reserve(node):
+                self._router.note_shortage()
 
     def _next_node(self, routes: list[Route], busy: list[Endpoint]) -> Endpoint:
         """If all nodes are busy, one of them gets a second attempt, because its address may be that of a load balancer."""
@@ -62,20 +89,30 @@ class Renewer(Streams):
             node = choice.after(node)
         return first
 
-    async def renew(self, tenures: list[Tenure]) -> None:
+    async def renew(self, tenures: list[Tenure], joint: bool) -> None:
+        decided, self._rounds[tenures[0]] = False, now()
+        self._report_strain()
+        try:
+            decided = await self._round(tenures, joint)
+        finally:
+            self._struggling = now() - self._rounds.pop(tenures[0]) > SLOW_RENEWAL or not decided
+            self._report_strain()
+
+    async def _round(self, tenures: list[Tenure], joint: bool) -> bool:
         """Returns when a node has decided the renewal, or when no attempt is left. Slower attempts keep their connections."""
-        interval = flows.renewal_interval(tenures)
+        interval, attempt = flows.renewal_interval(tenures), _joint.renew if joint else flows.renew
         routes: list[Route] = []
         flying: dict[asyncio.Task[bool], Route] = {}
         await self.run(self._nodes.resolve(interval))
         due = now()
         while not routes or flying and any(tenure.valid() for tenure in tenures):
             if now() >= due:
-                route = self._nodes.route("renewal")
+                route, busy = self._nodes.route("renewal"), [each.node for each in flying.values()]
                 if routes and not route.redirected:
-                    route.node = self._next_node(routes, [each.node for each in flying.values()])
-                routes.append(route)
-                flying[self._detach(self.run(flows.renew(self._nodes, tenures, route)))] = route
+                    route.node = self._next_node(routes, busy)
+                if not (route.node in busy and self._router.crowd.window and self._nodes.count > 1):
+                    routes.append(route)
+                    flying[self._detach(self.run(attempt(self._nodes, tenures, route)))] = route
                 due = now() + interval
             done, _ = await asyncio.wait(flying, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
             for task in done:
@@ -85,9 +122,10 @@ class Renewer(Streams):
                         slow.excused = True
                     if routes[0].excused and routes[0].node is not route.node:
                         self._router.overtook(route, routes[0])
-                    return
+                    return True
                 if route is routes[-1]:
                     due = now() + flows.renewal_pause(tenures)
         again = now() + flows.renewal_pause(tenures)
         for tenure in tenures:
             tenure.renew_at = again
+        return False

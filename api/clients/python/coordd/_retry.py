@@ -15,16 +15,19 @@ from . import _enqueue_groups as enqueue_groups
 from ._batches import GROUP_PAUSE, Call, Lane
 from ._choice import Kind
 from ._config import Config, Endpoint
+from ._crowd import CLAIM_WAIT, PLACE_LIMIT, Crowd
 from ._pin import OTHER_CLUSTER, Pin, joint
-from ._routing import CHECK_INTERVAL, PROBE_INTERVAL, RESPONSE_LIMIT, Route, Router
+from ._routing import PROBE_INTERVAL, RESPONSE_LIMIT, Route, Router
 from ._signals import reraise_signal, suppress
 from ._time import now
-from ._wire import Json, Request, Response, encode_batch, probe, with_lowest_priority
+from ._wire import RENEWALS, Json, Request, Response, encode_batch, probe, with_lowest_priority
 from .errors import Closed, Held, Refused, Unavailable, Unknown
 
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
 REPLAY_LIMIT = 0.25  # How long the first repetition of an earlier wait may take when no wait is left.
 SANDBOX_REPLAY_LIMIT = 0.05  # It delays each test that stops a worker.
+QUIET_LIMIT, PROBE_LIMIT = 5.5, 3.5  # Renewals or bookmarks arrive every 5 s by default, and then a wait needs no probe.
+ESTABLISHED = 1.0  # A wait or stream that fails after this time has probably failed for the node's other clients, too.
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 CONNECTIONS = {False: 32, True: 16}  # For requests that do not wait, by whether they are urgent.
 IDLE_CONNECTIONS = sum(CONNECTIONS.values())
@@ -39,11 +42,17 @@ class Exchange:
     route: Route
     data: bytes
     wait: float  # How long the node may keep the request waiting. The driver probes the node meanwhile.
-    limit: float  # How long the node may take to accept a connection, to respond to a probe, and to respond after the wait.
+    limit: float  # How long the node may take to accept a connection, and to respond after the wait.
 
-    def needs_probe(self, left: float) -> bool:
-        """Whether a probe of the wait's node is due, and can end before the time that is `left`."""
-        return left > self.limit and now() - self.route.sent > PROBE_INTERVAL - CHECK_INTERVAL
+    def until_probe(self, crowd: Crowd, left: float) -> float:
+        """Returns the time until a probe of the wait's node is due. None is due when little time is `left`."""
+        if not self.wait or left <= self.limit:
+            return math.inf
+        quiet_limit = PROBE_INTERVAL if self.limit < RESPONSE_LIMIT else QUIET_LIMIT
+        return max(self.route.sent, self.route.node.last_response) + quiet_limit + crowd.slack - now()
+
+    def until_check(self, router: Router, left: float) -> float:
+        return min(left, router.until_check(self.route), max(self.until_probe(router.crowd, left), 0.001))
 
 
 @dataclass(slots=True)
@@ -79,30 +88,32 @@ class Together:
     """Runs flows concurrently, which only an event loop can do. The outcome lists the result or the exception of each."""
 
     flows: "list[Flow[Reply]]"
+    head_start: float  # If the first flow ends within this time, the others are neither started nor listed.
 
 
 T = TypeVar("T")
 Flow = Generator[Exchange | Turn | Together | Call | float, Any, T]  # A float is a pause in seconds.
 
 
-def responds(wait: Exchange, since: float) -> Flow[bool]:
+def responds(wait: Exchange, since: float, crowd: Crowd) -> Flow[bool]:
     """Probes the node of a wait, unless another request has had a result. The driver runs one such flow at a time."""
     node = wait.route.node
     if since - node.last_response < PROBE_INTERVAL:
         return True
     if node.probe_failed < since:
         route = Route(node, "wait", excused=True, redirected=wait.route.redirected, probes_for=wait.route)
-        if isinstance((yield Exchange(route, probe(node), 0, wait.limit)), Response):
+        limit = wait.limit if wait.limit < RESPONSE_LIMIT else PROBE_LIMIT + crowd.slack
+        if isinstance((yield Exchange(route, probe(node), 0, limit)), Response) or node.last_response > since:
             return True
         if not wait.route.excused:
             node.probe_failed = now()
     return False
 
 
-def probe_node(node: Endpoint, optional: bool = False) -> Flow[bool]:
+def probe_node(node: Endpoint, crowd: Crowd, optional: bool = False) -> Flow[bool]:
     """Sends a probe that the router has begun. The node closes an `optional` connection when it needs the capacity."""
     data = with_lowest_priority(probe(node)) if optional else probe(node)
-    return isinstance((yield Exchange(Route(node, "probe"), data, 0, RESPONSE_LIMIT)), Response)
+    return isinstance((yield Exchange(Route(node, "probe"), data, 0, RESPONSE_LIMIT + crowd.slack)), Response)
 
 
 def problem_of(response: Response) -> Json:
@@ -128,6 +139,13 @@ class Setback:
     stay: bool = False  # The node is healthy, so the next attempt goes there, too.
     full: bool = False  # The node has no room for the request, or the request still waits at another node.
     rerouted: bool = False  # The client has chosen a different node or cluster, which gets an attempt however late it is.
+
+    @property
+    def overloaded(self) -> bool:
+        return self.full and not self.doubtful
+
+    def needs_pacing(self, lasted: float) -> bool:
+        return lasted >= ESTABLISHED or self.overloaded
 
 
 def interpret(outcome: Response | Failure, returns_text: bool = False, has_fallback: bool = False) -> Any:
@@ -180,7 +198,7 @@ def interpret_batch(outcome: Response | Failure, count: int) -> list[Json] | Set
 def search_pause(nodes: int, left: float) -> float:
     """Returns the pause of an established wait after duplicate_in_flight.
 
-    All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write."""
+    Below level 9, all waiters of a dead node repeat their requests until its session has ended, and each attempt is a write."""
     return min(random.SystemRandom().uniform(3, 6) / max(nodes, 3), left / 4)
 
 
@@ -188,7 +206,7 @@ def stagger(lasted: float, left: float = math.inf) -> float:
     """Returns an additional pause for a wait or stream that was established when it failed.
 
     All clients of a node lose theirs together, and the pause lets their renewals reach the next node first."""
-    return max(0, min(random.SystemRandom().uniform(0.1, 0.5), left / 4)) if lasted >= 1 else 0
+    return max(0, min(random.SystemRandom().uniform(0.1, 0.5), left / 4)) if lasted >= ESTABLISHED else 0
 
 
 def exhausted(request: Request, causes: dict[str, str]) -> Unknown | Unavailable:
@@ -209,6 +227,8 @@ class Nodes:
         self._last_progress = 0.0  # When a node last decided a request that had queued with the application's requests.
         self.closings = 0
         self.renewal_latency = 0.0  # How long the latest successful attempt at a renewal took.
+        self.joint_offered = False  # Whether the latest renewal's node accepts renewals of all kinds in one batch.
+        self.joint_paused_until = -math.inf
         self.sandbox = False  # Whether the latest success came from a sandbox.
         self.waits: set[Request] = set()
         self.lock_calls: set[object] = set()
@@ -246,7 +266,7 @@ class Nodes:
             yield min(0.001 + waited / 4, 0.05)
 
     def note_setback(self, route: Route, setback: Setback) -> None:
-        if setback.full and not setback.doubtful:
+        if setback.overloaded:
             self.router.note_shortage()
         if not setback.stay:
             self.router.leave(route)
@@ -281,7 +301,7 @@ class Nodes:
             known = asked in request.doubtful_waits
             if not known:
                 request.doubtful_waits.append(asked)  # It stays in the list if the caller is cancelled during the exchange.
-            cluster = self.cluster
+            cluster, request.attempts = self.cluster, request.attempts + 1
             data = request.encode(route.node, self.token(), asked, cluster)
             try:
                 outcome = yield Exchange(route, self.count_wait(request, data) if wait else data, wait, limit)
@@ -289,6 +309,8 @@ class Nodes:
                 self.waits.discard(request)
             if isinstance(outcome, Response) and outcome.status < 300:
                 request.successful_wait, self.sandbox = asked, outcome.from_sandbox
+                if request.operation in RENEWALS:
+                    self.joint_offered = outcome.offers_joint_renewals
                 if request.pin and not request.pin.cluster:
                     request.pin.learn(outcome.cluster)
             result = None
@@ -399,7 +421,7 @@ class Nodes:
         patience = self.config.timeout if patience is None else patience
         limit = limit or min(RESPONSE_LIMIT, (patience or self.config.timeout) / 3)
         start, key_end = now(), math.inf
-        if call := request.offer(limit):
+        if call := request.offer(self.router.crowd.extend(limit, patience)):
             try:
                 yield call
                 if type(part := call.outcome) is dict and part["status"] < 300:
@@ -430,10 +452,16 @@ class Nodes:
             if call and call.direct:
                 call.direct.discard(call)
 
+    def _pace(self, request: Request, left: float, paused: float, closings: float) -> Flow[float]:
+        """Delays the retry of a wait in a crowded cluster, and returns for how long."""
+        start, bound = now(), math.inf if request.idle_claim else min(left / 4, PLACE_LIMIT if request.key else math.inf)
+        yield from self.router.crowd.pace(bound - paused, lambda: self.closings > closings)
+        return now() - start
+
     def _send_singly(self, request: Request, patience: float, limit: float, give_up: float, key_end: float,
                      closings: float) -> Flow[Reply]:
-        sent = now()
-        wait, wait_end = request.wait, sent + request.wait
+        start = sent = now()
+        wait, wait_end, crowd = request.wait, sent + request.wait, self.router.crowd
         causes: dict[str, str] = {}
         tried: set[Endpoint] = set()
         rejected: set[Endpoint] = set()
@@ -451,7 +479,7 @@ class Nodes:
                 raise Closed
             route = self.route("release" if request.urgent else "wait" if wait else "call")
             try:
-                result, outcome = yield from self._attempt(request, route, wait, limit, failures)
+                result, outcome = yield from self._attempt(request, route, wait, crowd.extend(limit, give_up - sent), failures)
             except (Held, Refused) as error:
                 self._decided(request)
                 # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
@@ -464,7 +492,7 @@ class Nodes:
                 return Reply(result, sent, request.pin)
             if self.closings > closings:
                 raise Closed
-            failures += 1
+            failures, lasted = failures + 1, now() - sent
             causes[route.node.url] = result.cause
             tried.add(route.node)
             if isinstance(outcome, Failure) and outcome.tls_rejected:
@@ -472,15 +500,25 @@ class Nodes:
             self.note_setback(route, result)
             if result.doubtful and request.key:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
-            if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
+            if lasted > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
                 give_up = now() + patience  # The request was waiting normally until now.
             pause = max(self._demanded_pause(route, result, tried), self.backoff(failures))
-            if result.full and result.doubtful and request.wait - wait >= 1:
+            if request.idle_claim and not (isinstance(outcome, Response) and outcome.from_node):
+                crowd.note_broken_claim(lasted)
+                wait_end = min(wait_end, now() + CLAIM_WAIT)
+            if result.full and result.doubtful and request.can_shorten_wait and sent - start >= ESTABLISHED:
                 pause = max(pause, search_pause(self.count, min(wait_end, give_up, key_end) - now()))
             rerouted = (result.rerouted or route.excused) and failures <= self.count
             if now() + pause >= min(math.inf if rerouted else give_up, key_end) or len(rejected) == self.count:
                 break
-            yield pause + stagger(now() - sent, min(wait_end, give_up, key_end) - now() - pause)
+            pause += stagger(lasted, min(wait_end, give_up, key_end) - now() - pause)
+            yield pause
+            if wait and crowd.window and result.needs_pacing(lasted):
+                give_up += yield from self._pace(request, min(wait_end, key_end) - now(), pause, closings)
+                if now() >= key_end:
+                    break
+                if request.idle_claim:
+                    wait_end = now() + CLAIM_WAIT
             sent = now()
             if request.can_shorten_wait:
                 wait = max(0.0, wait_end - sent)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from ._choice import PATIENCE, Choice, Kind
 from ._config import Config, Endpoint
+from ._crowd import Crowd
 from ._names import Host
 from ._threads import log
 from ._time import now
@@ -29,6 +30,7 @@ class Route:
     sent: float = 0.0
     excused: bool = False  # The client no longer depends on the attempt, so its failure does not count against the node.
     redirected: bool = False  # It goes to the node of a test fixture, about which the client keeps no knowledge.
+    has_fallback: bool = False  # A proxy may reject this kind of request, which does not count against the node.
     probes_for: "Route | None" = None  # The wait that is blocked until this attempt ends.
 
 
@@ -40,7 +42,7 @@ class Router:
     def __init__(self, config: Config) -> None:
         self._hosts = [Host(endpoint, config.spread) for endpoint in config.endpoints]
         self.names = [host for host in self._hosts if not host.endpoint.address]
-        self.choice = Choice(config.endpoints)
+        self.choice, self.crowd = Choice(config.endpoints), Crowd()
         self.on_move: Callable[[int], object] | None = None  # It receives the new position.
         self.on_reset: set[Callable[[], object]] = set()  # They are called when the client adopts a different cluster.
         self.shortage_until = -math.inf  # Until then, the client keeps no optional connection.
@@ -89,13 +91,14 @@ class Router:
         if len(self.choice.nodes) == 1 or route.kind in ("renewal", "probe") or route.kind == "wait" and (
                 route.node.health == "up" or route.node.heard_at > route.sent):
             return PROBE_INTERVAL
-        return max(route.sent + PATIENCE - now(), CHECK_INTERVAL)
+        return max(route.sent + max(PATIENCE, self.crowd.slack / 2) - now(), CHECK_INTERVAL)
 
     def abandons(self, route: Route, start_probes: Callable[[], object]) -> bool:
         route = route.probes_for or route
         if route.redirected or route.excused or route.kind == "probe":
             return False
-        self.choice.pending(route.node, route.kind, route.sent, now())
+        if now() - route.sent >= self.crowd.slack / 2:  # The search for a faster node costs handshakes.
+            self.choice.pending(route.node, route.kind, route.sent, now())
         start_probes()
         route.excused = self.choice.abandons(route.node, route.kind, route.sent)
         return route.excused
@@ -113,7 +116,8 @@ class Router:
             # A node that cannot serve may be left over from an earlier cluster, so it does not give the client its first one.
             cluster = outcome.cluster if self.choice.cluster or outcome.status < 500 else ""
             self.choice.responded(route.node, route.kind, route.sent, now(), cluster, outcome.header("coord-node"))
-        elif not route.excused:
+            self.crowd.hear(outcome)
+        elif not (route.excused or route.has_fallback and isinstance(outcome, Response) and outcome.status < 500):
             self.choice.failed(route.node, route.kind, route.sent)
         if isinstance(outcome, OSError) and outcome.errno in (errno.EMFILE, errno.ENFILE):
             self.note_shortage()

@@ -140,7 +140,7 @@ class Sockets:
                 threads.start("coordd-probe", functools.partial(self._probe, node, self._nodes.closings))
 
     def _probe(self, node: Endpoint, closings: int) -> None:
-        self.run(probe_node(node))
+        self.run(probe_node(node, self._router.crowd))
         if still_open := closings == self._nodes.closings:
             self._start_probes()
         self.close(only_unused=still_open)
@@ -171,7 +171,7 @@ class Sockets:
 
         A response that has `begun` is not abandoned."""
         while (left := deadline - now()) > 0:
-            sock.settimeout(min(left, self._router.until_check(step.route)))
+            sock.settimeout(step.until_check(self._router, left))
             try:
                 return action()
             except TimeoutError as error:
@@ -180,7 +180,7 @@ class Sockets:
                     raise
             if not begun and self._router.abandons(step.route, self._start_probes):
                 break
-            if step.needs_probe(deadline - now()) and not self._responds(step):
+            if step.until_probe(self._router.crowd, deadline - now()) <= 0 and not self._responds(step):
                 break
         raise TimeoutError
 
@@ -261,4 +261,4 @@ class Sockets:
     def _responds(self, step: Exchange) -> bool:
         start = now()
         with self._probing[step.route.node]:
-            return self.run(responds(step, start))
+            return self.run(responds(step, start, self._router.crowd))

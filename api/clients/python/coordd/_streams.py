@@ -1,6 +1,7 @@
 """Runs flows and watches on an event loop."""
 
 import asyncio
+import math
 from collections import defaultdict
 from collections.abc import AsyncGenerator, AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
@@ -38,6 +39,8 @@ class Streams:
         self._senders: set[asyncio.Task[None]] = set()
         self._detached: set[asyncio.Task[Any]] = set()
         self._probing: dict[Endpoint, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._orphans: dict[asyncio.Task[Connection], Endpoint] = {}  # The dials for which no attempt waits.
+        self._kept_until: dict[Endpoint, float] = {}  # The connection of such a dial stays, even if the client has left its node.
         self._ended = False
         self._buffer = memoryview(bytearray(65536))
 
@@ -60,7 +63,7 @@ class Streams:
                     turn = turn or await self._take(step)
                     outcome = bool(turn)
                 elif isinstance(step, Together):
-                    outcome = await asyncio.gather(*[self.run(each) for each in step.flows], return_exceptions=True)
+                    outcome = await self._together(step)
                 else:
                     await asyncio.sleep(step)
                     outcome = None
@@ -71,6 +74,11 @@ class Streams:
             flow.close()
             if turn:
                 turn.release()
+
+    async def _together(self, step: Together) -> object:
+        first = self._detach(self.run(step.flows[0]))
+        await asyncio.wait([first], timeout=step.head_start)
+        return await asyncio.gather(first, *map(self.run, () if first.done() else step.flows[1:]), return_exceptions=True)
 
     def _join(self, lane: Lane, call: Call) -> asyncio.Future[None]:
         future = self._loop.create_future()
@@ -100,7 +108,7 @@ class Streams:
                 self._detach(self._probe(node))
 
     async def _probe(self, node: Endpoint) -> None:
-        await self.run(probe_node(node, optional=not self._router.in_use(node)))
+        await self.run(probe_node(node, self._router.crowd, optional=not self._router.in_use(node)))
         self._start_probes()
         self._prune()
 
@@ -136,6 +144,9 @@ class Streams:
 
     async def reserve(self, endpoint: Endpoint) -> None:
         """Opens a connection ahead of its use, while the process has file descriptors and the node accepts connections."""
+        if self._router.crowd.window:
+            self._orphan(self._take_dial(endpoint), endpoint)
+            return
         with suppress(OSError):
             connection = self._reuse(endpoint) or await self._connect(Route(endpoint, "renewal"), RESPONSE_LIMIT)
             self._idle[endpoint].append((connection, now()))
@@ -155,12 +166,12 @@ class Streams:
 
     def close(self) -> None:
         self._ended = True
-        for task in self._detached:
+        for task in (*self._detached, *self._orphans):
             task.cancel()
         self._prune()
 
     def _needs(self, node: Endpoint) -> bool:
-        return node is Nodes.redirect or self._router.in_use(node)
+        return node is Nodes.redirect or self._router.in_use(node) or now() < self._kept_until.get(node, -math.inf)
 
     def _prune(self) -> None:
         """Closes the idle connections to the nodes that the client has left, whose addresses may never return."""
@@ -177,10 +188,41 @@ class Streams:
         return None
 
     async def _connect(self, route: Route, limit: float) -> Connection:
-        self._prune()
-        endpoint = route.node
-        loop, connection = asyncio.get_running_loop(), Connection() if endpoint.tls else PlainConnection(self._buffer)
+        """In a crowded cluster, a handshake is too expensive to discard, so it continues after its attempt has ended."""
         async with self._limited(route, limit):
+            if self._ended or not self._router.crowd.window:
+                self._prune()
+                return await self._dial(route.node, None)
+            dial = self._take_dial(route.node)
+            try:
+                await asyncio.wait([dial])
+            except asyncio.CancelledError:
+                self._orphan(dial, route.node)
+                raise
+            return dial.result()
+
+    def _take_dial(self, node: Endpoint) -> asyncio.Task[Connection]:
+        for dial, target in self._orphans.items():
+            if target is node:
+                del self._orphans[dial]
+                return dial
+        return self._loop.create_task(self._dial(node, RESPONSE_LIMIT + self._router.crowd.window))
+
+    def _orphan(self, dial: asyncio.Task[Connection], node: Endpoint) -> None:
+        self._orphans[dial] = node
+        dial.add_done_callback(self._pool_orphan)
+        if self._ended:
+            dial.cancel()
+
+    def _pool_orphan(self, dial: asyncio.Task[Connection]) -> None:
+        if (node := self._orphans.pop(dial, None)) and not (dial.cancelled() or dial.exception()):
+            self._idle[node].append((dial.result(), now()))
+            self._kept_until[node] = now() + IDLE_LIMIT
+            self._prune()
+
+    async def _dial(self, endpoint: Endpoint, limit: float | None) -> Connection:
+        loop, connection = asyncio.get_running_loop(), Connection() if endpoint.tls else PlainConnection(self._buffer)
+        async with asyncio.timeout(limit):
             if endpoint.socket_path:
                 await loop.create_unix_connection(lambda: connection, endpoint.socket_path)
             else:
@@ -216,7 +258,7 @@ class Streams:
         loop, deadline = connection.loop, now() + step.wait + step.limit
         # Most responses arrive long before the alarm, so they need no supervisor.
         supervisors: list[asyncio.Task[None]] = []
-        connection.alarm.set(min(step.wait + step.limit, self._router.until_check(step.route)),
+        connection.alarm.set(step.until_check(self._router, step.wait + step.limit),
                              lambda: supervisors.append(loop.create_task(self._supervise(step, connection, response, deadline))))
         if step.wait:
             self._add_wait(connection)
@@ -245,24 +287,24 @@ class Streams:
             while (left := deadline - now()) > 0:
                 if not response.status and self._router.abandons(step.route, self._start_probes):
                     break
-                if step.needs_probe(left) and not await self._responds(step):
+                if step.until_probe(self._router.crowd, left) <= 0 and not await self._responds(step):
                     break
-                await asyncio.sleep(min(deadline - now(), self._router.until_check(step.route)))
+                await asyncio.sleep(step.until_check(self._router, deadline - now()))
         connection.end(TimeoutError())
 
     async def _responds(self, step: Exchange) -> bool:
         start = now()
         async with self._probing[step.route.node]:
-            return await self.run(responds(step, start))
+            return await self.run(responds(step, start, self._router.crowd))
 
     async def _open_stream(self, route: Route, data: bytes, response: Response) -> Connection:
         """Returns when the head of the response has arrived. The caller must pass the connection to `_close_stream`."""
-        route.sent, connection = now(), None
+        route.sent, connection, slack = now(), None, self._router.crowd.slack
         try:
-            connection = await self._connect(route, RESPONSE_LIMIT)
+            connection = (self._reuse(route.node) if slack else None) or await self._connect(route, RESPONSE_LIMIT + slack)
             self._add_wait(connection)
             connection.transport.write(data)
-            async with self._limited(route, RESPONSE_LIMIT):
+            async with self._limited(route, RESPONSE_LIMIT + slack):
                 while response.status < 200:
                     response.feed(await connection.read())
             self._router.record(route, response)
@@ -299,6 +341,7 @@ class Streams:
                 connection = await self._open_stream(route, data, response)
                 while True:
                     if response.status == 200 and response.from_node:
+                        route.node.last_response = now()
                         if request.pin:
                             request.pin.learn(response.cluster)
                         *lines, response.body = response.body.split(b"\n")
@@ -315,7 +358,7 @@ class Streams:
                             break
                     if response.complete or position.stream_ended:
                         break
-                    async with asyncio.timeout(position.silence_limit or SILENCE_LIMIT):
+                    async with asyncio.timeout((position.silence_limit or SILENCE_LIMIT) + self._router.crowd.slack):
                         response.feed(await connection.read())
                 if response.status != 200 or not response.from_node:
                     setback = interpret(response) or setback
@@ -334,9 +377,12 @@ class Streams:
                 nodes.waits.discard(request)
                 self._close_stream(connection)
             nodes.note_setback(route, setback)
-            unsteady = 1 if not failures and now() - opened >= 1 else unsteady + 1
+            lasted = now() - opened
+            unsteady = 1 if not failures and lasted >= 1 else unsteady + 1
             failures += 1
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", route.node.url, setback.cause)
             backoff = nodes.backoff(unsteady) * min(1 + unsteady // 8, 4)
-            await asyncio.sleep(max(position.pause_after(setback), backoff) + stagger(now() - opened))
+            await asyncio.sleep(max(position.pause_after(setback), backoff) + stagger(lasted))
+            if setback.needs_pacing(lasted):
+                await self.run(self._router.crowd.pace(math.inf, lambda: self._ended))

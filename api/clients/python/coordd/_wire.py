@@ -23,6 +23,7 @@ BATCH_FIELDS = {"op", "idempotency_key", "fence"}
 # Claims are batches themselves. Renewals accept no key, so they are never batched.
 BATCHED_WRITES = {name for name, row in OPERATIONS.items() if row[2]} - {"queue.claim", "queue.claim_any", "queue.next", "batch"}
 BATCHED_READS = {name for name, row in OPERATIONS.items() if name.endswith(".get") and row[1].endswith("}")}
+RENEWALS = {"lease.renew", "lease.renew_many", "lock.renew", "election.renew", "group.heartbeat", "queue.extend"}
 UNRESERVED = re.compile(r"[\w.~-]*", re.ASCII).fullmatch
 json_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
@@ -84,6 +85,8 @@ class Request:
 
     abandoned: Call | None = None  # The attempt in a batch during which the request was interrupted.
     successful_wait: float | None = None  # The `wait` of the attempt that succeeded.
+    attempts = 0
+    idle_claim = False  # It is a worker's wait for tasks, whose duration does not matter.
 
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
                  repeatable: bool = False, items: list[bytes] | None = None, pin: Pin | None = None) -> None:
@@ -103,7 +106,7 @@ class Request:
         # A caller who repeats the request with its own key must find the same arguments under that key.
         self.can_shorten_wait = key is None and "wait" in self.arguments
         self.doubtful_waits: list[float] = []  # The `wait` of each attempt that may have been executed.
-        self._fence = fence
+        self._fence, self._owns_key = fence, key is None
         self._may_group = operation == "queue.enqueue" and key is None and fence is None and not self.arguments.get("after")
         if key is not None:
             _check_header("Idempotency-Key", key)
@@ -171,6 +174,9 @@ class Request:
         headers = f"Accept: {'text/plain' if self.returns_text else accept}\r\n"
         if self.key:
             headers += f"Idempotency-Key: {self.key}\r\n"
+            # A higher attempt replaces one that still waits. Callers who share a key would keep replacing each other.
+            if self.attempts > 1 and self._owns_key:
+                headers += f"Coord-Attempt: {self.attempts}\r\n"
         if self._fence:
             headers += f"Coord-Fence: {self._fence}\r\n"
         if cluster := self.cluster or cluster:
@@ -289,6 +295,10 @@ class Response:
     @property
     def from_node(self) -> bool:
         return "\r\ncoord-node:" in self._head
+
+    @property
+    def offers_joint_renewals(self) -> bool:
+        return "\r\ncoord-renewal-batch:" in self._head
 
     @property
     def from_sandbox(self) -> bool:

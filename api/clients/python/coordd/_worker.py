@@ -23,7 +23,6 @@ OnHung = Literal["wait", "free", "stop"]
 BATCH_ITEMS, BATCH_BYTES = 256, 1_000_000
 RESULT_BYTES, ERROR_BYTES = 65536, 16384
 SHORT_ERROR_BYTES = 1024  # The limit below cluster level 7.
-POLL_WAIT = 30.0
 CLAIM_AGE_MAX = 5.0  # The most that a task may lose of its timeout if the age of its claim is unknown.
 SIGNAL_GRACE = 1.0  # How long handlers have to react to the stop signal before their tasks are released.
 REPORT_GRACE = 2.0  # How long a stopping worker tries to reach the cluster after its grace period.
@@ -273,9 +272,9 @@ class Worker:
     def _next_claim(self) -> tuple[str, Json]:
         count = len(self.queues)
         if count == 1:
-            return "queue.claim", {"queue": self.queues[0], "wait": POLL_WAIT}
+            return "queue.claim", {"queue": self.queues[0], "wait": self.nodes.router.crowd.claim_wait()}
         if now() >= self.rotate_until:
-            return "queue.claim_any", self._all_queues() | {"wait": POLL_WAIT}
+            return "queue.claim_any", self._all_queues() | {"wait": self.nodes.router.crowd.claim_wait()}
         for _ in range(count):
             self.queues = [*self.queues[1:], self.queues[0]]
             if self.empty_claims or now() >= self.skip_until.get(self.queues[-1], 0):
@@ -348,7 +347,7 @@ class Worker:
 
         It raises Refused if the node finds a report invalid."""
         request, lease, started = Request(operation, arguments, pin=pin), None, False
-        request.urgent = True
+        request.urgent, request.idle_claim = True, request.wait > ROTATION_WAIT
         queue = arguments.get("queue") or ", ".join(self.queues)
         self.reserved += slots
         try:
