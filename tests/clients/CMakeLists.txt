@@ -1,12 +1,15 @@
 # The client libraries and the example clients, against real nodes; see README.md.
 add_pytests(clients full nodes ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_shim>")
+list(GET released_versions 7 level_8)
+set_property(TEST clients.older_nodes.timing APPEND PROPERTY ENVIRONMENT "TEST_RELEASED=${released_builds}/${level_8}/build/coordd")
+set_property(TEST clients.older_nodes.timing PROPERTY FIXTURES_REQUIRED released)
 
 # run.sh selects the oldest toolchains. On the newest ones, CI repeats the main cases of the libraries, and the campaign all.
 set(newest ${expect_summary} /usr/bin/python3 -B -m tests.support.toolchains newest python3 -B -m pytest -q)
 add_tier_test(clients.newest full nodes ${newest} tests/clients/test_conformance.py
   tests/clients/test_toolchains.py::test_the_selected_toolchain_is_in_use -m "not timing and not campaign")
-foreach(without_library clients generated_tables openapi_tools sick_nodes)
-  list(APPEND newest --ignore=tests/clients/test_${without_library}.py)
+foreach(omitted clients generated_tables older_nodes openapi_tools sick_nodes)
+  list(APPEND newest --ignore=tests/clients/test_${omitted}.py)
 endforeach()
 add_tier_test(clients.newest.campaign campaign timing ${newest} tests/clients)
 set_tests_properties(clients.newest clients.newest.campaign PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}

@@ -20,6 +20,12 @@ class Request:
     at: float
     executed: bool = False
 
+    @property
+    def renews(self):
+        """Whether it is a renewal of any kind, or a batch of them."""
+        names = [each["op"] for each in json.loads(self.body)["requests"]] if self.target == "/v1/batch" else [self.target]
+        return all(word.partition("?")[0].endswith(("renew", "renew_many", "extend", "heartbeat")) for word in names)
+
 
 def response(status, code, retryable=False, headers="Coord-Node: relay\r\n"):
     body = json.dumps({"status": status, "code": code, "title": code, "detail": code, "retryable": retryable})
@@ -58,6 +64,8 @@ class Relay:
 
     def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0), records_probes=True):
         self.records_probes = records_probes
+        self.added_headers = b""  # They are inserted into each response of the node.
+        self.hides_disconnects, self.closed = False, threading.Event()
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
         self.listener = socket.create_server(address)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
@@ -91,11 +99,15 @@ class Relay:
                     elif action != HANG:
                         node.sendall(head + b"\r\n" + request.body)
             finally:
+                if self.hides_disconnects:  # The request keeps waiting, as it does at a node that has died.
+                    self.closed.wait()
                 shut(node)
 
     def respond(self, node, client, latest):
         with contextlib.suppress(OSError):
             while (data := node.recv(65536)) and latest:
+                if not latest["request"].executed:
+                    data = data.replace(b"\r\n", b"\r\n" + self.added_headers, 1)
                 latest["request"].executed = True
                 if latest["action"] == LOSE:
                     break
@@ -112,8 +124,12 @@ class Relay:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def kill(self):
         shut(self.listener, *self.connections)
+
+    def __exit__(self, *_):
+        self.closed.set()
+        self.kill()
         self.listener.close()
 
 

@@ -32,7 +32,7 @@ def connect(t: Any, *nodes: Any, **options: Any) -> Any:
 
 def kill(*nodes: Any) -> None:
     for node in nodes:
-        shut(node.listener, *node.connections)
+        node.kill()
 
 
 def expect_report(t: Any, url: str) -> None:
@@ -124,26 +124,29 @@ def test_a_slow_renewal_counts_from_its_own_sending(everyone: Any) -> None:
 @pytest.mark.timing
 def test_slow_renewals_do_not_wait_for_each_other(everyone: Any) -> None:
     """A holder has the time for two responses in a row, but not for three."""
-    ttl, delay = 18, 2.55
+    ttl, delay = 15, 3.0
 
     def slow_relay(t: Any) -> Any:
-        return t.relay(lambda request: delay if "renew" in request.target or "extend" in request.target else PASS)
+        return t.relay(lambda request: delay if request.renews else PASS)
 
-    def survives(t: Any, holder: Any, relay: Any, word: str) -> None:
-        eventually(lambda: holder.seen("lost") or (sent := relay.matching(word)) and sent[-1].at - sent[0].at > ttl * 0.6,
-                   f"{t.name} renews repeatedly")
+    def survives(t: Any, holder: Any, relay: Any) -> None:
+        def renews_repeatedly() -> bool:
+            sent = [each.at for each in relay.requests if each.renews]
+            return bool(sent) and sent[-1] - sent[0] > ttl * 0.6
+
+        eventually(lambda: holder.seen("lost") or renews_repeatedly(), f"{t.name} renews repeatedly")
         assert not holder.seen("lost"), f"{t.name}: {[round(each.at - relay.requests[0].at, 1) for each in relay.requests]}"
 
     def a_set_of_locks(t: Any) -> None:
         held = connect(t, relay := slow_relay(t)).hold(names=[f"{t.name}-{each}" for each in range(5)], ttl=ttl)
-        survives(t, held, relay, "renew")
+        survives(t, held, relay)
         t.api("POST", "locks/{}-3/break")
         held.error("lost")
 
     def many_tasks(t: Any) -> None:
         for _ in range(50):
             t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}})
-        survives(t, connect(t, relay := slow_relay(t)).send("work", queue=t.name, concurrency=50, ttl=ttl), relay, "extend")
+        survives(t, connect(t, relay := slow_relay(t)).send("work", queue=t.name, concurrency=50, ttl=ttl), relay)
 
     everyone(a_set_of_locks, many_tasks)
 
