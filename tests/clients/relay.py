@@ -136,6 +136,11 @@ class Relay:
 class Tunnel(Relay):
     """Forwards bytes without reading them, so that a test can break TLS connections."""
 
+    opens_at = 0.0  # New connections get no response before this time.
+
+    def open_connections(self):
+        return [each for each in self.connections if each.fileno() >= 0]
+
     def serve(self, client):
         def copy(source, target):
             with contextlib.suppress(OSError):
@@ -143,6 +148,7 @@ class Tunnel(Relay):
                     target.sendall(data)
             shut(target)
 
+        time.sleep(max(self.opens_at - time.monotonic(), 0))
         with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.port)) as node:
             threading.Thread(target=copy, args=(node, client), daemon=True).start()
             copy(client, node)

@@ -154,7 +154,7 @@ def test_a_death_costs_three_handshakes_and_none_before_a_renewal(everyone: Any,
         worker = client.send("work", queue=t.name, ttl=LONG)
         time.sleep(7)
         # A slow first handshake may have made the client choose a different node than the first.
-        *survivors, dying = sorted(tunnels, key=lambda tunnel: sum(each.fileno() >= 0 for each in tunnel.connections))
+        *survivors, dying = sorted(tunnels, key=lambda tunnel: len(tunnel.open_connections()))
         before = sum(len(each.connections) for each in survivors)
         shut(*(each.listener for each in survivors if not accepting))
         dying.kill()

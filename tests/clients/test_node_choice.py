@@ -153,15 +153,24 @@ def test_slow_renewals_do_not_wait_for_each_other(everyone: Any) -> None:
 
 @pytest.mark.timing
 def test_a_renewal_depends_on_no_handshake_and_no_wait(everyone: Any, tmp_path: Path) -> None:
-    def handshake(t: Any) -> None:
+    def stay_connected(*tunnels: Tunnel) -> bool:
+        """A tunnel cannot read the requests, but the connection of an ordinary probe does not last a second."""
+        before = [each.open_connections() for each in tunnels]
+        time.sleep(1)
+        return all(before) and before == [each.open_connections() for each in tunnels]
+
+    def handshake(t: Any, first_delay: float) -> None:
         dying, second = (t.stack.enter_context(Tunnel(secure)) for _ in range(2))
         client = t.client([each.url.replace("http", "https") for each in (dying, second)], ca=authority.ca)
+        client.created.result()
+        dying.opens_at = time.monotonic() + first_delay  # After a delay, the client leaves this node and may then return.
         held = client.hold(name=t.name, ttl=6)
-        t.api("POST", "locks/{}/acquire?ttl=3s")
-        t.api("POST", "locks/{}/acquire?ttl=6s&wait=1m")  # The grant has been renewed once by now.
+        time.sleep(2.5)
+        eventually(lambda: stay_connected(dying, second), f"{t.name} has its second connection")
+        assert time.monotonic() < held.granted["at"] + 7, t.name
         shut(second.listener)
         kill(dying)
-        t.api("POST", "locks/{}/acquire?wait=1m")  # A whole TTL has passed.
+        time.sleep(6)
         held.tell("check").result()
 
     def wait(t: Any) -> None:
@@ -176,7 +185,7 @@ def test_a_renewal_depends_on_no_handshake_and_no_wait(everyone: Any, tmp_path: 
     cert, key = map(str, authority.certificate("n1", names="IP:127.0.0.1"))
     with Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},https://127.0.0.1:{secure}", "--tls-cert", cert,
               "--tls-key", key):
-        everyone(handshake, wait)
+        everyone(lambda t: handshake(t, 0), lambda t: handshake(t, 1.5), wait)
 
 
 def test_a_client_belongs_to_one_cluster(everyone: Any, stray: Node) -> None:

@@ -78,7 +78,8 @@ class Streams:
     async def _together(self, step: Together) -> object:
         first = self._detach(self.run(step.flows[0]))
         await asyncio.wait([first], timeout=step.head_start)
-        return await asyncio.gather(first, *map(self.run, () if first.done() else step.flows[1:]), return_exceptions=True)
+        others = [] if first.done() else [self.run(each) for each in step.flows[1:]]
+        return await asyncio.gather(first, *others, return_exceptions=True)
 
     def _join(self, lane: Lane, call: Call) -> asyncio.Future[None]:
         future = self._loop.create_future()
