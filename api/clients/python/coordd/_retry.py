@@ -477,7 +477,7 @@ class Nodes:
                 yield from self.resolve(limit)
             if self.closings > closings:
                 raise Closed
-            route = self.route("release" if request.urgent else "wait" if wait else "call")
+            route = self.route("wait" if wait else "release" if request.urgent else "call")
             try:
                 result, outcome = yield from self._attempt(request, route, wait, crowd.extend(limit, give_up - sent), failures)
             except (Held, Refused) as error:
