@@ -71,11 +71,11 @@ def _send(nodes: Nodes, items: list[Json], pin: Pin, route: Route, limit: float)
     return parts
 
 
-def _apply(tenure: Tenure, token: int, parts: list[Json], sent: float) -> None:
+def _apply(tenure: Tenure, parts: list[Json], sent: float) -> None:
     failed = [part for part in parts if part["status"] >= 300]
     for part in failed:
         error = Refused(part["body"])
-        if part["status"] in flows.ENDED and token == tenure.token:  # An upgrade changes the token.
+        if part["status"] in flows.ENDED:
             tenure.lose(str(error), error.code)
         tenure.alone, tenure.renew_at, tenure.last_error = True, sent, str(error)
     for part in () if failed else parts:
@@ -84,7 +84,7 @@ def _apply(tenure: Tenure, token: int, parts: list[Json], sent: float) -> None:
 
 def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
     """Makes one attempt like `flows.renew`. Grants that the batch cannot serve become due for single renewals."""
-    sent, pin, tokens = now(), joint(each.pin for each in tenures), [each.token for each in tenures]
+    sent, pin = now(), joint(each.pin for each in tenures)
     items = [{"op": each.operation, **each.arguments} for tenure in tenures for each in tenure.renewals()]
     result = yield from _send(nodes, items, pin, route, flows.renewal_limit(nodes, tenures))
     if route.excused:
@@ -100,7 +100,7 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
             tenure.renew_at = sent
         return True
     nodes.renewal_latency, parts = now() - sent, iter(result)
-    for tenure, token in zip(tenures, tokens, strict=True):
+    for tenure in tenures:
         tenure.pin.learn(pin.cluster)
-        _apply(tenure, token, [next(parts) for _ in tenure.names], sent)
+        _apply(tenure, [next(parts) for _ in tenure.names], sent)
     return True
