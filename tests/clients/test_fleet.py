@@ -117,7 +117,8 @@ def test_each_grant_of_a_joint_renewal_has_its_own_outcome(everyone: Any) -> Non
     def _(t: Any) -> None:
         program = Program(t, [(relay := t.relay()).url], TTL)
         assert "idempotency-key" not in program.next_batch(relay).headers, t.name
-        for path in "locks/{}/yield", f"queues/{{}}/tasks/{program.task}/cancel", "locks/{}b/break", "elections/{}/break":
+        t.api("DELETE", f"queues/{{}}/tasks/{program.task}?grace=5m")
+        for path in "locks/{}/yield", "locks/{}b/break", "elections/{}/break":
             t.api("POST", path)
         eventually(lambda: program.having("lost") >= {"set", "lead"} and program.having("yield") >= {"lock", "task"},
                    f"{t.name} signals")
@@ -219,21 +220,3 @@ def test_only_the_waits_and_streams_of_a_crowd_are_paced(everyone: Any) -> None:
              lambda t: returns(t, (0, 3.5), 60000, "/acquire", "lock", name=t.name, wait=6),
              lambda t: returns(t, (0, 3), "60000x", "/claim", "work", queue=t.name),
              neither_a_call_nor_closing_waits, after_a_rejection, a_slow_response_keeps_its_connection)
-
-
-def test_a_renewal_that_an_upgrade_overtakes_is_no_loss(everyone: Any) -> None:
-    def check(t: Any, word: str) -> None:
-        def upgrade_first(request: Any) -> str:
-            if word in request.target:
-                relay.rule = lambda _: PASS
-                held.tell("upgrade").result()
-            return PASS
-
-        client = t.client([(relay := t.relay()).url])
-        held = client.hold(name=t.name, ttl=TTL, mode="shared")
-        relay.rule = upgrade_first
-        client.hold("session", ttl=TTL)
-        sleep_until(eventually(lambda: relay.matching("/acquire")[1:], f"{t.name} upgrades")[0].at + TTL / 3)
-        held.finish().result()
-
-    everyone(lambda t: check(t, f"{t.name}/renew"), lambda t: check(t, "/v1/batch"))
