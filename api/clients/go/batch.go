@@ -172,8 +172,7 @@ func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (s
 	if err != nil || c.background.Err() != nil {
 		return false, false
 	}
-	encoded.Header.Set("Content-Type", "application/json")
-	whole := f.exchange(encoded, 0, limit, false)
+	whole := f.exchange(encoded, 0, limit+min(c.crowd.slack(), 2*limit), false)
 	for _, call := range calls {
 		call.node, call.sent = f.node, f.sent
 	}
@@ -187,7 +186,7 @@ func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (s
 			return served, false
 		}
 	}
-	failed, _ := c.router.conclude(f, r, whole)
+	failed, _ := c.router.conclude(f, r, &whole)
 	rejected = failed == nil || notForwarded(whole.status)
 	for _, call := range calls {
 		if call.result = whole; rejected || failed.cause == foreignNode {

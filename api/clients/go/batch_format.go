@@ -87,8 +87,8 @@ func batchBody(groups []callGroup) string {
 	return string(append(body, "]}"...))
 }
 
-// distribute gives each call its part of the response.
-func (l *lane) distribute(whole outcome, groups []callGroup) error {
+// batchParts returns the responses to the items of a batch, or nil if they cannot be decoded.
+func batchParts(whole outcome) []outcome {
 	var parts struct {
 		Responses []struct {
 			Status     int             `json:"status"`
@@ -96,15 +96,28 @@ func (l *lane) distribute(whole outcome, groups []callGroup) error {
 			Body       json.RawMessage `json:"body"`
 		} `json:"responses"`
 	}
-	if decode.Unmarshal(whole.body, &parts) != nil || len(parts.Responses) != len(groups) {
-		return errors.New("the response does not match the batch")
+	if decode.Unmarshal(whole.body, &parts) != nil {
+		return nil
 	}
+	results := make([]outcome, len(parts.Responses))
 	for i, part := range parts.Responses {
 		result := outcome{status: part.Status, header: whole.header, body: part.Body, sent: true, validated: true}
 		if part.RetryAfter > 0 {
 			result.header = whole.header.Clone()
 			result.header.Set("Retry-After", strconv.Itoa(part.RetryAfter))
 		}
+		results[i] = result
+	}
+	return results
+}
+
+// distribute gives each call its part of the response.
+func (l *lane) distribute(whole outcome, groups []callGroup) error {
+	parts := batchParts(whole)
+	if len(parts) != len(groups) {
+		return errors.New("the response does not match the batch")
+	}
+	for i, result := range parts {
 		if !groups[i].distribute(result) {
 			l.mu.Lock()
 			l.ungroupedUntil = now() + groupPause

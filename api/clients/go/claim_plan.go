@@ -37,8 +37,8 @@ func (p *claimPlan) fromAll(claim api.Args) api.Args {
 	return claim
 }
 
-func (p *claimPlan) next(claim api.Args) *request {
-	switch claim["wait"] = pollWait; {
+func (p *claimPlan) next(claim api.Args, wait time.Duration) *request {
+	switch claim["wait"] = wait; {
 	case len(p.queues) == 1:
 	case len(p.queues) <= claimAnyQueues && now() >= p.rotateUntil:
 		return newRequest(claimAny, p.fromAll(claim))

@@ -28,6 +28,8 @@ type Client struct {
 	lanes       lanes
 	discovery   discoveryStream
 	router      router
+	crowd       crowd
+	joint       jointSupport
 	sandbox     atomic.Bool // A response has come from a sandbox.
 
 	open         context.Context // It ends when Close is called.
@@ -40,8 +42,8 @@ type Client struct {
 	idle     sync.Cond
 	busy     int // The number of calls and goroutines that Close waits for.
 	grants   map[*Grant]struct{}
-	due      [][]*Grant // The renewals that were due at the last tick and have not started.
-	renewals int
+	due      []renewalGroup  // The renewals that were due at the last tick and have not started.
+	renewals []time.Duration // When each renewal in flight began, in order.
 	timer    *time.Timer
 	nextTick time.Duration
 }

@@ -176,6 +176,7 @@ func (s *discoveryStream) follow(ctx context.Context, c *Client) {
 		} else if surplus == 0 {
 			c.log().Warn("coordd: keeping the last known members", "error", failed.cause)
 		}
+		c.pace(ctx, failed, now()-opened, never)
 	}
 }
 

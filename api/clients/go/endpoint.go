@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ const (
 	responseLimit   = 6 * time.Second  // A node responds with 504 after 5 s.
 	idleLimit       = 60 * time.Second // By default, a node closes a connection after 75 idle seconds.
 	probeInterval   = 3 * time.Second
+	probeDelay      = 2500 * time.Millisecond // With this delay, a renewal or bookmark every 5 s replaces the probe.
 	idleConnections = 64
 )
 
@@ -48,7 +48,7 @@ func newEndpoint(h *host, ip string) *endpoint {
 
 func (e *endpoint) newTransport(lookupWait time.Duration, connections *atomic.Int64) *http.Transport {
 	connect := func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		dialer := &net.Dialer{Timeout: responseLimit}
+		dialer := &net.Dialer{Timeout: responseLimit + e.client.crowd.window()}
 		if e.socket != "" {
 			return dialer.DialContext(ctx, "unix", e.socket)
 		}
@@ -61,8 +61,13 @@ func (e *endpoint) newTransport(lookupWait time.Duration, connections *atomic.In
 		secure := tls.Dialer{NetDialer: dialer, Config: e.client.credentials.tlsConfig(e.base.Hostname())}
 		return secure.DialContext(ctx, network, address)
 	}
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := connect(ctx, network, address)
+	shared := dials{pending: map[*dial]struct{}{}}
+	dial := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		if c := e.client; c.crowd.window() == 0 || c.closed() {
+			conn, err = connect(ctx, network, address)
+		} else {
+			conn, err = shared.run(ctx, func() (net.Conn, error) { return connect(c.background, network, address) })
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -116,6 +121,7 @@ type outcome struct {
 	status    int
 	header    http.Header
 	body      []byte
+	parts     []outcome // The responses to the items of a batch of renewals.
 	err       error
 	validated bool // The body is known to be valid JSON.
 	abandoned bool // The router has closed the attempt in favor of another node.
@@ -152,24 +158,22 @@ func (f *flight) exchange(request *http.Request, wait, limit time.Duration, urge
 	}
 	if wait > probeInterval {
 		probes := alarms.after(probeInterval, func() {
-			for e.responds(ctx, limit) && sleep(ctx, probeInterval) {
-			}
+			e.awaitSilence(ctx, f.sent, limit)
 			cancel()
 		})
 		defer alarms.cancel(probes)
 	}
-	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	response, err := transport.RoundTrip(request.WithContext(httptrace.WithClientTrace(ctx, trace)))
-	if urgent && !connected.Load() && errors.Is(err, syscall.EMFILE) { // An ordinary connection may be idle.
+	response, connected, err := roundTrip(ctx, transport, request)
+	if urgent && !connected && errors.Is(err, syscall.EMFILE) { // An ordinary connection may be idle.
 		return f.exchange(request, wait, limit, false)
 	}
-	result := outcome{err: err, sent: connected.Load()}
+	result := outcome{err: err, sent: connected}
 	if err == nil {
 		f.hasHead.Store(true)
 		result = readOutcome(response)
 	}
 	if result.err == nil {
+		e.client.crowd.observe(result.status, result.header, now())
 		if f.purpose != forProbe { // The router's probes do not replace that of the waits, which also determines the cluster.
 			e.lastResponse.Store(int64(now()))
 		}
@@ -182,16 +186,29 @@ func (f *flight) exchange(request *http.Request, wait, limit time.Duration, urge
 	return result
 }
 
-// responds reports whether the node is still running while a request waits there. Concurrent callers share one probe.
-func (e *endpoint) responds(ctx context.Context, limit time.Duration) bool {
+// awaitSilence returns when ctx ends, or when the node at which a request has waited since the given time stops responding.
+func (e *endpoint) awaitSilence(ctx context.Context, since, limit time.Duration) {
+	quiet := probeInterval
+	if limit >= responseLimit {
+		quiet, limit = quiet+probeDelay, responseLimit-probeDelay
+	}
+	for alive := true; alive; {
+		heard, slack := max(since, time.Duration(e.lastResponse.Load())), e.client.crowd.slack()
+		if left := heard + quiet + slack - now(); left > 0 {
+			alive = sleep(ctx, left)
+		} else {
+			alive = e.responds(ctx, heard, limit+slack)
+		}
+	}
+}
+
+// responds reports whether the node has responded after the given time, or does so now. Concurrent callers share one probe.
+func (e *endpoint) responds(ctx context.Context, heard, limit time.Duration) bool {
 	start := now()
 	e.waitProbe.Lock()
 	defer e.waitProbe.Unlock()
-	if ctx.Err() != nil || e.probeFailed > start {
-		return false
-	}
-	if start-time.Duration(e.lastResponse.Load()) < probeInterval {
-		return true
+	if responded := e.lastResponse.Load() > int64(heard); responded || ctx.Err() != nil || e.probeFailed > start {
+		return responded
 	}
 	f := newFlight(ctx, e, forWait)
 	defer f.cancel()
@@ -201,5 +218,5 @@ func (e *endpoint) responds(ctx context.Context, limit time.Duration) bool {
 	} else if ctx.Err() == nil {
 		e.probeFailed = now()
 	}
-	return o.err == nil
+	return e.lastResponse.Load() > int64(heard)
 }

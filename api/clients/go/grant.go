@@ -81,6 +81,7 @@ type Grant struct {
 	vitals                                *vitals // What a member reports with its heartbeats, or nil.
 	knowsLevel                            bool    // The cluster accepts stalled, failed and resume from a member.
 	crashed                               bool    // The release of this membership reports a failure.
+	alone                                 bool    // Its latest renewal failed as an item of a batch.
 	renewing, askedToYield                bool
 	lastError                             string
 	lost                                  *LostError

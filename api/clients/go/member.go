@@ -192,6 +192,9 @@ func (g *Grant) sample(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
+	if g.vitals.options.Load == nil && g.vitals.options.Health == nil {
+		<-ctx.Done()
+	}
 	for g.vitals.refresh(ctx) {
 		g.client.mu.Lock()
 		interval := g.heartbeatInterval

@@ -34,6 +34,7 @@ type pools struct {
 	ordinary, finishing, starting, results chan struct{}
 	lastDecision                           atomic.Int64 // When a node last decided a request that was not a renewal.
 	renewalLatency                         atomic.Int64 // How long the latest successful attempt at a renewal took.
+	slowRound                              atomic.Bool  // The latest round of renewals was slow or failed.
 	lockWaits                              chan struct{}
 	lockCalls, lockPollers, waits          atomic.Int64
 }

@@ -12,12 +12,19 @@ import (
 
 const (
 	concurrentRenewals     = 16
-	concurrentSlowRenewals = 128 // This limit applies while the nodes respond slowly.
+	concurrentSlowRenewals = 128                    // This limit applies while the nodes respond slowly.
+	slotPatience           = 250 * time.Millisecond // The nodes respond slowly if a renewal has been in flight this long.
 	renewalBatch           = 2000
 	tickLimit              = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
 	// In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 	sandboxTick = 100 * time.Millisecond
 )
+
+// A renewalGroup is the grants that one goroutine renews.
+type renewalGroup struct {
+	grants []*Grant
+	joint  bool // They are items of a batch. Otherwise, several grants are renewed by their leases.
+}
 
 // keep starts to renew a grant. One timer serves all grants of the client, and a goroutine runs only during a renewal.
 func (c *Client) keep(g *Grant) {
@@ -35,7 +42,7 @@ func (c *Client) keep(g *Grant) {
 		s.locks[g] = struct{}{}
 	}
 	if c.grants[g] = struct{}{}; len(c.grants) == 1 {
-		c.router.hold(true)
+		c.router.hold(true, false)
 	}
 	c.scheduleForLocked(g)
 }
@@ -87,9 +94,11 @@ func (c *Client) tick() {
 			idle = append(idle, g)
 		}
 	}
-	c.router.hold(len(c.grants) > 0)
-	c.due = dueRenewals(idle, at)
-	c.startRenewalsLocked()
+	c.router.hold(len(c.grants) > 0, c.strainedLocked())
+	c.due = dueRenewals(idle, at, c.joint.usable(at))
+	if c.startRenewalsLocked(); len(c.due) > 0 {
+		next = min(next, now()+slotPatience)
+	}
 	if c.nextTick = never; len(c.grants) > 0 {
 		c.scheduleLocked(next)
 	}
@@ -110,13 +119,22 @@ func (g *Grant) renewalsLagLocked(count int) bool {
 	return time.Duration(int64(count)*g.client.pools.renewalLatency.Load()) > g.ttl/12
 }
 
+// oldestRenewalLocked returns the age of the oldest renewal in flight.
+func (c *Client) oldestRenewalLocked() time.Duration {
+	if len(c.renewals) == 0 {
+		return 0
+	}
+	return now() - c.renewals[0]
+}
+
 func (c *Client) hasSlotLocked(g *Grant) bool {
-	return c.renewals < concurrentRenewals || g.renewalsLagLocked(2) && c.renewals*len(g.names) < concurrentSlowRenewals
+	slow := g.renewalsLagLocked(2) || c.oldestRenewalLocked() >= slotPatience
+	return len(c.renewals) < concurrentRenewals || slow && len(c.renewals)*len(g.names) < concurrentSlowRenewals
 }
 
 func (c *Client) startRenewalsLocked() {
-	for ; len(c.due) > 0 && c.hasSlotLocked(c.due[0][0]); c.due = c.due[1:] {
-		group := slices.DeleteFunc(c.due[0], func(g *Grant) bool {
+	for ; len(c.due) > 0 && c.hasSlotLocked(c.due[0].grants[0]); c.due = c.due[1:] {
+		group := slices.DeleteFunc(c.due[0].grants, func(g *Grant) bool {
 			_, kept := c.grants[g]
 			return !kept
 		})
@@ -126,38 +144,51 @@ func (c *Client) startRenewalsLocked() {
 		for _, g := range group {
 			g.renewing = true
 		}
-		c.renewals++
+		began := now()
+		c.renewals = append(c.renewals, began)
 		c.busy++
-		go c.renewInBackground(group)
+		go c.renewInBackground(group, c.due[0].joint, began)
 	}
+}
+
+func (g *Grant) halfway(at time.Duration) bool { return (g.renewedAt+g.renewAt)/2 <= at }
+
+func sortByUrgency(grants []*Grant) {
+	sort.Slice(grants, func(i, j int) bool { return grants[i].stopAt < grants[j].stopAt })
 }
 
 // dueRenewals groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to theirs.
-func dueRenewals(idle []*Grant, at time.Duration) (groups [][]*Grant) {
+func dueRenewals(idle []*Grant, at time.Duration, jointly bool) (groups []renewalGroup) {
+	if jointly {
+		groups, idle = jointRenewals(idle, at)
+	}
 	var batch []*Grant
 	batchIsDue := false
 	for _, g := range idle {
-		if g.ownsLease && (g.renewedAt+g.renewAt)/2 <= at {
+		if g.ownsLease && g.halfway(at) {
 			batch, batchIsDue = append(batch, g), batchIsDue || g.renewAt <= at
 		} else if g.renewAt <= at {
-			groups = append(groups, []*Grant{g})
+			groups = append(groups, renewalGroup{grants: []*Grant{g}})
 		}
 	}
 	if batchIsDue {
-		sort.Slice(batch, func(i, j int) bool { return batch[i].stopAt < batch[j].stopAt })
+		sortByUrgency(batch)
 		for start := 0; start < len(batch); start += renewalBatch {
-			groups = append(groups, batch[start:min(start+renewalBatch, len(batch))])
+			groups = append(groups, renewalGroup{grants: batch[start:min(start+renewalBatch, len(batch))]})
 		}
 	}
-	sort.Slice(groups, func(i, j int) bool { return groups[i][0].stopAt < groups[j][0].stopAt })
+	sort.Slice(groups, func(i, j int) bool { return groups[i].grants[0].stopAt < groups[j].grants[0].stopAt })
 	return groups
 }
 
-func (c *Client) renewInBackground(group []*Grant) {
+func (c *Client) renewInBackground(group []*Grant, joint bool, began time.Duration) {
 	defer c.addBusy(-1)
-	if len(group) == 1 {
+	switch {
+	case joint && len(group)*len(group[0].names) > 1:
+		c.renewJointly(group)
+	case len(group) == 1:
 		_ = group[0].renew(c.open, 0)
-	} else {
+	default:
 		c.renewLeases(group)
 	}
 	c.mu.Lock()
@@ -167,7 +198,8 @@ func (c *Client) renewInBackground(group []*Grant) {
 			c.scheduleForLocked(g)
 		}
 	}
-	c.renewals--
+	place := slices.Index(c.renewals, began)
+	c.renewals = slices.Delete(c.renewals, place, place+1)
 	c.startRenewalsLocked()
 }
 
@@ -221,11 +253,24 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	g.namesRenewedLocked(sent, all, responses[0].body)
+	return nil
+}
+
+func (g *Grant) namesRenewedLocked(sent time.Duration, all []terms, body []byte) {
 	if g.kind == memberKind {
-		g.data = responses[0].body
+		g.data = body
 	}
 	for _, t := range all {
 		g.renewedLocked(sent, t)
+	}
+}
+
+// loseIfRejectedLocked returns a *LostError if the error of a renewal ends the grant.
+func (g *Grant) loseIfRejectedLocked(r *request, err error) error {
+	// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
+	if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
+		return g.loseLocked(problem.describe(), problem.Code)
 	}
 	return nil
 }
@@ -243,9 +288,8 @@ func (g *Grant) renewName(ctx context.Context, name string, patience time.Durati
 	}
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
-	if problem := refusal(err); grantEnded(err) && (r.arguments["token"] == nil || r.arguments["token"] == g.token) {
-		return response, g.loseLocked(problem.describe(), problem.Code)
+	if lost := g.loseIfRejectedLocked(r, err); lost != nil {
+		return response, lost
 	}
 	g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+renewalPause(limit)
 	return response, err
@@ -297,7 +341,7 @@ func (c *Client) renewLeases(group []*Grant) {
 func (g *Grant) renewedLocked(sent time.Duration, t terms) {
 	if g.validLocked(now()) {
 		g.countFrom(sent, t)
-		g.lastError = ""
+		g.lastError, g.alone = "", false
 	}
 	requests, isList := t.Yield.([]any)
 	if len(requests) > 0 || !isList && t.Yield != nil || t.CancelRequested || t.Draining {

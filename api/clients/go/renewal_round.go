@@ -29,7 +29,7 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 		single.doubtfulWaits, single.roundEnded, busy = nil, ended, append(busy, node)
 		go func() {
 			select {
-			case verdicts <- c.attempt(c.open, &single, node, 0, attemptIntervals*interval, 1):
+			case verdicts <- c.attempt(c.open, &single, node, 0, attemptIntervals*interval+c.crowd.slack(), 1):
 			case <-ended:
 			}
 		}()
@@ -37,14 +37,18 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 	start(node)
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
-	for first := node; ; {
+	for first, began := node, now(); ; {
 		select {
 		case <-ctx.Done():
 			return verdict{node: node, failed: &setback{}}
 		case <-timer.C:
 			if now() < giveUp || c.keepsAny(r.renews) {
-				node = c.router.nextForRenewal(node, busy)
-				start(node)
+				// In a crowd, a second attempt at a node would only add a handshake to its load.
+				next := c.router.nextForRenewal(node, busy)
+				if !slices.Contains(busy, next) || c.crowd.window() == 0 || len(c.endpoints()) == 1 {
+					node = next
+					start(node)
+				}
 				timer.Reset(interval)
 			}
 		case v := <-verdicts:
@@ -59,6 +63,8 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 				c.pools.renewalLatency.Store(int64(now() - v.sentAt))
 			}
 			if v.failed == nil || len(busy) == 0 {
+				c.joint.observe(v.outcome)
+				c.pools.slowRound.Store(v.failed != nil || now()-began > slowRenewal)
 				return v
 			}
 			if v.node == node && v.reply.err != errSilent {

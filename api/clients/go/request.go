@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 
@@ -47,6 +48,9 @@ type request struct {
 	abandonedBatch chan struct{}   // It is closed when the batch has ended in which the request was interrupted.
 	renews         []*Grant        // The round of a renewal continues while one of these grants is valid.
 	roundEnded     chan struct{}   // It is closed when this attempt to renew is no longer needed.
+	jointItems     int             // The number of renewals in this batch.
+	sendings       int
+	idleClaim      bool // It is the claim of a worker, which may wait for any time.
 	lastFailure    string
 	err            error // An invalid request fails with this error when it is sent.
 }
@@ -141,7 +145,9 @@ func (r *request) encode(f *flight, token string, wait time.Duration) (*http.Req
 	if r.rawBody != "" {
 		text, _ := plainText(arguments[r.rawBody])
 		delete(arguments, r.rawBody)
-		body, contentType = []byte(text), "application/octet-stream"
+		if body = []byte(text); r.operation != batchOperation {
+			contentType = "application/octet-stream"
+		}
 	}
 	// Proxies may drop the body of a GET or DELETE, so it is used only for what a query cannot express.
 	if r.rawBody != "" || r.method == "GET" || r.method == "DELETE" {
@@ -163,6 +169,10 @@ func (r *request) encode(f *flight, token string, wait time.Duration) (*http.Req
 	}
 	if len(body) > 0 || r.method != "GET" {
 		encoded.Header["Content-Type"] = []string{contentType}
+	}
+	// A retry replaces its waiting attempt. Two calls that share a caller's key would keep replacing each other.
+	if r.sendings++; r.sendings > 1 && r.key != "" && !r.callersKey {
+		encoded.Header["Coord-Attempt"] = []string{strconv.Itoa(r.sendings)}
 	}
 	r.setHeaders(encoded.Header, token, either(r.pin.cluster(), f.cluster))
 	return encoded, nil

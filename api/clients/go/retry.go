@@ -13,7 +13,10 @@ import (
 	"coordd/internal/decode"
 )
 
-const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
+const (
+	keyRetention     = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
+	establishedAfter = time.Second       // A wait or stream that fails later has probably failed together with many others.
+)
 
 // replayLimit is how long the first repetition of an earlier wait may take when no wait is left.
 // It is shorter in a sandbox, because it delays each test that stops a worker.
@@ -59,6 +62,8 @@ type setback struct {
 	full     bool // The node has no room for the request, or the request still waits at another node.
 	rerouted bool // The client has chosen another node or cluster, so the next attempt needs neither a pause nor patience.
 }
+
+func (s *setback) overloaded() bool { return s.full && !s.doubtful }
 
 // notForwarded recognizes the statuses of a proxy that does not forward a path, or a request of this size.
 func notForwarded(status int) bool {
@@ -126,7 +131,7 @@ type reconnects int
 
 // pause returns how long to wait before the next stream. It grows to a few seconds.
 func (r *reconnects) pause(c *Client, served bool, lasted time.Duration) time.Duration {
-	if *r++; served && lasted >= time.Second {
+	if *r++; served && lasted >= establishedAfter {
 		*r = 1
 	}
 	return c.backoff(int(*r))*time.Duration(min(1+*r/8, 4)) + stagger(lasted, never)
@@ -135,7 +140,7 @@ func (r *reconnects) pause(c *Client, served bool, lasted time.Duration) time.Du
 // stagger returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose
 // theirs together, and the pause lets their renewals reach the next node first. It takes little of the time that is left.
 func stagger(lasted, left time.Duration) time.Duration {
-	if lasted < time.Second {
+	if lasted < establishedAfter {
 		return 0
 	}
 	return max(0, min(between(100*time.Millisecond, 500*time.Millisecond), left/4))
@@ -177,7 +182,7 @@ func (c *Client) sendOnce(ctx context.Context, r *request, node *endpoint, asked
 	}
 	encoded.Close = c.closed()
 	result := f.exchange(encoded, wait, limit, r.priority == renewing)
-	failed, err := c.router.conclude(f, r, result)
+	failed, err := c.router.conclude(f, r, &result)
 	if failed == nil && r.priority != renewing {
 		c.pools.lastDecision.Store(int64(now()))
 	}
@@ -243,7 +248,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			if r.priority == renewing {
 				return c.renewalRound(ctx, r, node, limit, giveUp)
 			}
-			return c.attempt(ctx, r, node, wait, limit, failures)
+			return c.attempt(ctx, r, node, wait, max(limit, min(limit+c.crowd.slack(), giveUp-sent)), failures)
 		}()
 		node, result, failed, err := v.node, v.outcome, v.failed, v.err
 		if failed == nil {
@@ -270,11 +275,18 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 			rerouted++
 			continue
 		}
+		lasted := now() - sent
+		if wait > 0 {
+			paced := c.paceWait(ctx, r, v, sent, wait)
+			if giveUp += paced; r.idleClaim && paced > 0 {
+				waitEnd = now() + pollWait
+			}
+		}
 		pause := max(c.demandedPause(failed, r.purpose(wait), causes), c.backoff(failures))
 		if failed.full && failed.doubtful && r.wait-wait >= time.Second {
 			pause = max(pause, c.searchPause(min(waitEnd, giveUp, keyEnd)-now()))
 		}
-		pause += stagger(now()-sent, min(waitEnd, giveUp, keyEnd)-now()-pause)
+		pause += stagger(lasted, min(waitEnd, giveUp, keyEnd)-now()-pause)
 		hopeless := len(rejected) == len(c.hosts) && len(causes) >= len(c.endpoints())
 		if now()+pause >= min(giveUp, keyEnd) || hopeless || !sleep(ctx, pause) {
 			break

@@ -92,9 +92,10 @@ func (t *router) scheduleLocked(at time.Duration) {
 
 func (t *router) checkFlights(c *choice) {
 	at, next := now(), never
+	grace := t.client.crowd.slack() / 2 // The search for a faster node costs handshakes.
 	for f := range t.flights {
 		hasHead := f.hasHead.Load()
-		if !hasHead {
+		if !hasHead && at-f.sent >= grace {
 			c.pending(f.node, f.purpose, f.sent, at)
 		}
 		switch {
@@ -102,7 +103,7 @@ func (t *router) checkFlights(c *choice) {
 			f.abandoned.Store(true)
 			f.cancel()
 		case !hasHead && f.purpose != forRenewal && (f.purpose != forWait || f.node.health != nodeUp):
-			next = min(next, max(f.sent+nodePatience, at+checkInterval))
+			next = min(next, max(f.sent+max(nodePatience, grace), at+checkInterval))
 		}
 	}
 	t.nextCheck = never
@@ -164,8 +165,12 @@ func (f *flight) recordResponse(c *choice, status int, header http.Header) {
 }
 
 // conclude interprets the outcome of an attempt, and records what it shows about the node.
-func (t *router) conclude(f *flight, r *request, o outcome) (failed *setback, err error) {
-	failed, err = interpret(r, o)
+func (t *router) conclude(f *flight, r *request, o *outcome) (failed *setback, err error) {
+	if r.jointItems > 0 {
+		failed, err = interpretJoint(r, o)
+	} else {
+		failed, err = interpret(r, *o)
+	}
 	rejectedBatch := r.operation == batchOperation && notForwarded(o.status)
 	leaves := failed != nil && !failed.stay && !rejectedBatch && !f.abandoned.Load() && !isClosed(r.roundEnded)
 	if leaves {
@@ -182,7 +187,7 @@ func (t *router) conclude(f *flight, r *request, o outcome) (failed *setback, er
 		case leaves:
 			c.failed(f.node, f.purpose, f.sent)
 		}
-		if failed != nil && failed.full && !failed.doubtful || o.lacksDescriptors() {
+		if failed != nil && failed.overloaded() || o.lacksDescriptors() {
 			t.spare.suspend(c)
 		}
 		if err != nil && refusal(err).Code == otherCluster {
@@ -205,7 +210,7 @@ func (t *router) probe(node *endpoint, forSpare bool) {
 	if forSpare {
 		request.Header["Priority"] = []string{lowestPriority}
 	}
-	o := f.exchange(request, 0, responseLimit, true)
+	o := f.exchange(request, 0, responseLimit+t.client.crowd.slack(), true)
 	t.update(func(c *choice) {
 		if o.err == nil && o.status < 500 {
 			f.recordResponse(c, o.status, o.header)

@@ -14,6 +14,7 @@ const (
 type spareConnection struct {
 	node                 *endpoint
 	notBefore, refreshAt time.Duration
+	wasOpen              bool
 }
 
 func (s *spareConnection) close(c *choice) {
@@ -29,21 +30,26 @@ func (s *spareConnection) suspend(c *choice) {
 }
 
 // hold records whether the client has grants, and maintains the spare connection. Each tick of the renewals calls it.
-func (t *router) hold(holding bool) {
+func (t *router) hold(holding, strained bool) {
 	t.update(func(c *choice) {
 		s, at := &t.spare, now()
 		if c.renewals == nil {
 			s.notBefore = max(s.notBefore, at+spareDelay)
 		}
 		c.hold(holding)
-		node := c.spare()
-		if !holding || node != s.node {
+		node, crowd := c.spare(), &t.client.crowd
+		crowded, open := crowd.window() > 0, node.reservedOpen.Load() > 0
+		if !holding || node != s.node && !crowded { // In a crowd, the renewals may soon need the previous connection again.
 			s.close(c)
 		}
-		if !holding || at < s.notBefore || node == c.renewals || node.base.Scheme != "https" {
+		if s.wasOpen && !open {
+			s.notBefore = max(s.notBefore, at+crowd.sparePause())
+		}
+		s.wasOpen = open && holding
+		if !holding || at < s.notBefore || node == c.renewals || node.base.Scheme != "https" || crowded && strained && !open {
 			return
 		}
-		connected := node.reservedOpen.Load() > 0 && at < s.refreshAt
+		connected := open && node == s.node && at < s.refreshAt
 		if s.node = node; !connected && c.beginProbe(node, at) {
 			s.notBefore, s.refreshAt = at+spareRetry, at+spareRefresh
 			go t.probe(node, true)

@@ -70,7 +70,9 @@ func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Bat
 		if w.failures++; w.failures == 3*len(c.endpoints()) {
 			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)
 		}
-		sleep(ctx, max(failed.pause, again.pause(c, w.failures == 1, now()-opened)))
+		lasted := now() - opened
+		c.pace(ctx, failed, lasted, never)
+		sleep(ctx, max(failed.pause, again.pause(c, w.failures == 1, lasted)))
 	}
 	return loopResult(ctx)
 }
@@ -112,40 +114,47 @@ func (c *Client) stream(
 	}
 	encoded.Header.Set("Accept", "application/x-ndjson")
 	defer c.pools.countWait(encoded)()
-	silence := time.AfterFunc(responseLimit, f.cancel)
+	silence := time.AfterFunc(responseLimit+c.crowd.slack(), f.cancel)
 	defer silence.Stop()
-	response, err := node.transport.RoundTrip(encoded.WithContext(f.ctx))
+	response, _, err := roundTrip(f.ctx, node.transport, encoded)
 	if err != nil {
 		if f.ctx.Err() != nil {
 			err = errSilent
 		}
-		return c.router.conclude(f, r, outcome{err: err})
+		return c.router.conclude(f, r, &outcome{err: err})
 	}
 	f.hasHead.Store(true)
+	c.crowd.observe(response.StatusCode, response.Header, now())
 	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
 		defer response.Body.Close()
 		r.pin.learn(response.Header)
 		c.router.update(func(c *choice) { f.recordResponse(c, response.StatusCode, response.Header) })
-		if err = read(parent, bufio.NewReader(guardedReader{response.Body, silence, limit})); err == nil && parent.Err() == nil {
+		if err = read(parent, bufio.NewReader(guardedReader{response.Body, node, silence, limit})); err == nil && parent.Err() == nil {
 			c.router.leave(node, forWait)
 		}
 		return streamEnded, err
 	}
-	failed, err := c.router.conclude(f, r, readOutcome(response))
+	rejection := readOutcome(response)
+	failed, err := c.router.conclude(f, r, &rejection)
 	return either(failed, &setback{cause: response.Status}), err
 }
 
 // A guardedReader runs its timer only while it waits for data, so a slow consumer does not look like a silent node.
 type guardedReader struct {
 	reader  io.Reader
+	node    *endpoint
 	silence *time.Timer
 	limit   time.Duration
 }
 
 func (g guardedReader) Read(buffer []byte) (int, error) {
-	g.silence.Reset(g.limit)
+	g.silence.Reset(g.limit + g.node.client.crowd.slack())
 	defer g.silence.Stop()
-	return g.reader.Read(buffer)
+	count, err := g.reader.Read(buffer)
+	if count > 0 {
+		g.node.lastResponse.Store(int64(now()))
+	}
+	return count, err
 }
 
 // read delivers batches until the stream ends. It drops an incomplete revision, because the next stream repeats it.

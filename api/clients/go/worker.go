@@ -185,7 +185,8 @@ func (w *worker) claimOf(slots int) api.Args {
 
 func (w *worker) poll(slots int) {
 	w.polling = true
-	r := w.claims.next(w.claimOf(slots)).pinned(&pin{})
+	r := w.claims.next(w.claimOf(slots), w.client.crowd.claimWait()).pinned(&pin{})
+	r.idleClaim = r.wait >= pollWait
 	w.exchange(w.claiming, r, slots, func(d delivery, err error) {
 		w.polling = false
 		w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
