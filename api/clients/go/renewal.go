@@ -231,15 +231,20 @@ func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
 	together := false
 	for i, name := range g.names {
 		c.mu.Lock()
-		together = together || i < count-1 && g.renewalsLagLocked(count-i)
+		together = together || g.renewalsLagLocked(count-i)
 		c.mu.Unlock()
-		if together {
-			concurrent.Add(1)
-			go func(i int, name string) {
-				defer concurrent.Done()
-				responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i])
-			}(i, name)
-		} else if responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i]); errs[i] != nil {
+		if i == count-1 {
+			responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i])
+			break
+		}
+		running, finish := context.WithCancel(context.Background())
+		concurrent.Add(1)
+		go func(i int, name string) {
+			defer concurrent.Done()
+			defer finish()
+			responses[i], errs[i] = g.renewName(ctx, name, patience, &all[i])
+		}(i, name)
+		if together = together || sleep(running, slotPatience); !together && errs[i] != nil {
 			break
 		}
 	}

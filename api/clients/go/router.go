@@ -213,7 +213,9 @@ func (t *router) probe(node *endpoint, forSpare bool) {
 	o := f.exchange(request, 0, responseLimit+t.client.crowd.slack(), true)
 	t.update(func(c *choice) {
 		if o.err == nil && o.status < 500 {
-			f.recordResponse(c, o.status, o.header)
+			if f.recordResponse(c, o.status, o.header); forSpare {
+				t.spare.reached = node
+			}
 		} else {
 			c.failed(node, forProbe, f.sent)
 		}

@@ -14,6 +14,8 @@ const (
 type spareConnection struct {
 	node                 *endpoint
 	notBefore, refreshAt time.Duration
+	retryAt              time.Duration // Until then, only a successful probe is followed by another, and only at a different node.
+	reached              *endpoint     // The node of the latest probe, if that has succeeded.
 	wasOpen              bool
 }
 
@@ -50,8 +52,9 @@ func (t *router) hold(holding, strained bool) {
 			return
 		}
 		connected := open && node == s.node && at < s.refreshAt
-		if s.node = node; !connected && c.beginProbe(node, at) {
-			s.notBefore, s.refreshAt = at+spareRetry, at+spareRefresh
+		allowed := at >= s.retryAt || s.reached != nil && s.reached != node
+		if s.node = node; !connected && allowed && c.beginProbe(node, at) {
+			s.retryAt, s.refreshAt, s.reached = at+spareRetry, at+spareRefresh, nil
 			go t.probe(node, true)
 		}
 	})
