@@ -32,7 +32,7 @@ def connect(t: Any, *nodes: Any, **options: Any) -> Any:
 
 def kill(*nodes: Any) -> None:
     for node in nodes:
-        shut(node.listener, *node.connections)
+        node.kill()
 
 
 def expect_report(t: Any, url: str) -> None:
@@ -124,41 +124,53 @@ def test_a_slow_renewal_counts_from_its_own_sending(everyone: Any) -> None:
 @pytest.mark.timing
 def test_slow_renewals_do_not_wait_for_each_other(everyone: Any) -> None:
     """A holder has the time for two responses in a row, but not for three."""
-    ttl, delay = 18, 2.55
+    ttl, delay = 15, 3.0
 
     def slow_relay(t: Any) -> Any:
-        return t.relay(lambda request: delay if "renew" in request.target or "extend" in request.target else PASS)
+        return t.relay(lambda request: delay if request.renews else PASS)
 
-    def survives(t: Any, holder: Any, relay: Any, word: str) -> None:
-        eventually(lambda: holder.seen("lost") or (sent := relay.matching(word)) and sent[-1].at - sent[0].at > ttl * 0.6,
-                   f"{t.name} renews repeatedly")
+    def survives(t: Any, holder: Any, relay: Any) -> None:
+        def renews_repeatedly() -> bool:
+            sent = [each.at for each in relay.requests if each.renews]
+            return bool(sent) and sent[-1] - sent[0] > ttl * 0.6
+
+        eventually(lambda: holder.seen("lost") or renews_repeatedly(), f"{t.name} renews repeatedly")
         assert not holder.seen("lost"), f"{t.name}: {[round(each.at - relay.requests[0].at, 1) for each in relay.requests]}"
 
     def a_set_of_locks(t: Any) -> None:
         held = connect(t, relay := slow_relay(t)).hold(names=[f"{t.name}-{each}" for each in range(5)], ttl=ttl)
-        survives(t, held, relay, "renew")
+        survives(t, held, relay)
         t.api("POST", "locks/{}-3/break")
         held.error("lost")
 
     def many_tasks(t: Any) -> None:
         for _ in range(50):
             t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}})
-        survives(t, connect(t, relay := slow_relay(t)).send("work", queue=t.name, concurrency=50, ttl=ttl), relay, "extend")
+        survives(t, connect(t, relay := slow_relay(t)).send("work", queue=t.name, concurrency=50, ttl=ttl), relay)
 
     everyone(a_set_of_locks, many_tasks)
 
 
 @pytest.mark.timing
 def test_a_renewal_depends_on_no_handshake_and_no_wait(everyone: Any, tmp_path: Path) -> None:
-    def handshake(t: Any) -> None:
+    def stay_connected(*tunnels: Tunnel) -> bool:
+        """A tunnel cannot read the requests, but the connection of an ordinary probe does not last a second."""
+        before = [each.open_connections() for each in tunnels]
+        time.sleep(1)
+        return all(before) and before == [each.open_connections() for each in tunnels]
+
+    def handshake(t: Any, first_delay: float) -> None:
         dying, second = (t.stack.enter_context(Tunnel(secure)) for _ in range(2))
         client = t.client([each.url.replace("http", "https") for each in (dying, second)], ca=authority.ca)
+        client.created.result()
+        dying.opens_at = time.monotonic() + first_delay  # After a delay, the client leaves this node and may then return.
         held = client.hold(name=t.name, ttl=6)
-        t.api("POST", "locks/{}/acquire?ttl=3s")
-        t.api("POST", "locks/{}/acquire?ttl=6s&wait=1m")  # The grant has been renewed once by now.
+        time.sleep(2.5)
+        eventually(lambda: stay_connected(dying, second), f"{t.name} has its second connection")
+        assert time.monotonic() < held.granted["at"] + 7, t.name
         shut(second.listener)
         kill(dying)
-        t.api("POST", "locks/{}/acquire?wait=1m")  # A whole TTL has passed.
+        time.sleep(6)
         held.tell("check").result()
 
     def wait(t: Any) -> None:
@@ -173,7 +185,7 @@ def test_a_renewal_depends_on_no_handshake_and_no_wait(everyone: Any, tmp_path: 
     cert, key = map(str, authority.certificate("n1", names="IP:127.0.0.1"))
     with Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},https://127.0.0.1:{secure}", "--tls-cert", cert,
               "--tls-key", key):
-        everyone(handshake, wait)
+        everyone(lambda t: handshake(t, 0), lambda t: handshake(t, 1.5), wait)
 
 
 def test_a_client_belongs_to_one_cluster(everyone: Any, stray: Node) -> None:
