@@ -5,7 +5,6 @@ import type { Fields } from "./request.js";
 import { now } from "./time.js";
 
 const QUEUES_MAX = 100; // The limit of queue.claim_any.
-const POLL_WAIT = 30_000;
 const TURN_WAIT = 1000;
 const ROUND_WAIT = 5000;
 const SKIP_TIME = 50; // While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
@@ -21,9 +20,9 @@ export class Claims {
 
   constructor(private readonly queues: string[], private readonly args: Fields) {}
 
-  next(max: number): [operation: string, args: Fields] {
+  next(max: number, pollWait: number): [operation: string, args: Fields] {
     const { queues } = this;
-    const args = { ...this.args, max, wait: POLL_WAIT };
+    const args = { ...this.args, max, wait: pollWait };
     if (queues.length === 1) return ["queue.claim", { ...args, queue: queues[0] }];
     if (queues.length <= QUEUES_MAX && now() >= this.#fallbackUntil) return ["queue.claim_any", { ...args, queues }];
     do this.#turn = (this.#turn + 1) % queues.length;

@@ -5,6 +5,7 @@ import { connect, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { NodeState, PATIENCE } from "./choice.js";
 import { isError, messageOf, type Config, type Endpoint } from "./config.js";
+import type { Crowd } from "./crowd.js";
 import type { Message } from "./request.js";
 import { Response } from "./response.js";
 import { onAbort } from "./signals.js";
@@ -12,6 +13,8 @@ import { deadline, now } from "./time.js";
 
 export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const PROBE_INTERVAL = 3000;
+const QUIET_LIMIT = 5500; // Renewals or bookmarks that arrive every 5 s make probes unnecessary.
+const QUIET_PROBE_LIMIT = 3500;
 const IDLE_LIMIT = 60_000; // By default, a node closes a connection after 75 idle seconds.
 const FRESH_LIMIT = 50_000;
 const IDLE_CONNECTIONS = 32;
@@ -30,6 +33,9 @@ export interface Failure {
 export type Supervisor = (socket: Socket, fail: (error: Error) => void) => () => void;
 
 interface ExchangeOptions {
+  crowd: Crowd;
+  /** It is added to the limit. */
+  slack: number;
   signal?: AbortSignal | undefined;
   /** It uses the connection that is reserved for renewals. */
   reserved?: boolean;
@@ -44,6 +50,12 @@ interface ExchangeOptions {
 interface Link {
   socket: Socket;
   established: boolean;
+  /** The request to send when the connection is established. */
+  unsent?: Message | undefined;
+  /** It was opened for the reserved pool. */
+  reserved: boolean;
+  /** Its handshake has a separate time limit, and may outlive the request. */
+  mayOutlive: boolean;
   idleSince: number;
   /** The exchange that is using the socket. It receives null when the connection has closed. */
   receive: ((input: Buffer | Error | null) => void) | undefined;
@@ -58,12 +70,15 @@ function isTlsRejection(error: NodeJS.ErrnoException, socket: Socket): boolean {
 export class Connections extends NodeState {
   /** The IP address, if the endpoint has a host name and that name has been resolved. */
   address: string;
+  /** When a response or a part of a stream last arrived. */
+  lastResponse = -Infinity;
   #waits = 0;
   readonly #idle: Link[] = [];
   /** An idle connection that only renewals use, so that they work when no new connection can be opened. */
   #reserved: Link | undefined;
+  /** Connections whose handshakes continue although their requests have ended. */
+  readonly #orphans = new Set<Link>();
   #closed = false;
-  #lastResponse = -Infinity;
   #probe: Promise<boolean> | undefined;
 
   constructor(readonly endpoint: Endpoint, private readonly config: Config, private readonly resolve: () => Promise<void>) {
@@ -92,6 +107,10 @@ export class Connections extends NodeState {
     return new Error("the name lookup timed out, because the name server is slow or the thread pool of Node.js is busy");
   }
 
+  get hasReserve(): boolean {
+    return this.#reserved?.socket.destroyed === false;
+  }
+
   /** Whether the connection for renewals is open, and is not about to reach the idle limit. */
   get hasFreshReserve(): boolean {
     return !!this.#reserved && !this.#reserved.socket.destroyed && now() - this.#reserved.idleSince < FRESH_LIMIT;
@@ -107,23 +126,21 @@ export class Connections extends NodeState {
   }
 
   openStream(message: Message): Socket {
-    const socket = this.#open(this.#asWait(message));
+    const wait = this.#asWait(message);
+    const socket: Socket = this.#open(() => this.#write(socket, wait));
     this.#waits++;
     return socket.once("close", () => this.#waits--);
   }
 
-  /** Opens a connection, and sends the request when the node's certificate has been verified. The caller handles `error`. */
-  #open(message: Message, onSend?: () => void): Socket {
+  /** Opens a connection, and calls `onReady` when the node's certificate has been verified. The caller handles `error`. */
+  #open(onReady: () => void): Socket {
     const { socketPath, tls, host, port } = this.endpoint;
     const servername = isIP(host) ? "" : host;
     const lookup = this.#lookup;
     const socket = tls
       ? connectTls({ host, port, lookup, servername, secureContext: this.config.tlsContext(), rejectUnauthorized: true })
       : connect(socketPath ? { path: socketPath } : { host, port, lookup });
-    return socket.setNoDelay().once(tls ? "secureConnect" : "connect", () => {
-      onSend?.();
-      this.#write(socket, message);
-    });
+    return socket.setNoDelay().once(tls ? "secureConnect" : "connect", onReady);
   }
 
   #write(socket: Socket, { method, target, headers, body, cluster, anonymous }: Message): void {
@@ -136,7 +153,7 @@ export class Connections extends NodeState {
   }
 
   /** The sockets do not keep the process alive. During an exchange, its timer does. */
-  #send(message: Message, renewal: boolean): Link {
+  #send(message: Message, renewal: boolean, crowd: Crowd): Link {
     if (renewal && this.#reserved) {
       this.#idle.push(this.#reserved);
       this.#reserved = undefined;
@@ -146,29 +163,58 @@ export class Connections extends NodeState {
       this.#write(idle.socket, message);
       return idle;
     }
-    const socket = this.#open(message, () => (link.established = true)).unref();
-    const link: Link = { socket, established: false, idleSince: 0, receive: undefined };
-    const receive = (input: Buffer | Error | null) => (link.receive ? link.receive(input) : socket.destroy());
+    const link = [...this.#orphans].find((each) => each.reserved === renewal) ?? this.#dial(renewal, crowd);
+    this.#orphans.delete(link);
+    link.unsent = message;
+    return link;
+  }
+
+  #dial(reserved: boolean, { window }: Crowd): Link {
+    const socket: Socket = this.#open(() => {
+      cancelLimit?.();
+      link.established = true;
+      link.idleSince = now();
+      if (this.#orphans.delete(link)) this.#keep(link, reserved);
+      else if (link.unsent) this.#write(socket, link.unsent);
+      link.unsent = undefined;
+    }).unref();
+    const link: Link = { socket, established: false, reserved, mayOutlive: window > 0, idleSince: 0, receive: undefined };
+    const receive = (input: Buffer | Error | null) => {
+      if (!link.established) {
+        cancelLimit?.();
+        this.#orphans.delete(link);
+      }
+      if (!link.established || !link.receive) socket.destroy();
+      link.receive?.(input);
+    };
+    const cancelLimit = window ? deadline(RESPONSE_LIMIT + window, () => receive(this.#timeout()), true) : undefined;
     socket.on("data", receive).on("error", receive).on("end", () => receive(null)).on("close", () => receive(null));
     return link;
   }
 
+  /** A socket that is still connecting has cost the node nothing, and would keep the process alive. */
+  #abandon(link: Link): void {
+    const { socket, established, mayOutlive } = link;
+    if (mayOutlive && !established && !socket.connecting && !socket.destroyed && !this.#closed) this.#orphans.add(link);
+    else socket.destroy();
+  }
+
   #keep(link: Link, renewal: boolean): void {
-    if (renewal && !this.#reserved) this.#reserved = link;
+    if (renewal && !this.hasReserve) this.#reserved = link;
     else if (this.#idle.length < IDLE_CONNECTIONS) this.#idle.push(link);
     else link.socket.destroy();
   }
 
   /**
-   * The node may keep the request waiting for `wait`, and is probed meanwhile. It has `limit` to accept the connection,
-   * to respond to a probe, and to respond after the wait. The promise is rejected only if the signal is aborted.
+   * The node may keep the request waiting for `wait`, and is probed while it is quiet. It has `limit` to accept the connection,
+   * and to respond after the wait. The promise is rejected only if the signal is aborted.
    */
-  exchange(message: Message, wait: number, limit: number, options: ExchangeOptions = {}): Promise<Response | Failure> {
-    const { signal, reserved = false, background, supervise, onProbe } = options;
+  exchange(message: Message, wait: number, limit: number, options: ExchangeOptions): Promise<Response | Failure> {
+    const { crowd, slack, signal, reserved = false, background, supervise } = options;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const start = now();
-      const link = this.#send(wait ? this.#asWait(message) : message, reserved);
+      const link = this.#send(wait ? this.#asWait(message) : message, reserved, crowd);
       if (wait) this.#waits++;
       const response = new Response();
       let active = true;
@@ -180,7 +226,7 @@ export class Connections extends NodeState {
         endSupervision?.();
         forgetSignal();
         if (keep && !this.#closed) this.#keep(link, reserved);
-        else link.socket.destroy();
+        else this.#abandon(link);
       };
       const fail = (error: Error) => {
         if (!active) return;
@@ -188,12 +234,14 @@ export class Connections extends NodeState {
         finish(false);
       };
       const review = () => {
-        const left = start + limit + (link.established ? wait : 0) - now();
+        const left = start + limit + slack + (link.established ? wait : 0) - now();
         if (left <= 0) return fail(this.#timeout());
-        if (left > limit) {
-          void this.#responds(limit, onProbe).then((alive) => alive || fail(new Error("the node stopped responding")));
+        const [quiet, probeLimit] = limit < RESPONSE_LIMIT ? [PROBE_INTERVAL, limit] : [QUIET_LIMIT, QUIET_PROBE_LIMIT];
+        const untilProbe = Math.max(start, this.lastResponse) + quiet + crowd.slack - now();
+        if (untilProbe <= 0 && left > limit + slack) {
+          void this.#responds(probeLimit, options).then((alive) => alive || fail(new Error("the node stopped responding")));
         }
-        cancelTimer = deadline(Math.min(left, PROBE_INTERVAL), review, background);
+        cancelTimer = deadline(Math.min(left, untilProbe > 0 ? untilProbe : quiet), review, background);
       };
       let endSupervision: (() => void) | undefined;
       const firstReview = Math.min(limit, PROBE_INTERVAL);
@@ -216,7 +264,7 @@ export class Connections extends NodeState {
         }
         if (response.status) endSupervision?.();
         if (!response.complete) return;
-        this.#lastResponse = link.idleSince = now();
+        this.lastResponse = link.idleSince = now();
         finish(response.reusable && !link.socket.writableLength);
         resolve(response);
       };
@@ -224,13 +272,12 @@ export class Connections extends NodeState {
   }
 
   /** All requests that wait at this node share one probe. */
-  async #responds(limit: number, onProbe: ExchangeOptions["onProbe"]): Promise<boolean> {
+  #responds(limit: number, { crowd, onProbe }: ExchangeOptions): Promise<boolean> {
     const sent = now();
-    if (sent - this.#lastResponse < PROBE_INTERVAL) return true;
-    this.#probe ??= this.exchange(PROBE, 0, limit).then((outcome) => {
+    this.#probe ??= this.exchange(PROBE, 0, limit, { crowd, slack: crowd.slack }).then((outcome) => {
       this.#probe = undefined;
       if (outcome instanceof Response && outcome.fromNode) onProbe?.(outcome, sent);
-      return outcome instanceof Response;
+      return this.lastResponse >= sent;
     });
     return this.#probe;
   }
@@ -238,6 +285,8 @@ export class Connections extends NodeState {
   /** Closes the idle connections now, and the others when their requests have ended. */
   close(): void {
     this.#closed = true;
+    for (const { socket } of this.#orphans) socket.destroy();
+    this.#orphans.clear();
     this.closeReserved();
     this.closeIdle();
   }

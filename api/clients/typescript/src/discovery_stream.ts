@@ -1,6 +1,6 @@
 // Updates all discovered lists of a client over one connection.
 
-import type { Nodes } from "./nodes.js";
+import { needsPacing, type Nodes } from "./nodes.js";
 import { Pin } from "./pin.js";
 import { Request } from "./request.js";
 import { onAbort } from "./signals.js";
@@ -151,6 +151,7 @@ export class DiscoveryStream {
       if (this.#proven && failures === this.nodes.all.length) {
         this.nodes.config.warn(`keeping the last known members: ${end.value.cause}`);
       }
+      if (needsPacing(end.value, now() - attempt.sent)) await this.nodes.crowd.pace(Infinity, signal);
     }
   }
 }

@@ -33,16 +33,21 @@ export function hedge<T>(router: Router, first: Attempt, renewal: Hedged<T>): Pr
     if (winner && winner.node !== first.node && inFlight.has(first)) choice.overtook(winner.node, first.node);
     for (const each of inFlight) each.obsolete = true;
   };
-  /** If all nodes are busy, one is asked twice, because an endpoint may be a load balancer. */
-  const nextNode = (): Connections => {
+  /** If all nodes are busy, one is asked twice, because an endpoint may be a load balancer. In a crowd, only a sole node is. */
+  const nextNode = (): Connections | undefined => {
     const next = latest === first ? choice.spare : (choice.successors(latest.node)[0] ?? latest.node);
-    return [next, ...choice.successors(next)].find((node) => ![...inFlight].some((each) => each.node === node)) ?? next;
+    const nodes = [next, ...choice.successors(next)];
+    const free = nodes.find((node) => ![...inFlight].some((each) => each.node === node));
+    return free ?? (router.crowd.window && nodes.length > 1 ? undefined : next);
   };
   return new Promise((resolve, reject) => {
-    const continueAfter = (delay: number) => {
+    const continueAfter = (delay: number): void => {
       cancelTimer();
       cancelTimer = deadline(delay, () => {
-        if (wanted()) return start({ node: nextNode(), purpose: "renewal", sent: now() });
+        if (wanted()) {
+          const node = nextNode();
+          return node ? start({ node, purpose: "renewal", sent: now() }) : continueAfter(interval);
+        }
         choice.leave(first.node, "renewal");
         end();
         resolve(undefined);

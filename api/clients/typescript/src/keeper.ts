@@ -4,17 +4,21 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { halves } from "./batch.js";
 import { messageOf } from "./config.js";
 import { RESPONSE_LIMIT } from "./connection.js";
+import { SLOW_RENEWAL } from "./crowd.js";
+import type { Part } from "./enqueue_groups.js";
 import { isTooLarge, Lost, Refused, Unavailable } from "./errors.js";
 import { retryPause } from "./hedge.js";
+import type { JointRenewals } from "./joint.js";
 import type { Nodes, SendOptions } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
-import { Request } from "./request.js";
+import { JOINT_RENEWAL, Request } from "./request.js";
 import type { Standby } from "./standby.js";
 import type { Renewal, Tenure } from "./tenure.js";
-import { now, settle } from "./time.js";
+import { deadline, now, settle } from "./time.js";
 
 const CONCURRENT_RENEWALS = 16;
 const CONCURRENT_SLOW_RENEWALS = 128; // This limit applies while the nodes respond slowly.
+const SLOW_AFTER = 250; // A renewal in flight shows that the nodes are slow after this time.
 const CONCURRENT_CLEANUPS = 16;
 const BATCH_MAX = 2000;
 const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spare most new grants a timer of their own.
@@ -28,6 +32,12 @@ interface RenewedLease extends Renewal {
   only_token?: number | null;
 }
 
+/** The grants of one renewal. Unless it is joint, these are a single grant or grants that own their leases. */
+interface Round {
+  group: Tenure[];
+  joint: boolean;
+}
+
 /** Whether a node has reported that the grant does not exist any more. */
 export function hasEnded(error: unknown): error is Refused {
   return error instanceof Refused && [404, 409, 410].includes(error.status);
@@ -38,16 +48,27 @@ export function responseLimit(ttl: number, atLeast = 0): number {
   return Math.min(Math.max(ttl / 6, atLeast), RESPONSE_LIMIT);
 }
 
+/** Waits until the renewal has succeeded or counts as slow. It fails if the renewal does so before. */
+function isPrompt(renewal: Promise<unknown>): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    void renewal.then(() => resolve(true), reject).finally(deadline(SLOW_AFTER, () => resolve(false), true));
+  });
+}
+
 /** Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal. */
-function dueRenewals(tenures: Tenure[], time: number): Tenure[][] {
-  const idle = tenures.filter((each) => !each.renewing);
+function dueRenewals(tenures: Tenure[], time: number, joint: JointRenewals): Round[] {
+  const candidates = tenures.filter((each) => !each.renewing && (each.renewedAt + each.renewAt) / 2 <= time);
+  const batches = candidates.some((each) => each.renewAt <= time) ? joint.pack(candidates) : [];
+  const packed = new Set(batches.flat());
+  const idle = candidates.filter((each) => !packed.has(each));
   const groups = idle.filter((each) => !each.ownsLease && each.renewAt <= time).map((each) => [each]);
   if (idle.some((each) => each.ownsLease && each.renewAt <= time)) {
-    const batch = idle.filter((each) => each.ownsLease && (each.renewedAt + each.renewAt) / 2 <= time);
+    const batch = idle.filter((each) => each.ownsLease);
     while (batch.length) groups.push(batch.splice(0, BATCH_MAX));
   }
-  const urgency = (group: Tenure[]) => Math.min(...group.map((each) => each.stopAt));
-  return groups.sort((a, b) => urgency(a) - urgency(b));
+  const rounds = [...groups.map((group) => ({ group, joint: false })), ...batches.map((group) => ({ group, joint: true }))];
+  const urgency = ({ group }: Round) => Math.min(...group.map((each) => each.stopAt));
+  return rounds.sort((a, b) => urgency(a) - urgency(b));
 }
 
 /** The grants of all clients in this process whose timers are running. */
@@ -64,14 +85,18 @@ export class Keeper {
   readonly #cleanups: (() => Promise<unknown>)[] = [];
   readonly #pending = new Set<Promise<unknown>>();
   /** The renewals that were due at the last tick and have not started, with the most urgent one last. */
-  #due: Tenure[][] = [];
+  #due: Round[] = [];
   #runningCleanups = 0;
-  #renewals = 0;
+  /** When each renewal in flight began, with the oldest one first. */
+  readonly #renewals = new Map<Tenure[], number>();
+  /** The latest renewal has failed or was slow. */
+  #troubled = false;
   #scopes = 0;
   #timer: NodeJS.Timeout | undefined;
   #tickAt = Infinity;
 
   constructor(public nodes: Nodes, private readonly standby?: Standby) {
+    nodes.crowd.strained = () => this.#tenures.size > 0 && (this.#troubled || now() - this.#oldestRenewal > SLOW_RENEWAL);
     nodes.onAdoption(() => { // The renewals show which grants belong to the previous cluster.
       for (const each of this.#tenures) each.renewAt = Math.min(each.renewAt, now());
       this.#schedule(now());
@@ -146,10 +171,13 @@ export class Keeper {
     if (tenures.some((each) => time >= Math.min(each.renewedAt + SPARE_AGE, each.renewAt))) router.keepSpare();
     if (tenures.length) router.tick();
     if (this.nodes.sandbox) for (const each of tenures) each.renewAt = Math.min(each.renewAt, time);
-    this.#due = dueRenewals(tenures, time).reverse();
+    this.#due = dueRenewals(tenures, time, this.nodes.joint).reverse();
     let next = tenures.length || (this.#scopes && !this.closing.aborted) ? time + this.#tickLimit : Infinity;
     for (const each of tenures) {
       next = Math.min(next, each.stopAt, each.limit, each.renewAt > time ? this.#renewalTick(each) : Infinity);
+      // In a crowd, a slow node must not make the standby open connections, too.
+      const attending = each.renewing || each.renewAt <= time || each.lastError;
+      if (this.nodes.crowd.window && attending && each.cover) next = Math.min(next, each.cover.postpone(time));
     }
     for (const each of tenures) {
       each.stall = Math.max(each.stall, time - each.tickAt);
@@ -165,38 +193,49 @@ export class Keeper {
     return count * this.nodes.renewalLatency > tenure.ttl / 12;
   }
 
-  #hasSlot(): boolean {
-    if (this.#renewals < CONCURRENT_RENEWALS) return true;
-    const next = this.#due.at(-1)?.[0];
-    return next !== undefined && this.#renewalsLag(2, next) && this.#renewals * next.names.length < CONCURRENT_SLOW_RENEWALS;
+  get #oldestRenewal(): number {
+    return this.#renewals.values().next().value ?? Infinity;
+  }
+
+  #hasSlot(time: number): boolean {
+    if (this.#renewals.size < CONCURRENT_RENEWALS) return true;
+    const round = this.#due.at(-1);
+    const next = round?.group[0];
+    if (!next || this.#renewals.size * (round.joint ? 1 : next.names.length) >= CONCURRENT_SLOW_RENEWALS) return false;
+    return this.#renewalsLag(2, next) || time >= this.#oldestRenewal + SLOW_AFTER;
   }
 
   #startRenewals(): void {
-    for (let group; this.#hasSlot() && (group = this.#due.pop()); ) {
-      const kept = group.filter((each) => this.#tenures.has(each) && each.valid());
-      if (kept.length) void this.#renewInBackground(kept);
+    const time = now();
+    for (let round; this.#hasSlot(time) && (round = this.#due.pop()); ) {
+      const kept = round.group.filter((each) => this.#tenures.has(each) && each.valid());
+      if (kept.length) void this.#renewInBackground(kept, round.joint);
     }
+    const slowAt = this.#oldestRenewal + SLOW_AFTER;
+    if (this.#due.length && time < slowAt && slowAt < this.#tickAt) this.#schedule(slowAt);
   }
 
-  async #renewInBackground(group: Tenure[]): Promise<void> {
-    this.#renewals++;
+  async #renewInBackground(group: Tenure[], joint: boolean): Promise<void> {
+    const began = now();
+    this.#renewals.set(group, began);
     for (const tenure of group) tenure.renewing = true;
     const unpinned = group.filter(({ pin }) => !pin.cluster);
-    await this.renew(group, true);
+    await this.renew(group, true, joint && group.flatMap((each) => each.names).length > 1);
+    this.#troubled = now() - began > SLOW_RENEWAL || group.some((each) => each.lastError && each.reason === undefined);
     for (const tenure of unpinned) if (tenure.pin.cluster && this.#tenures.has(tenure)) this.refresh(tenure);
     for (const tenure of group) {
       tenure.renewing = false;
       if (this.#tenures.has(tenure)) this.keep(tenure);
     }
-    this.#renewals--;
+    this.#renewals.delete(group);
     this.#startRenewals();
   }
 
   /**
-   * Renews a single grant, or a batch of grants that own their leases, and never fails.
+   * Renews the grants of a round, and never fails.
    * In the background, it waits for slow nodes for as long as one of the grants is valid.
    */
-  async renew(group: Tenure[], background = false): Promise<void> {
+  async renew(group: Tenure[], background = false, joint = false): Promise<void> {
     const limit = responseLimit(Math.min(...group.map((each) => each.ttl)));
     const attend = () => {
       const nextAttempt = now() + 1.5 * limit;
@@ -207,11 +246,12 @@ export class Keeper {
       return background && group.some((each) => this.#tenures.has(each) && each.valid());
     };
     const options = { patience: 0, limit, signal: this.closing, background, wanted };
-    const single = group.length === 1 ? group[0] : undefined;
+    const single = group.length === 1 && !joint ? group[0] : undefined;
     const token = single?.data.token;
     attend();
     try {
-      await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
+      if (joint) await this.#renewJointly(group, options);
+      else await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
     } catch (error) {
       if (!single && isTooLarge(error)) {
         return void (await Promise.all(halves(group).map((half) => this.renew(half, background))));
@@ -227,13 +267,43 @@ export class Keeper {
   async #renewOne(tenure: Tenure, options: SendOptions): Promise<void> {
     // A slow health function must not make this renewal look older than one that the standby sends meanwhile.
     const requests = tenure.names.map((name) => tenure.renewal(name));
-    const replies = [];
-    while (requests.length) { // The locks of a set share one connection, unless the node is too slow for that.
-      const next = requests.splice(0, this.#renewalsLag(requests.length, tenure) ? requests.length : 1);
-      replies.push(...(await Promise.all(next.map((request) => this.nodes.send<Renewal>(request, options)))));
+    const pending = [];
+    let serial = true; // The locks of a set share one connection, unless the node is too slow for that.
+    for (let request; (request = requests.shift()); ) {
+      const reply = this.nodes.send<Renewal>(request, options);
+      pending.push(reply);
+      serial &&= requests.length > 0 && !this.#renewalsLag(requests.length + 1, tenure) && (await isPrompt(reply));
     }
+    const replies = await Promise.all(pending);
     const sent = Math.min(...replies.map((each) => each.sent));
     for (const { value } of replies) tenure.renewed(sent, value);
+  }
+
+  async #renewJointly(group: Tenure[], options: SendOptions): Promise<void> {
+    const pin = Pin.joint(group);
+    const tokens = group.map((each) => each.data.token);
+    const requests = group.flatMap((each) => each.renewalItems());
+    const request = new Request(JOINT_RENEWAL, { requests }, { lane: "renewal", pin });
+    const { value, sent } = await this.nodes.send<Part[]>(request, options);
+    if (value.length !== requests.length) {
+      this.nodes.joint.rejected();
+      for (const tenure of group) tenure.renewAt = sent;
+      return;
+    }
+    for (const [index, tenure] of group.entries()) {
+      const parts = value.splice(0, tenure.names.length);
+      const errors = parts.filter(({ status }) => status >= 300).map(({ status, body }) => new Refused({ ...body, status }));
+      const ended = errors.find(hasEnded);
+      if (ended && !tenure.changes && tenure.data.token === tokens[index]) {
+        tenure.lose(ended.message, ended.code);
+      } else if (errors[0]) {
+        tenure.alone = true;
+        tenure.failed(errors[0].message, sent);
+      } else {
+        tenure.pin.learn(pin.cluster);
+        for (const { body } of parts) tenure.renewed(sent, body as Renewal);
+      }
+    }
   }
 
   async #renewBatch(group: Tenure[], options: SendOptions): Promise<void> {

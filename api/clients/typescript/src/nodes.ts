@@ -3,16 +3,18 @@
 import { BatchLane, type BatchResult } from "./batch.js";
 import type { Config, Endpoint } from "./config.js";
 import { PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure } from "./connection.js";
+import { CLAIM_WAIT, Crowd, KEYED_PAUSE_MAX } from "./crowd.js";
 import { encodeGroup, EnqueueGroups, type Part } from "./enqueue_groups.js";
 import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import { Gate } from "./gate.js";
 import { ATTEMPT_INTERVALS, hedge } from "./hedge.js";
 import { Host } from "./host.js";
+import { JointRenewals, partsOf } from "./joint.js";
 import { Pin } from "./pin.js";
 import { testNode } from "./redirect.js";
-import { batchMessage, type BatchItem, type Request } from "./request.js";
+import { batchMessage, JOINT_RENEWAL, type BatchItem, type Request } from "./request.js";
 import type { Response } from "./response.js";
-import { FOREIGN, Router, type Attempt } from "./router.js";
+import { FOREIGN, isProxyRejection, Router, type Attempt } from "./router.js";
 import { now, settle, sleep } from "./time.js";
 
 export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
@@ -42,6 +44,8 @@ export interface Setback {
   stay?: boolean;
   /** The node has no room for the request, or the request still waits at another node. */
   full?: boolean;
+  /** It is the error response of a node. */
+  fromNode?: boolean;
   tlsRejected?: boolean;
 }
 
@@ -79,6 +83,12 @@ export function interpret(
   }
   const { status, retryAfter: pause } = outcome;
   const body = outcome.take().toString();
+  if (request.operation === JOINT_RENEWAL && (outcome.fromNode ? status < 500 : isProxyRejection(outcome))) {
+    const parts = status === 200 ? partsOf(body) : [];
+    if (parts[0] && parts.every((part) => part.status >= 500)) return setbackOfPart(parts[0]);
+    request.pin.learn(outcome.cluster);
+    return { value: parts };
+  }
   if (!outcome.fromNode) {
     if (status === 413) throw new Refused({ status, code: "body_too_large", detail: "the request exceeds a proxy's size limit" });
     if (request.operation === "queue.claim_any" && NOT_FORWARDED.includes(status)) throw new Refused({ status: 404 });
@@ -105,9 +115,18 @@ function setbackOf(problem: Problem, pause: number): Setback {
   if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
     const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";
     const full = code === "overloaded" || code === "duplicate_in_flight";
-    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full };
+    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full, fromNode: true };
   }
   throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
+}
+
+function setbackOfPart({ status, body, retry_after: pause = 0 }: Part): Setback {
+  return setbackOf({ ...body, status }, pause * 1000);
+}
+
+/** Whether a wait or stream has probably failed for many clients at the same time. */
+export function needsPacing({ full, doubtful }: Setback, lasted: number): boolean {
+  return lasted >= 1000 || (!!full && !doubtful);
 }
 
 /**
@@ -126,6 +145,12 @@ function searchPause(nodes: number, left: number): number {
   return Math.min((3000 + 3000 * Math.random()) / Math.max(nodes, 3), left / 4);
 }
 
+/** Returns the longest pause before a wait is sent again in a crowd. */
+function pacingBound({ idleClaim, key }: Request, waitEnd: number, keyEnd: number): number {
+  if (idleClaim) return (keyEnd - now()) / 2;
+  return Math.min((Math.min(waitEnd, keyEnd) - now()) / 4, key ? KEYED_PAUSE_MAX : Infinity);
+}
+
 function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error {
   const details = [...setbacks].map(([node, { cause }]) => `${node.label}: ${cause}`).join("; ");
   return request.mayHaveRun
@@ -139,6 +164,8 @@ export class Nodes {
   sandbox = false;
   /** How long the latest successful attempt at a renewal took. */
   renewalLatency = 0;
+  readonly crowd = new Crowd();
+  readonly joint = new JointRenewals();
   readonly #router: Router;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
@@ -155,7 +182,7 @@ export class Nodes {
     const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => this.#router.choice.setNodes(all()));
     const hosts: [Host, ...Host[]] = [hostOf(config.endpoints[0]), ...config.endpoints.slice(1).map(hostOf)];
     this.#named = hosts.filter((host) => host.named);
-    this.#router = new Router(all(), config);
+    this.#router = new Router(all(), config, this.crowd);
   }
 
   /** The test node that currently replaces these nodes. */
@@ -238,7 +265,8 @@ export class Nodes {
     if ("status" in part && (part.status === 400 || (part.status === 503 && request.method === "GET"))) {
       return this.#sendSingly(request, options, start);
     }
-    const setback = "cause" in part ? part : setbackOf({ ...part.body, status: part.status }, (part.retry_after ?? 0) * 1000);
+    const setback = "cause" in part ? part : setbackOfPart(part);
+    request.sendings++;
     const [{ node, sent }, { doubtful }] = [attempt, setback];
     if (doubtful) request.doubtfulWaits.add(0);
     this.failOver(attempt, setback);
@@ -256,6 +284,7 @@ export class Nodes {
     this.#resolve(ADDRESS_AGE);
     const { router } = this;
     const attempt = router.begin("call");
+    attempt.slackMax = 2 * limit; // The limit of a call is at most a third of its patience.
     const groups = this.#groups.form(items);
     const pinned = items.map(({ request }) => request).filter(({ pin }) => pin.cluster);
     const mixed = pinned.length > 0 && pinned.length < items.length;
@@ -312,7 +341,8 @@ export class Nodes {
     const setbacks = new Map<Connections, Setback>();
     let sent = now();
     let wait = request.wait;
-    const waitEnd = sent + wait;
+    let waitEnd = sent + wait;
+    const began = sent;
     for (let failures = 1; ; failures++) {
       const send = async (attempt: Attempt) => {
         const within = attempt.purpose === "renewal" ? ATTEMPT_INTERVALS * limit : limit;
@@ -324,6 +354,7 @@ export class Nodes {
       };
       const ordinary = wait ? "wait" : "call";
       const first = this.router.begin(request.lane === "renewal" ? "renewal" : ordinary);
+      if (first.purpose !== "renewal") first.slackMax = giveUp - sent - limit;
       const untried = !setbacks.has(first.node);
       const reply = await (first.purpose === "renewal"
         ? hedge(this.router, first, { interval: limit, background, wanted, send })
@@ -333,10 +364,13 @@ export class Nodes {
       const result = setbacks.get(first.node) ?? { cause: "timed out" };
       setbacks.set(first.node, result);
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
-      const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
+      const lasted = now() - sent;
+      if (request.idleClaim && !result.fromNode) this.crowd.claimInterrupted(wait, lasted);
+      const connecting = result.doubtful || result.fromNode ? 0 : this.crowd.slack;
+      const wasWaiting = lasted > limit + connecting + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
       if (wasWaiting) giveUp = now() + patience;
       let pause = Math.max(this.#demandedPause(first, result, setbacks), this.backoff(failures));
-      if (result.full && result.doubtful && request.wait - wait >= 1000) {
+      if (result.full && result.doubtful && request.canShortenWait && sent - began >= 1000) {
         pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now()));
       }
       // The client's own decision to leave a node does not use up the caller's patience.
@@ -344,7 +378,12 @@ export class Nodes {
       if (now() + pause >= Math.min(free ? keyEnd : giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }
-      await sleep(pause + stagger(now() - sent, Math.min(waitEnd, giveUp, keyEnd) - now() - pause), signal, background);
+      pause += stagger(lasted, Math.min(waitEnd, giveUp, keyEnd) - now() - pause);
+      const bound = wait && needsPacing(result, lasted) ? pacingBound(request, waitEnd, keyEnd) - pause : 0;
+      await sleep(pause, signal, background);
+      const paced = await this.crowd.pace(bound, signal, background);
+      giveUp += paced;
+      if (paced && request.idleClaim) waitEnd = now() + CLAIM_WAIT;
       sent = now();
       if (request.canShortenWait) wait = Math.max(0, Math.ceil(waitEnd - sent));
     }
@@ -359,11 +398,12 @@ export class Nodes {
     const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
     for (let asked = wait; ; ) {
       signal?.throwIfAborted();
-      const message = request.encode(asked);
+      const message = request.nextAttempt(asked);
       const known = doubtfulWaits.has(asked);
       doubtfulWaits.add(asked); // It stays in the set if the caller cancels during the exchange.
       const outcome = await this.router.exchange(attempt, message, wait, limit, signal);
       if (!known) doubtfulWaits.delete(asked);
+      if ("status" in outcome && request.lane === "renewal") this.joint.observe(outcome);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       try {
         const result = interpret(request, outcome);
@@ -378,8 +418,10 @@ export class Nodes {
         const next = earlier.pop();
         if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
         asked = next;
+        if (wait) continue;
         // These arguments may start a new wait. The timeout closes the connection, which cancels it.
-        if (!wait) limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * round);
+        attempt.slackMax = 0;
+        limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * round);
       }
     }
   }

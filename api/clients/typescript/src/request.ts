@@ -65,7 +65,10 @@ const WATCH: Operation = { method: "GET", path: "/v1/watch" };
 const DISCOVER: Operation = { method: "GET", path: "/v1/discover" };
 /** The form of queue.enqueue whose body is the array in the argument `tasks`. */
 export const ENQUEUE_BATCH = "queue.enqueue (batch)";
+export const JOINT_RENEWAL = "a batch of renewals";
+export const BATCH_PATH = "/v1/batch";
 const UNLISTED = new Map<string, Operation>([
+  [JOINT_RENEWAL, { method: "POST", path: BATCH_PATH }],
   ["watch", WATCH],
   ["group.discover", DISCOVER],
   [ENQUEUE_BATCH, { ...OPERATIONS.get("queue.enqueue"), ...OPERATIONS.get("queue.enqueue_many") }],
@@ -141,7 +144,7 @@ function fitsQuery(value: unknown): boolean {
 export function batchMessage(items: string[], pin: Pin): Message {
   const body = Buffer.from(`{"requests":[${items.join(",")}]}`);
   const headers = `Accept: application/json\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
-  return { method: "POST", target: "/v1/batch", headers, body, cluster: pin.cluster };
+  return { method: "POST", target: BATCH_PATH, headers, body, cluster: pin.cluster };
 }
 
 /** One operation with its arguments. All attempts to send it use the same idempotency key. */
@@ -157,12 +160,18 @@ export class Request {
   /** The `wait` of each attempt that may have been executed. */
   readonly doubtfulWaits = new Set<number>();
   wait: number;
+  /** It is the long poll of an idle worker, which has no deadline. */
+  idleClaim = false;
+  /** How often it has been sent. */
+  sendings = 0;
   /** The batch in which the request was interrupted. */
   abandonedBatch: Promise<void> | undefined;
   readonly #row: Operation;
   readonly #args: Fields;
   readonly #fence: string | undefined;
   readonly #mayGroup: boolean;
+  /** Two calls that share a caller's key would keep replacing each other. */
+  readonly #numbered: boolean;
   #encoded: { wait: number; message: Message } | undefined;
 
   constructor(readonly operation: string, args: object, options: RequestOptions = {}) {
@@ -184,6 +193,7 @@ export class Request {
     this.canShortenWait = key === undefined && this.#args.wait !== undefined;
     if (key !== undefined && key !== null) header("idempotencyKey", key);
     this.#fence = fence === undefined ? undefined : header("fence", fence);
+    this.#numbered = !key && !!this.key;
     this.#mayGroup = operation === "queue.enqueue" && !key && !fence && !this.#args.after;
   }
 
@@ -230,6 +240,13 @@ export class Request {
       this.#encoded = { wait, message: this.#build(wait) };
     }
     return this.#encoded.message;
+  }
+
+  /** Returns the message of the next attempt. Its number lets it replace an earlier attempt that is still waiting. */
+  nextAttempt(wait: number): Message {
+    const message = this.encode(wait);
+    if (!this.#numbered || ++this.sendings === 1) return message;
+    return { ...message, headers: `${message.headers}Coord-Attempt: ${this.sendings}\r\n` };
   }
 
   #build(wait: number): Message {

@@ -12,6 +12,8 @@ export class Response {
   cluster = "";
   nodeName = "";
   retryAfter = 0;
+  reconnectWindow = 0;
+  offersJointRenewals = false;
   complete = false;
   /** The connection can carry another request. */
   reusable = false;
@@ -67,6 +69,8 @@ export class Response {
     this.fromSandbox = head.includes("\ncoord-sandbox:");
     this.cluster = /\ncoord-cluster:[ \t]*(\S*)/.exec(head)?.[1] ?? "";
     this.retryAfter = Number(/\nretry-after:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0) * 1000;
+    this.reconnectWindow = Number(/\ncoord-reconnect-ms:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0);
+    this.offersJointRenewals = head.includes("\ncoord-renewal-batch:");
     return true;
   }
 

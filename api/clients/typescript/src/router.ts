@@ -3,8 +3,9 @@
 import { Choice, PATIENCE, type Purpose } from "./choice.js";
 import type { Config } from "./config.js";
 import { PROBE, PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure, type Supervisor } from "./connection.js";
+import type { Crowd } from "./crowd.js";
 import { Unavailable } from "./errors.js";
-import type { Message } from "./request.js";
+import { BATCH_PATH, type Message } from "./request.js";
 import type { Response } from "./response.js";
 import { deadline, now } from "./time.js";
 
@@ -19,10 +20,16 @@ export interface Attempt {
   readonly node: Connections;
   readonly purpose: Purpose;
   readonly sent: number;
+  /** How much of the crowd's slack its caller has time for (default: all of it). */
+  slackMax?: number;
   /** The renewal has ended without this attempt, so its failure moves nothing. */
   obsolete?: boolean;
   /** The router has closed the attempt, which therefore reveals nothing about the node. */
   abandoned?: boolean;
+}
+
+export function isProxyRejection(outcome: Response | Failure): boolean {
+  return "status" in outcome && !outcome.fromNode && outcome.status >= 400 && outcome.status < 500;
 }
 
 export class Router {
@@ -36,8 +43,9 @@ export class Router {
   /** The node to which a spare connection was last opened, and the earliest time for the next one. */
   #spare: Connections | undefined;
   #spareAt = 0;
+  #hadSpare = false;
 
-  constructor(nodes: [Connections, ...Connections[]], private readonly config: Config) {
+  constructor(nodes: [Connections, ...Connections[]], private readonly config: Config, readonly crowd: Crowd) {
     this.choice = new Choice(nodes);
     this.choice.assume(config.inherited?.cluster ?? "", now());
   }
@@ -69,12 +77,14 @@ export class Router {
     const renewal = purpose === "renewal";
     const onProbe = (response: Response, probed: number) => this.#responded({ node, purpose, sent: probed }, response);
     const supervise = renewal ? this.#limitConnect(() => !!attempt.obsolete) : this.supervisor(attempt);
-    const options = { signal, reserved: renewal, background: renewal, supervise, onProbe };
+    const slack = Math.max(0, Math.min(this.crowd.slack, attempt.slackMax ?? Infinity));
+    const options = { crowd: this.crowd, slack, signal, reserved: renewal, background: renewal, supervise, onProbe };
     this.#inFlight++;
     try {
       for (let again = false; ; again = true) {
         const addressed = this.addressed(message);
         const outcome = await node.exchange(addressed, wait, limit, options);
+        if (renewal && message.target === BATCH_PATH && isProxyRejection(outcome)) return outcome; // The node is not at fault.
         this.report(attempt, outcome);
         if ("cause" in outcome || !this.misdirected(node, message, addressed, outcome)) return outcome;
         if (again || this.choice.foreign(node)) return FOREIGN;
@@ -103,7 +113,8 @@ export class Router {
     if (this.choice.nodes.length === 1 && node.resolved) return undefined;
     return (_, fail) => {
       const check = () => {
-        this.choice.pending(node, purpose, sent, now());
+        // The search for a faster node costs handshakes.
+        if (now() - sent >= this.crowd.slack / 2) this.choice.pending(node, purpose, sent, now());
         this.tick();
         attempt.abandoned = this.choice.abandons(node, purpose, sent);
         if (attempt.abandoned) return fail(new Error(this.choice.foreign(node) ? FOREIGN.cause : "the node stopped responding"));
@@ -139,10 +150,12 @@ export class Router {
     this.#announce();
   }
 
-  #responded({ node, purpose, sent }: Attempt, { status, cluster, nodeName }: Response): void {
+  #responded({ node, purpose, sent }: Attempt, response: Response): void {
+    const time = now();
+    this.crowd.observe(response, time);
     // A leftover node that serves nothing must not decide the client's cluster.
-    if (status >= 500 && !this.choice.cluster) cluster = "";
-    this.choice.responded(node, purpose, sent, now(), cluster, nodeName);
+    const cluster = response.status >= 500 && !this.choice.cluster ? "" : response.cluster;
+    this.choice.responded(node, purpose, sent, time, cluster, response.nodeName);
     this.#announce();
   }
 
@@ -166,11 +179,13 @@ export class Router {
 
   async #probe(node: Connections, message: Message): Promise<void> {
     const [sent, { signal }, reserved] = [now(), this.#closing, message === SPARE_PROBE];
-    const options = { signal, reserved, background: true, supervise: this.#limitConnect(() => !this.#inFlight) };
+    const supervise = this.#limitConnect(() => !this.#inFlight);
+    const options = { crowd: this.crowd, slack: this.crowd.slack, signal, reserved, background: true, supervise };
     const outcome = await node.exchange(message, 0, RESPONSE_LIMIT, options).catch((error) => ({ cause: String(error) }));
     if (signal.aborted) return;
     this.report({ node, purpose: "probe", sent }, outcome);
     if (this.#inFlight || "status" in outcome) this.tick(); // A chain of failing probes would delay the exit of the process.
+    this.#hadSpare ||= node === this.#spare && node.hasReserve;
     if (reserved && "status" in outcome && !outcome.reusable) this.suspendSpare();
     if (node === this.choice.current || node === this.choice.choose("renewal")) return;
     node.closeIdle();
@@ -187,8 +202,11 @@ export class Router {
     const { spare } = this.choice;
     const time = now();
     if (!spare.endpoint.tls || this.config.inherited || spare === this.choice.choose("renewal") || time < this.#spareAt) return;
-    if (spare !== this.#spare) this.#closeSpare();
+    if (spare !== this.#spare && !this.crowd.window) this.#closeSpare();
     this.#spare = spare;
+    if (this.#hadSpare && !spare.hasReserve) this.#spareAt = time + this.crowd.spareDelay();
+    this.#hadSpare = spare.hasReserve;
+    if (this.crowd.window && !spare.hasReserve && (time < this.#spareAt || this.crowd.strained())) return;
     if (spare.hasFreshReserve || !this.choice.beginProbe(spare, time)) return;
     this.#spareAt = time + SPARE_INTERVAL;
     void this.#probe(spare, SPARE_PROBE);
@@ -203,5 +221,6 @@ export class Router {
   #closeSpare(): void {
     if (this.#spare !== this.choice.choose("renewal")) this.#spare?.closeReserved();
     this.#spare = undefined;
+    this.#hadSpare = false;
   }
 }

@@ -45,6 +45,14 @@ class ListedGrant implements Cover {
     this.thread.scanBy(this.overdueAt);
   }
 
+  postpone(time: number): number {
+    if (!this.#slot || time >= this.overdueAt) return Infinity;
+    this.overdueAt = Math.max(this.overdueAt, time + this.tenure.ttl * OVERDUE_AFTER);
+    this.#slot.setState(this.overdueAt, this.tenure);
+    this.thread.scanBy(this.overdueAt);
+    return (time + this.overdueAt) / 2;
+  }
+
   expect(time: number): void {
     if (this.#slot) this.#slot.expectedAt = time;
   }

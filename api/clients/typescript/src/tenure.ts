@@ -53,6 +53,8 @@ export interface Cover {
   update(): void;
   /** The program counts as stalled if it has not attended to the grant again by this time. */
   expect(time: number): void;
+  /** Shows that the program is attending to a due renewal itself. Returns when to call this again. */
+  postpone(time: number): number;
   /** Applies what the standby has reported. */
   collect(): void;
   end(): void;
@@ -83,6 +85,8 @@ export class Tenure {
   code = "";
   lastError = "";
   renewing = false;
+  /** Its item in a joint renewal has failed, so it joins none until it has been renewed. */
+  alone = false;
   /** The number of upgrades and downgrades in flight. They can invalidate the token before their response arrives. */
   changes = 0;
   /** When the renewal timer should fire next, and the most that it has been late since the last renewal. */
@@ -144,6 +148,7 @@ export class Tenure {
     this.stopAt = sent + lifetime * STOP_AT;
     this.expiresAt = sent + lifetime;
     this.lastError = "";
+    this.alone = false;
     this.stall = 0;
     if (typeof response.max_hold_left_ms === "number") {
       this.limit = sent + 0.99 * response.max_hold_left_ms - this.ttl * (1 - STOP_AT); // Clocks may differ by 1%.
@@ -242,9 +247,19 @@ export class Tenure {
 
   /** Each lock of a list can be broken separately, so each one has its own renewal. */
   renewal(name = this.names[0]): Request {
+    const args = this.#renewalArgs(name);
+    return new Request(OPERATIONS[this.kind].renew, args, { repeatable: true, lane: "renewal", pin: this.pin });
+  }
+
+  /** Returns the renewals of all names as items of a batch. */
+  renewalItems(): Fields[] {
+    return this.names.map((name) => ({ op: OPERATIONS[this.kind].renew, ...this.#renewalArgs(name) }));
+  }
+
+  #renewalArgs(name: string | undefined): Fields {
     const args = { ...this.heartbeat?.(), ...this.identity(name) };
     this.load = Number(args.load ?? 0);
-    return new Request(OPERATIONS[this.kind].renew, args, { repeatable: true, lane: "renewal", pin: this.pin });
+    return args;
   }
 
   release(): Request {

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
+import { Crowd } from "./crowd.js";
 import type { Nodes } from "./nodes.js";
 import type { Response } from "./response.js";
 import { now, sleep } from "./time.js";
@@ -18,7 +19,7 @@ export async function exchange(nodes: Nodes, method: string, target: string, lim
   const headers = `Content-Length: ${Buffer.byteLength(body)}\r\n`;
   for (let attempt = 1; ; attempt++) {
     const node = nodes.current;
-    const outcome = await node.exchange({ method, target, headers, body }, 0, limit);
+    const outcome = await node.exchange({ method, target, headers, body }, 0, limit, { crowd: new Crowd(), slack: 0 });
     if ("status" in outcome) return outcome;
     if (outcome.sent || attempt >= nodes.all.length) throw new Error(`cannot reach the sandbox at ${node.label}: ${outcome.cause}`);
     nodes.router.choice.leave(node, "call"); // A name such as localhost has several addresses.

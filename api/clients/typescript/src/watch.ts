@@ -6,7 +6,7 @@ import { messageOf } from "./config.js";
 import { RESPONSE_LIMIT } from "./connection.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
-import { interpret, stagger, type Nodes, type Setback } from "./nodes.js";
+import { interpret, needsPacing, stagger, type Nodes, type Setback } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { fromBytesField, Request } from "./request.js";
 import { Response } from "./response.js";
@@ -123,7 +123,8 @@ export async function* stream<L>(
   try {
     for (let pending = ""; !response.complete; ) {
       const begun = response.status >= 200;
-      const limit = begun ? (position.silenceLimit ?? SILENCE_LIMIT) : RESPONSE_LIMIT;
+      const { slack, window } = router.crowd;
+      const limit = begun ? (position.silenceLimit ?? SILENCE_LIMIT) + slack : RESPONSE_LIMIT + window;
       const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
       if (chunk.done) response.end();
       else response.feed(chunk.value);
@@ -133,6 +134,7 @@ export async function* stream<L>(
         if (router.misdirected(node, message, addressed, response)) return FOREIGN;
       }
       if (response.status !== 200 || !response.fromNode) continue;
+      node.lastResponse = now();
       router.tick();
       if (router.choice.foreign(node)) return FOREIGN;
       request.pin.learn(response.cluster);
@@ -177,7 +179,9 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
       if (++position.failures === 3 * nodes.all.length) {
         keeper.warn(`a watch cannot reach any node and keeps trying: ${node.label}: ${cause}`);
       }
-      await sleep(Math.max(pause, again.pause(nodes, position.failures === 1, now() - opened)), signal);
+      const lasted = now() - opened;
+      await sleep(Math.max(pause, again.pause(nodes, position.failures === 1, lasted)), signal);
+      if (needsPacing(setback, lasted)) await nodes.crowd.pace(Infinity, signal);
     }
   } finally {
     detach();

@@ -6,6 +6,7 @@ import { recover } from "./acquire.js";
 import type { OnHung, Task, WorkOptions } from "./api.js";
 import { Claims } from "./claims.js";
 import { messageOf } from "./config.js";
+import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
@@ -157,7 +158,7 @@ class Worker<Payload> {
   async #waitForTasks(): Promise<void> {
     const { claims, stopping } = this.setup;
     const max = this.#freeSlots();
-    const [operation, args] = claims.next(max);
+    const [operation, args] = claims.next(max, this.keeper.nodes.crowd.claimWait());
     try {
       await this.#exchange(operation, args, max, stopping);
     } catch (error) {
@@ -229,6 +230,7 @@ class Worker<Payload> {
   async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal, pin = new Pin()): Promise<void> {
     const { claims, maxStall, bigints, stopping } = this.setup;
     const request = new Request(operation, args, { lane: "ending", bigints, pin });
+    request.idleClaim = request.wait >= CLAIM_WAIT;
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     this.#reserved += reserved;
     try {
