@@ -20,11 +20,12 @@ final class Attempts {
     private final Request request;
     private final long patience;
     private final long limit;
-    private final long waitEnd;
+    private final long began = Clock.now();
     private final Map<Node, Outcome> setbacks = new LinkedHashMap<>();
+    private long waitEnd;
     private long giveUp;
     private long keyEnd = Clock.NEVER;
-    private long sent = Clock.now();
+    private long sent = began;
     private long wait;
     private int number = 1;
     private Exchange exchange;
@@ -80,6 +81,7 @@ final class Attempts {
         if (item == null) {
             return attemptInPool();
         }
+        request.sendings.incrementAndGet();
         exchange = item.exchange;
         sent = exchange.sent;
         return noteDoubt(item.outcome, 0);
@@ -139,12 +141,14 @@ final class Attempts {
             return null;
         }
         exchange = transport.router.begin(wait > 0 ? Purpose.WAIT : Purpose.CALL);
+        exchange.slackMax = giveUp - sent - limit;
         Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait ? request.doubtfulWaits : Set.of());
         earlier.remove(wait);
         Outcome outcome = exchange(wait, limit);
         while (!earlier.isEmpty() && outcome.refusedWith("idempotency_key_reused")) {
             // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
             long replayLimit = transport.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT;
+            exchange.slackMax = wait == 0 ? 0 : exchange.slackMax;
             outcome = exchange(earlier.removeLast(), wait == 0 ? Math.min(limit, replayLimit * number) : limit);
         }
         return outcome;
@@ -188,17 +192,48 @@ final class Attempts {
         if (outcome.doubtful() && request.key != null) {
             keyEnd = Math.min(keyEnd, sent + Math.max(Transport.KEY_RETENTION, wait + limit));
         }
-        if (Clock.now() - sent > limit + Node.PROBE_INTERVAL && sent < waitEnd && request.canShortenWait) {
-            giveUp = Clock.now() + patience; // The request was waiting normally until now.
-        }
+        long lasted = Clock.now() - sent;
+        noteEndOfWait(outcome, lasted);
         long left = Math.min(waitEnd, Math.min(giveUp, keyEnd)) - Clock.now();
-        if (outcome.status() == 409 && outcome.doubtful() && request.wait - wait >= Clock.SECOND) {
+        if (outcome.status() == 409 && outcome.doubtful() && request.canShortenWait && sent - began >= Clock.SECOND) {
             pause = Math.max(pause, transport.searchPause(left));
         }
-        pause += Transport.stagger(Clock.now() - sent, left - pause);
+        pause += Transport.stagger(lasted, left - pause);
         boolean hopeless = setbacks.keySet().containsAll(transport.nodes())
                 && transport.hosts.stream().allMatch(this::rejectsTls);
-        return !hopeless && Clock.now() + pause < Math.min(free ? keyEnd : giveUp, keyEnd) && stop.sleep(pause);
+        return !hopeless && Clock.now() + pause < Math.min(free ? keyEnd : giveUp, keyEnd)
+                && sleep(pause, wait > 0 && Crowd.needsPacing(outcome, lasted));
+    }
+
+    private void noteEndOfWait(Outcome outcome, long lasted) {
+        if (request.idleClaim && !exchange.nodeResponded()) {
+            transport.crowd.claimInterrupted(wait, lasted);
+        }
+        long connecting = outcome.doubtful() || exchange.nodeResponded() ? 0 : transport.crowd.slack();
+        if (lasted > limit + connecting + Node.PROBE_INTERVAL && sent < waitEnd && request.canShortenWait) {
+            giveUp = Clock.now() + patience; // The request was waiting normally until now.
+        }
+    }
+
+    /** Returns false if the pause was cancelled. */
+    private boolean sleep(long pause, boolean pacing) {
+        long bound = pacing ? pacingBound() - pause : 0;
+        stop.sleep(pause);
+        long paced = transport.crowd.pace(stop, bound);
+        giveUp += paced;
+        if (paced > 0 && request.idleClaim) {
+            waitEnd = Clock.now() + Crowd.CLAIM_WAIT;
+        }
+        return !stop.cancelled();
+    }
+
+    /** Returns the longest pause before a wait is sent again in a crowd. */
+    private long pacingBound() {
+        if (request.idleClaim) {
+            return (keyEnd - Clock.now()) / 2;
+        }
+        long bound = (Math.min(waitEnd, keyEnd) - Clock.now()) / 4;
+        return request.key == null ? bound : Math.min(bound, Crowd.KEYED_PAUSE_MAX);
     }
 
     private boolean rejectsTls(Host host) {

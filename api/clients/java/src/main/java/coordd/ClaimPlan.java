@@ -38,8 +38,8 @@ final class ClaimPlan {
         return queues.size() == 1 ? claim : claim.with("queues", queues);
     }
 
-    Request next(WorkOptions claim) {
-        Duration wait = Transport.POLL_WAIT;
+    Request next(WorkOptions claim, Duration pollWait) {
+        Duration wait = pollWait;
         if (queues.size() > 1) {
             if (queues.size() <= CLAIM_ANY_QUEUES && Clock.now() >= rotateUntil) {
                 return Request.of(CLAIM_ANY, fromAll(claim).with("wait", wait).arguments());

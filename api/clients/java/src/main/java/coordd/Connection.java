@@ -18,12 +18,14 @@ import javax.net.ssl.SSLSocket;
 final class Connection {
     private static final long IDLE_LIMIT = 60 * Clock.SECOND; // By default, a node closes a connection after 75 idle seconds.
     private static final long FRESH_LIMIT = 50 * Clock.SECOND;
+    private static final long UNUSED_LIMIT = 10 * Clock.SECOND;
     private static final long JUST_USED = 5 * Clock.MILLISECOND;
 
     private final SocketChannel channel;
     private InputStream input;
     private OutputStream output;
-    private long lastUse;
+    private long lastUse = Clock.now();
+    private boolean used;
 
     Connection(Host host) throws IOException {
         try {
@@ -34,10 +36,7 @@ final class Connection {
         }
     }
 
-    void connectOnce(Node node, Signal stop) throws IOException {
-        if (input != null) {
-            return;
-        }
+    void connect(Node node, Signal stop) throws IOException {
         Host host = node.host;
         channel.connect(host.resolve(node, stop));
         if (host.socket != null) {
@@ -53,6 +52,7 @@ final class Connection {
         }
         input = new BufferedInput(socket.getInputStream());
         output = socket.getOutputStream();
+        lastUse = Clock.now();
     }
 
     private static void handshake(SSLSocket socket) throws IOException {
@@ -73,14 +73,15 @@ final class Connection {
         Response response = new Response(input);
         response.reusable &= written;
         lastUse = Clock.now();
+        used = true;
         return response;
     }
 
     /** A request on a connection that the node has closed would needlessly have an unknown outcome. */
     boolean isUsable() {
         long idle = Clock.now() - lastUse;
-        if (idle < JUST_USED) {
-            return channel.isOpen();
+        if (idle < JUST_USED || !used) { // The session tickets of TLS stay unread until the first response.
+            return channel.isOpen() && idle < UNUSED_LIMIT;
         }
         try {
             channel.configureBlocking(false);
@@ -92,12 +93,9 @@ final class Connection {
         }
     }
 
-    /** Returns whether the connection is usable, and is not about to reach the idle limit. */
+    /** Returns whether the connection is not about to reach the idle limit. */
     boolean isFresh() {
-        if (!isUsable()) {
-            close();
-        }
-        return channel.isOpen() && Clock.now() - lastUse < FRESH_LIMIT;
+        return used && Clock.now() - lastUse < FRESH_LIMIT;
     }
 
     void close() {

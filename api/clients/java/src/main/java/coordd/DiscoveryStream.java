@@ -146,7 +146,11 @@ final class DiscoveryStream {
                 request = request();
                 Outcome outcome = new EventStream(transport, SILENCE_LIMIT, this::accept).read(stop, exchange, request);
                 continues = !stop.cancelled() && prepareNext(exchange, outcome);
-                pause = PAUSE + again.pause(transport, failures == 0, Clock.now() - exchange.sent);
+                long lasted = Clock.now() - exchange.sent;
+                pause = PAUSE + again.pause(transport, failures == 0, lasted);
+                if (continues && Crowd.needsPacing(outcome, lasted)) {
+                    transport.crowd.pace(stop, Clock.NEVER);
+                }
             }
         }
 
@@ -156,7 +160,7 @@ final class DiscoveryStream {
                 return true;
             } else if (outcome.setback() == null || outcome.status() == 429) {
                 return false;
-            } else if (outcome.body().text("code").equals("overloaded")) {
+            } else if (outcome.overloaded()) {
                 proven = true;
             }
             transport.failOver(exchange, outcome, failures);

@@ -50,11 +50,9 @@ final class EventStream {
 
     /** Returns null if the stream has begun. */
     private Outcome open(Signal ended, Exchange exchange, Request request) {
-        Runnable cancelTimeout = transport.threads.after(Transport.RESPONSE_LIMIT, ended::fire);
+        Runnable cancelTimeout = transport.threads.after(Transport.RESPONSE_LIMIT + transport.crowd.slack(), ended::fire);
         try {
-            Connection connection = new Connection(exchange.node.host);
-            ended.listen(connection::close);
-            connection.connectOnce(exchange.node, ended);
+            Connection connection = connect(ended, exchange.node);
             Response response = connection.send(request.encode(exchange, 0, transport.countWait(ended)));
             exchange.response = response;
             return response.status == 200 && response.fromNode ? null : Outcome.read(response, request.route);
@@ -65,10 +63,22 @@ final class EventStream {
         }
     }
 
+    /** In a crowd, a stream saves a handshake by taking a connection from the pool. */
+    private Connection connect(Signal ended, Node node) throws IOException {
+        boolean pooled = transport.crowd.window > 0;
+        Connection connection = pooled ? node.ordinary.connect(ended, node.ordinary) : new Connection(node.host);
+        ended.listen(connection::close);
+        if (!pooled) {
+            connection.connect(node, ended);
+        }
+        return connection;
+    }
+
     private void readLines(Signal ended, Exchange exchange, Pin pin) throws Exception {
         Response response = exchange.response;
         ByteArrayOutputStream line = new ByteArrayOutputStream();
         for (byte[] piece = nextPiece(ended, response); piece != null; piece = nextPiece(ended, response)) {
+            exchange.node.lastResponse = Clock.now();
             transport.router.tick();
             if (transport.router.foreign(exchange.node)) {
                 return;
@@ -91,7 +101,7 @@ final class EventStream {
 
     /** The timer runs only during a read, so a slow consumer does not look like a silent node. */
     private byte[] nextPiece(Signal ended, Response response) {
-        Runnable cancelTimeout = transport.threads.after(silenceLimit, ended::fire);
+        Runnable cancelTimeout = transport.threads.after(silenceLimit + transport.crowd.slack(), ended::fire);
         try {
             return response.nextPiece();
         } catch (IOException e) {

@@ -8,6 +8,8 @@ final class Exchange {
     /** The Coord-Cluster to send, and whether that is the request's pin instead of the client's cluster. */
     String cluster = "";
     boolean pinned;
+    /** How much of the crowd's slack its caller has time for. */
+    long slackMax = Clock.NEVER;
     /** It is null until the head of the response has arrived. */
     volatile Response response;
     /** The renewal has ended without this attempt, so its failure moves nothing. */
@@ -18,5 +20,9 @@ final class Exchange {
     Exchange(Node node, Purpose purpose) {
         this.node = node;
         this.purpose = purpose;
+    }
+
+    boolean nodeResponded() {
+        return response != null && response.fromNode;
     }
 }

@@ -46,7 +46,7 @@ final class Hedge {
                         return result;
                     }
                 } else if (!stop.cancelled() && wanted.getAsBoolean()) {
-                    start(transport.router.beginHedge(first, latest, inFlight.stream().map(each -> each.node).toList()));
+                    startFurther(first);
                 } else {
                     if (!stop.cancelled()) {
                         transport.router.leave(first);
@@ -82,6 +82,15 @@ final class Hedge {
         return false;
     }
 
+    private void startFurther(Exchange first) {
+        Exchange further = transport.router.beginHedge(first, latest, inFlight.stream().map(each -> each.node).toList());
+        if (further == null) {
+            nextAt = Clock.now() + interval;
+        } else {
+            start(further);
+        }
+    }
+
     private void start(Exchange exchange) {
         latest = exchange;
         nextAt = exchange.sent + interval;
@@ -94,7 +103,11 @@ final class Hedge {
 
     private Outcome send(Exchange exchange) {
         try {
-            return transport.router.send(stop, exchange, request, 0, 0, ATTEMPT_INTERVALS * interval);
+            Outcome outcome = transport.router.send(stop, exchange, request, 0, 0, ATTEMPT_INTERVALS * interval);
+            if (exchange.response != null) {
+                transport.joint.observe(exchange.response);
+            }
+            return request.route == JointRenewals.ROUTE ? JointRenewals.interpret(outcome, exchange.response) : outcome;
         } catch (RuntimeException | Error e) {
             return Outcome.failed(e.toString(), true);
         }

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +20,8 @@ final class Keeper {
     private static final int CONCURRENT_RENEWALS = 16;
     /** This limit applies while the nodes respond slowly. */
     private static final int CONCURRENT_SLOW_RENEWALS = 128;
+    /** A renewal in flight shows that the nodes are slow after this time. */
+    private static final long SLOW_AFTER = 250 * Clock.MILLISECOND;
     private static final int BATCH = 2000;
     /** The router needs regular ticks while the client holds grants. */
     private static final long TICK_LIMIT = Clock.SECOND;
@@ -27,14 +30,20 @@ final class Keeper {
     /** In a sandbox, each tick renews all grants, so that they survive when a test advances the clock. */
     private static final long SANDBOX_TICK = 100 * Clock.MILLISECOND;
 
+    /** The grants of one renewal. Unless it is joint, these are a single grant or grants that own their leases. */
+    private record Round(List<Tenure> group, boolean joint) {}
+
     final Transport transport;
     final Jobs jobs;
     final Acquisition.Waits lockWaits = new Acquisition.Waits();
 
     private final Set<Tenure> kept = new LinkedHashSet<>();
     /** The renewals that were due at the last tick and have not started. */
-    private Deque<List<Tenure>> due = new ArrayDeque<>();
-    private int renewals;
+    private Deque<Round> due = new ArrayDeque<>();
+    /** When each renewal in flight began, with the oldest one first. */
+    private final Deque<Long> renewals = new ArrayDeque<>();
+    /** The latest renewal has failed or was slow. */
+    private boolean troubled;
     private long nextTick = Clock.NEVER;
     private Runnable cancelTick = () -> {};
 
@@ -42,6 +51,11 @@ final class Keeper {
         this.transport = transport;
         jobs = transport.jobs;
         transport.router.onAdoption = this::renewNow;
+        transport.crowd.strained = this::strained;
+    }
+
+    private synchronized boolean strained() {
+        return !kept.isEmpty() && (troubled || !renewals.isEmpty() && Clock.now() - renewals.element() > Crowd.SLOW_RENEWAL);
     }
 
     /** The renewals show which grants belong to the previous cluster. */
@@ -120,7 +134,7 @@ final class Keeper {
         startRenewals();
         transport.router.hold(!kept.isEmpty());
         if (kept.stream().anyMatch(tenure -> at >= Math.min(tenure.renewedAt + SPARE_AGE, tenure.renewAt))) {
-            transport.router.keepSpare();
+            transport.router.keepSpare(strained());
         }
         if (!kept.isEmpty()) {
             transport.router.tick();
@@ -128,24 +142,33 @@ final class Keeper {
     }
 
     /** Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal. */
-    private static Deque<List<Tenure>> dueRenewals(List<Tenure> idle, long at) {
-        List<List<Tenure>> groups = new ArrayList<>();
+    private Deque<Round> dueRenewals(List<Tenure> idle, long at) {
+        List<Tenure> candidates = idle.stream().filter(tenure -> (tenure.renewedAt + tenure.renewAt) / 2 <= at).toList();
+        if (candidates.stream().allMatch(tenure -> tenure.renewAt > at)) {
+            return new ArrayDeque<>();
+        }
+        List<Round> rounds = new ArrayList<>();
+        Set<Tenure> others = new LinkedHashSet<>(candidates);
+        for (List<Tenure> group : transport.joint.pack(candidates)) {
+            rounds.add(new Round(group, true));
+            group.forEach(others::remove);
+        }
         List<Tenure> batch = new ArrayList<>();
         boolean batchIsDue = false;
-        for (Tenure tenure : idle) {
-            if (tenure.ownsLease && (tenure.renewedAt + tenure.renewAt) / 2 <= at) {
+        for (Tenure tenure : others) {
+            if (tenure.ownsLease) {
                 batch.add(tenure);
                 batchIsDue |= tenure.renewAt <= at;
             } else if (tenure.renewAt <= at) {
-                groups.add(List.of(tenure));
+                rounds.add(new Round(List.of(tenure), false));
             }
         }
         batch.sort(Comparator.comparingLong(tenure -> tenure.stopAt));
         for (int start = 0; batchIsDue && start < batch.size(); start += BATCH) {
-            groups.add(batch.subList(start, Math.min(start + BATCH, batch.size())));
+            rounds.add(new Round(batch.subList(start, Math.min(start + BATCH, batch.size())), false));
         }
-        groups.sort(Comparator.comparingLong(group -> group.get(0).stopAt));
-        return new ArrayDeque<>(groups);
+        rounds.sort(Comparator.comparingLong(round -> round.group.get(0).stopAt));
+        return new ArrayDeque<>(rounds);
     }
 
     /** Returns whether that many renewals in a row would take too much of the grant's time. */
@@ -153,27 +176,35 @@ final class Keeper {
         return count * transport.renewalLatency > tenure.ttl / 12;
     }
 
-    private boolean hasSlotFor(Tenure tenure) {
-        return renewals < CONCURRENT_RENEWALS
-                || renewalsLag(2, tenure) && renewals * tenure.names.size() < CONCURRENT_SLOW_RENEWALS;
+    private boolean hasSlotFor(Round round, long at) {
+        Tenure tenure = round.group.get(0);
+        return renewals.size() < CONCURRENT_RENEWALS || (renewalsLag(2, tenure) || at >= renewals.element() + SLOW_AFTER)
+                && renewals.size() * (round.joint ? 1 : tenure.names.size()) < CONCURRENT_SLOW_RENEWALS;
     }
 
     private void startRenewals() {
-        while (!due.isEmpty() && hasSlotFor(due.element().get(0))) {
-            List<Tenure> group = due.remove().stream().filter(kept::contains).toList();
+        long at = Clock.now();
+        while (!due.isEmpty() && hasSlotFor(due.element(), at)) {
+            Round round = due.remove();
+            List<Tenure> group = round.group.stream().filter(kept::contains).toList();
             if (!group.isEmpty()) {
-                transport.threads.execute(() -> renewGroup(group));
+                transport.threads.execute(() -> renewGroup(group, round.joint, at));
                 group.forEach(tenure -> tenure.renewing = true);
-                renewals++;
+                renewals.add(at);
             }
+        }
+        if (!due.isEmpty() && at < renewals.element() + SLOW_AFTER) {
+            schedule(renewals.element() + SLOW_AFTER);
         }
     }
 
-    private void renewGroup(List<Tenure> group) {
+    private void renewGroup(List<Tenure> group, boolean joint, long began) {
         long limit = group.stream().mapToLong(Tenure::renewalLimit).min().orElseThrow();
         String error = null;
         try {
-            if (group.size() == 1) {
+            if (joint && (group.size() > 1 || group.get(0).names.size() > 1)) {
+                renewJointly(group, limit);
+            } else if (group.size() == 1) {
                 renew(jobs.closed, group.get(0), 0);
             } else {
                 renewLeases(group, limit);
@@ -189,7 +220,8 @@ final class Keeper {
                 tenure.renewAt = error == null ? tenure.renewAt : retryAt;
                 schedule(tenure.loss == null ? nextEvent(tenure) : Clock.NEVER);
             }
-            renewals--;
+            troubled = error != null || Clock.now() - began > Crowd.SLOW_RENEWAL;
+            renewals.remove(began);
             startRenewals();
         }
     }
@@ -215,19 +247,77 @@ final class Keeper {
      * which sends all requests in its own thread so that an interruption ends them.
      */
     private List<Reply> sendRenewals(Signal stop, Tenure tenure, long patience) {
-        Deque<String> left = new ArrayDeque<>(tenure.names);
-        List<Reply> replies = new ArrayList<>();
-        while (!left.isEmpty() && (patience > 0 || left.size() == 1 || !renewalsLag(left.size(), tenure))) {
-            replies.add(tenure.sendRenewal(stop, left.remove(), patience));
+        if (patience > 0 || tenure.names.size() == 1) {
+            return tenure.names.stream().map(name -> tenure.sendRenewal(stop, name, patience)).toList();
         }
-        List<CompletableFuture<Reply>> concurrent = left.stream()
-                .map(name -> CompletableFuture.supplyAsync(() -> tenure.sendRenewal(stop, name, 0), transport.threads)).toList();
+        List<CompletableFuture<Reply>> replies = new ArrayList<>();
         try {
-            concurrent.forEach(reply -> replies.add(reply.join()));
+            boolean serial = true;
+            for (String name : tenure.names) {
+                var reply = CompletableFuture.supplyAsync(() -> tenure.sendRenewal(stop, name, 0), transport.threads);
+                serial = serial && !renewalsLag(tenure.names.size() - replies.size(), tenure) && isPrompt(stop, reply);
+                replies.add(reply);
+            }
+            return replies.stream().map(CompletableFuture::join).toList();
         } catch (CompletionException e) {
             throw e.getCause() instanceof RuntimeException cause ? cause : e;
         }
-        return replies;
+    }
+
+    /** Waits until the renewal has succeeded or counts as slow. It throws if the renewal fails before. */
+    private static boolean isPrompt(Signal stop, CompletableFuture<Reply> renewal) {
+        Signal ended = new Signal();
+        renewal.whenComplete((reply, error) -> ended.fire());
+        stop.await(ended, SLOW_AFTER);
+        return renewal.getNow(null) != null;
+    }
+
+    private void renewJointly(List<Tenure> group, long limit) {
+        Map<Tenure, Long> tokens = new LinkedHashMap<>();
+        List<Map<String, Object>> items = new ArrayList<>();
+        for (Tenure tenure : group) {
+            try {
+                long token = tenure.token;
+                items.addAll(tenure.renewalItems());
+                tokens.put(tenure, token);
+            } catch (CoorddException e) { // The single renewal of this stalled member records the error.
+                renewAlone(tenure);
+            }
+        }
+        if (items.isEmpty()) {
+            return;
+        }
+        Request request = new Request(JointRenewals.ROUTE, Map.of("requests", items)).as(Request.Priority.RENEWING);
+        request.pin = Pin.joint(group.stream().map(tenure -> tenure.pin));
+        request.wanted = () -> group.stream().anyMatch(Tenure::isValid);
+        Reply reply = transport.send(jobs.closed, request, 0, limit);
+        List<Outcome> parts = reply.body().elements().stream().map(Outcome::ofPart).toList();
+        if (parts.size() != items.size()) {
+            transport.joint.rejected();
+            group.forEach(this::renewAlone);
+            return;
+        }
+        int start = 0;
+        for (Tenure tenure : tokens.keySet()) {
+            int end = start + tenure.names.size();
+            applyParts(tenure, tokens.get(tenure), parts.subList(start, end), request.pin, reply.sentAt());
+            start = end;
+        }
+    }
+
+    private synchronized void applyParts(Tenure tenure, long token, List<Outcome> parts, Pin pin, long sent) {
+        if (parts.stream().allMatch(part -> part.status() == 200)) {
+            tenure.pin.learn(pin.cluster());
+            parts.forEach(part -> renewed(tenure, new Reply(part.body(), sent)));
+        } else {
+            parts.stream().filter(Outcome::refused).map(Outcome::refusal).filter(e -> e.endsGrant() && token == tenure.token)
+                    .findFirst().ifPresentOrElse(e -> tenure.lose(e.getMessage(), e.code()), () -> renewAlone(tenure));
+        }
+    }
+
+    private synchronized void renewAlone(Tenure tenure) {
+        tenure.alone = true;
+        tenure.renewAt = Clock.now();
     }
 
     private void renewLeases(List<Tenure> group, long limit) {
@@ -272,6 +362,7 @@ final class Keeper {
     private synchronized void renewed(Tenure tenure, Reply reply) {
         if (tenure.isValid()) {
             tenure.data = tenure.kind == Kind.MEMBER ? reply.body() : tenure.data;
+            tenure.alone = false;
             tenure.countFrom(reply);
         }
     }

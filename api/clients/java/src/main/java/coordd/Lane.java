@@ -167,6 +167,7 @@ final class Lane {
         for (BatchItem item : items) {
             limit = Math.min(limit, item.limit);
         }
+        exchange.slackMax = 2 * limit; // The limit of a call is at most a third of its patience.
         try {
             Request batch = new Request(ROUTE, Map.of("requests", body.toString())).pinned(pin);
             return transport.router.send(transport.jobs.aborted, exchange, batch, 0, 0, limit);
@@ -181,6 +182,6 @@ final class Lane {
         if (status < 200) {
             return Outcome.failed("a response in the batch has no status", true);
         }
-        return status == 400 ? null : Outcome.of(status, part.get("body"), part.number("retry_after") * Clock.SECOND);
+        return status == 400 ? null : Outcome.ofPart(part);
     }
 }

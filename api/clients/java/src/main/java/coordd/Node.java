@@ -3,23 +3,24 @@ package coordd;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.concurrent.CompletableFuture;
 
 /** One address of a host, and the idle connections to it. */
 final class Node extends NodeState {
     static final long PROBE_INTERVAL = 3 * Clock.SECOND;
 
-    private static final int IDLE_CONNECTIONS = 64;
+    /** Renewals or bookmarks that arrive every 5 s make probes unnecessary. */
+    private static final long QUIET_LIMIT = 5500 * Clock.MILLISECOND;
+    private static final long QUIET_PROBE_LIMIT = 3500 * Clock.MILLISECOND;
 
     final Host host;
-    volatile InetAddress ip;
-
-    private final Deque<Connection> idle = new ArrayDeque<>();
+    final Pool ordinary = new Pool(this);
     /** Only renewals and probes use these connections. */
-    private final Deque<Connection> reserved = new ArrayDeque<>();
-    private volatile long lastResponse = -Clock.NEVER;
+    final Pool reserved = new Pool(this);
+    volatile InetAddress ip;
+    /** When a response or a part of a stream last arrived. */
+    volatile long lastResponse = -Clock.NEVER;
+
     private CompletableFuture<Boolean> probe;
 
     Node(Host host, InetAddress ip) {
@@ -33,18 +34,18 @@ final class Node extends NodeState {
 
     /** Sends a request once. The node may keep it waiting for {@code wait}, and must respond within {@code limit} after that. */
     Outcome exchange(Signal stop, Exchange exchange, Request request, long askedWait, long wait, long limit) {
-        Deque<Connection> pool = request.priority == Request.Priority.RENEWING ? reserved : idle;
+        Pool pool = request.priority == Request.Priority.RENEWING ? reserved : ordinary;
+        long slack = Math.max(0, Math.min(host.transport.crowd.slack(), exchange.slackMax));
         Signal ended = Signal.childOf(stop);
         boolean sent = false;
         try {
             byte[] encoded = request.encode(exchange, askedWait, wait > 0 && host.transport.countWait(ended));
-            ended.listen(host.transport.threads.after(wait + limit, ended::fire));
+            ended.listen(host.transport.threads.after(wait + limit + slack, ended::fire));
             if (wait > PROBE_INTERVAL) {
-                probeUntil(ended, limit);
+                probeWhenQuiet(ended, Clock.now(), limit);
             }
-            Connection connection = take(pool);
+            Connection connection = pool.connect(ended, ordinary);
             Runnable keepOpen = ended.listen(connection::close);
-            connection.connectOnce(this, ended);
             sent = true;
             Response response = connection.send(encoded);
             exchange.response = response;
@@ -57,8 +58,10 @@ final class Node extends NodeState {
             }
             lastResponse = Clock.now();
             keepOpen.run();
-            if (ended.fired() || !response.reusable || !offer(pool, connection)) {
+            if (ended.fired() || !response.reusable) {
                 connection.close();
+            } else {
+                pool.keep(connection);
             }
             return outcome;
         } catch (IOException e) {
@@ -69,21 +72,26 @@ final class Node extends NodeState {
         }
     }
 
-    private void probeUntil(Signal ended, long limit) {
-        ended.listen(host.transport.threads.after(PROBE_INTERVAL, () -> responds(limit).thenAccept(alive -> {
-            if (alive) {
-                probeUntil(ended, limit);
-            } else {
-                ended.fire();
-            }
-        })));
+    private void probeWhenQuiet(Signal ended, long sent, long limit) {
+        boolean hurried = limit < Transport.RESPONSE_LIMIT;
+        long quiet = (hurried ? PROBE_INTERVAL : QUIET_LIMIT) + host.transport.crowd.slack();
+        long delay = Math.max(sent, lastResponse) + quiet - Clock.now();
+        Runnable again = () -> probeWhenQuiet(ended, sent, limit);
+        if (delay > 0) {
+            ended.listen(host.transport.threads.after(delay, again));
+        } else if (!ended.fired()) {
+            responds(hurried ? limit : QUIET_PROBE_LIMIT).thenAccept(alive -> {
+                if (alive) {
+                    again.run();
+                } else {
+                    ended.fire();
+                }
+            });
+        }
     }
 
     /** All requests that wait at this node share one probe. */
     private synchronized CompletableFuture<Boolean> responds(long limit) {
-        if (Clock.now() - lastResponse < PROBE_INTERVAL) {
-            return CompletableFuture.completedFuture(true);
-        }
         if (probe == null || probe.isDone()) {
             probe = CompletableFuture.supplyAsync(() -> probeForWaits(limit), host.transport.threads);
         }
@@ -92,55 +100,15 @@ final class Node extends NodeState {
 
     private boolean probeForWaits(long limit) {
         Exchange exchange = new Exchange(this, Purpose.WAIT);
-        Outcome outcome = exchange(new Signal(), exchange, Request.probe(Request.Priority.RENEWING), 0, 0, limit);
-        if (exchange.response != null && exchange.response.fromNode) {
+        exchange(new Signal(), exchange, Request.probe(Request.Priority.RENEWING), 0, 0, limit);
+        if (exchange.nodeResponded()) {
             host.transport.router.report(exchange, false);
         }
-        return outcome.status() > Outcome.NO_RESPONSE;
-    }
-
-    private Connection take(Deque<Connection> pool) throws IOException {
-        for (Connection each = poll(pool); each != null; each = poll(pool)) {
-            if (each.isUsable()) {
-                return each;
-            }
-            each.close();
-        }
-        try {
-            return new Connection(host);
-        } catch (IOException e) {
-            if (pool == idle) {
-                throw e;
-            }
-            return take(idle); // The process has no free descriptor, but an ordinary connection may be idle.
-        }
-    }
-
-    private synchronized Connection poll(Deque<Connection> pool) {
-        return pool.pollLast();
-    }
-
-    private synchronized boolean offer(Deque<Connection> pool, Connection connection) {
-        boolean inUse = !host.transport.jobs.closed.fired() && host.nodes.contains(this);
-        return inUse && pool.size() < IDLE_CONNECTIONS && pool.add(connection);
-    }
-
-    synchronized boolean hasFreshReserve() {
-        return !reserved.isEmpty() && reserved.getLast().isFresh();
+        return lastResponse >= exchange.sent;
     }
 
     void closeIdle() {
-        closeOrdinary();
-        closeReserved();
-    }
-
-    synchronized void closeOrdinary() {
-        idle.forEach(Connection::close);
-        idle.clear();
-    }
-
-    synchronized void closeReserved() {
-        reserved.forEach(Connection::close);
-        reserved.clear();
+        ordinary.closeIdle();
+        reserved.closeIdle();
     }
 }

@@ -16,6 +16,7 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
     static final int TLS_REJECTED = -1;
     /** The statuses of a proxy that does not forward a path, or a request of this size. */
     static final Set<Integer> NOT_FORWARDED = Set.of(403, 404, 405, 413);
+    static final Outcome NOT_JSON = failed("the response is not valid JSON", true);
 
     /** These errors are retryable, but they describe the object and not the node, so the caller decides what to do. */
     private static final Set<String> OBJECT_STATES =
@@ -52,8 +53,7 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
         try {
             return of(status, text.isEmpty() ? Json.NULL : Json.parse(text), response.retryAfter);
         } catch (IllegalArgumentException e) {
-            return status < 300 ? failed("the response is not valid JSON", true)
-                    : of(status, Json.of(Map.of("detail", excerpt(text))), response.retryAfter);
+            return status < 300 ? NOT_JSON : of(status, Json.of(Map.of("detail", excerpt(text))), response.retryAfter);
         }
     }
 
@@ -67,8 +67,17 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
         return new Outcome(status, body, null, false, 0);
     }
 
+    /** Returns the outcome of one request in a batch. */
+    static Outcome ofPart(Json part) {
+        return of((int) part.number("status"), part.get("body"), part.number("retry_after") * Clock.SECOND);
+    }
+
     private static String excerpt(String text) {
         return text.substring(0, Math.min(text.length(), 120));
+    }
+
+    boolean overloaded() {
+        return body.text("code").equals("overloaded");
     }
 
     boolean refused() {

@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 
 /** One operation with its arguments. All attempts to send it use the same idempotency key. */
@@ -36,6 +37,10 @@ final class Request {
     Pin pin = new Pin();
     long wait;
     boolean canShortenWait;
+    /** It is the long poll of an idle worker, which has no deadline. */
+    boolean idleClaim;
+    /** How often its key has been sent. A higher number lets an attempt replace an earlier one that is still waiting. */
+    AtomicLong sendings = new AtomicLong();
     /** The end of the batch that was in flight with this request when it was cancelled, or null. */
     Signal abandonedBatch;
     /** It must not take one of a node's last connections. */
@@ -88,6 +93,7 @@ final class Request {
     Request inFlight() {
         Request copy = new Request(route, arguments).pinned(pin);
         copy.key = key;
+        copy.sendings = sendings;
         copy.canShortenWait = canShortenWait;
         copy.doubtfulWaits.add(wait);
         return copy;
@@ -214,6 +220,8 @@ final class Request {
         header(head, "Accept: ", accept);
         header(head, "Authorization: Bearer ", route == PROBE ? null : host.transport.credentials.token());
         header(head, "Idempotency-Key: ", key);
+        long attempt = sendings.incrementAndGet(); // Two calls that share a caller's key must not replace each other.
+        header(head, "Coord-Attempt: ", key != null && !callersKey && attempt > 1 ? Long.toString(attempt) : null);
         header(head, "Coord-Fence: ", fence);
         header(head, "Coord-Cluster: ", exchange.cluster);
         header(head, "Priority: ", surplus || optional ? "u=7" : null);

@@ -21,6 +21,8 @@ final class Response {
     String nodeName = "";
     boolean reusable;
     long retryAfter;
+    long reconnectWindow;
+    boolean offersJointRenewals;
 
     private final InputStream input;
     private boolean chunked;
@@ -47,6 +49,10 @@ final class Response {
         reusable &= left >= 0;
     }
 
+    boolean isProxyRejection() {
+        return !fromNode && status >= 400 && status < 500;
+    }
+
     private void header(String line) throws IOException {
         int colon = line.indexOf(':');
         String value = line.substring(colon + 1).strip();
@@ -61,6 +67,9 @@ final class Response {
             case "coord-sandbox:" -> fromSandbox = true;
             case "coord-cluster:" -> cluster = value;
             case "retry-after:" -> retryAfter = value.matches("\\d{1,9}") ? number(value, 10) * Clock.SECOND : 0;
+            case "coord-reconnect-ms:" ->
+                    reconnectWindow = value.matches("\\d{1,12}") ? Long.parseLong(value) * Clock.MILLISECOND : 0;
+            case "coord-renewal-batch:" -> offersJointRenewals = true;
             default -> { }
         }
     }

@@ -22,6 +22,7 @@ final class Router {
     /** The node to which a spare connection was last opened, or null, and the earliest time for the next one. */
     private Node spare;
     private long spareAt;
+    private boolean hadSpare;
 
     Router(Transport transport) {
         this.transport = transport;
@@ -53,12 +54,18 @@ final class Router {
         return choice.choose(purpose);
     }
 
-    /** Begins a further attempt of a renewal. If all nodes are busy, one is asked twice, because it may be a load balancer. */
+    /**
+     * Begins a further attempt of a renewal, or returns null. If all nodes are busy, one is asked twice, because it may be
+     * a load balancer. In a crowd, only a sole node is.
+     */
     synchronized Exchange beginHedge(Exchange first, Exchange latest, List<Node> busy) {
         Node next = latest == first ? choice.spare() : choice.after(latest.node);
         Node free = next;
         for (int skipped = 0; skipped < busy.size() && busy.contains(free); skipped++) {
             free = choice.after(free);
+        }
+        if (busy.contains(free) && transport.crowd.window > 0 && choice.after(next) != next) {
+            return null;
         }
         return new Exchange(busy.contains(free) ? next : free, Purpose.RENEWAL);
     }
@@ -89,6 +96,9 @@ final class Router {
                 outcome = exchange.node.exchange(ended, exchange, request, askedWait, wait, limit);
             } finally {
                 ended.fire();
+            }
+            if (request.route == JointRenewals.ROUTE && exchange.response != null && exchange.response.isProxyRejection()) {
+                return outcome; // The node is not at fault.
             }
             report(exchange, stop.cancelled());
             if (!misdirected(exchange, outcome)) {
@@ -124,7 +134,9 @@ final class Router {
     /** Returns whether to abandon the attempt. */
     private synchronized boolean check(Exchange exchange, Signal ended) {
         Node node = exchange.node;
-        choice.pending(node, exchange.purpose, exchange.sent, Clock.now());
+        if (Clock.now() - exchange.sent >= transport.crowd.slack() / 2) { // The search for a faster node costs handshakes.
+            choice.pending(node, exchange.purpose, exchange.sent, Clock.now());
+        }
         tick();
         boolean responds = node.health == NodeState.Health.UP || node.heardAt > exchange.sent;
         checkAfter(exchange.purpose == Purpose.WAIT && responds ? Node.PROBE_INTERVAL : CHECK_INTERVAL, exchange, ended);
@@ -139,6 +151,7 @@ final class Router {
     synchronized void report(Exchange exchange, boolean cancelled) {
         Response response = exchange.response;
         if (response != null && (exchange.purpose == Purpose.PROBE ? response.status < 500 : response.fromNode)) {
+            transport.crowd.observe(response, Clock.now());
             // A leftover node that serves nothing must not decide the client's cluster.
             String cluster = response.status >= 500 && choice.cluster.isEmpty() ? "" : response.cluster;
             choice.responded(exchange.node, exchange.purpose, exchange.sent, Clock.now(), cluster, response.nodeName);
@@ -196,10 +209,11 @@ final class Router {
             suspendSpare();
         }
         Node node = exchange.node;
+        hadSpare |= node == spare && node.reserved.hasUsable();
         if (node != choice.choose(Purpose.CALL) && node != choice.choose(Purpose.RENEWAL)) {
-            node.closeOrdinary();
+            node.ordinary.closeIdle();
             if (forSpare && node != spare) {
-                node.closeReserved();
+                node.reserved.closeIdle();
             }
         }
     }
@@ -212,17 +226,24 @@ final class Router {
     }
 
     /** Opens or refreshes a connection to a second node, so that a renewal needs no TLS handshake after a failure. */
-    synchronized void keepSpare() {
+    synchronized void keepSpare(boolean strained) {
         Node second = choice.spare();
         long time = Clock.now();
         if (!second.host.secure || second == choice.choose(Purpose.RENEWAL) || time < spareAt) {
             return;
         }
-        if (second != spare) {
+        boolean crowded = transport.crowd.window > 0;
+        if (second != spare && !crowded) {
             closeSpare();
         }
         spare = second;
-        if (!second.hasFreshReserve() && choice.beginProbe(second, time)) {
+        boolean open = second.reserved.hasUsable();
+        if (hadSpare && !open) {
+            spareAt = time + transport.crowd.spareDelay();
+        }
+        hadSpare = open;
+        boolean postponed = crowded && !open && (time < spareAt || strained);
+        if (!postponed && !second.reserved.hasFresh() && choice.beginProbe(second, time)) {
             spareAt = time + SPARE_INTERVAL;
             transport.threads.execute(() -> probe(second, true));
         }
@@ -236,8 +257,9 @@ final class Router {
 
     private void closeSpare() {
         if (spare != null && spare != choice.choose(Purpose.RENEWAL)) {
-            spare.closeReserved();
+            spare.reserved.closeIdle();
         }
         spare = null;
+        hadSpare = false;
     }
 }

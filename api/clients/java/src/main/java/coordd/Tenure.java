@@ -44,6 +44,8 @@ final class Tenure {
     /** Nothing else keeps the lease alive, so its renewal proves that the grant exists. */
     boolean ownsLease;
     boolean renewing;
+    /** Its item in a joint renewal has failed, so it joins none until it has been renewed. */
+    boolean alone;
     String lastError;
     long renewedAt;
     long renewAt;
@@ -158,12 +160,26 @@ final class Tenure {
 
     /** A renewal in the background has no patience for failures, but waits for slow nodes while the grant is valid. */
     Reply sendRenewal(Signal stop, String lock, long patience) {
-        Map<String, Object> heartbeat = vitals == null ? Map.of() : vitals.heartbeat(ttl, knowsLevel);
-        Map<String, Object> identity = identity(kind == Kind.LOCK_SET ? Map.of("name", lock) : heartbeat);
-        Request request = Request.repeatable(kind.renew, kind == Kind.ONCE ? Map.of("id", lease) : identity,
-                Request.Priority.RENEWING).pinned(pin);
+        Request request = Request.repeatable(kind.renew, renewalArguments(lock), Request.Priority.RENEWING).pinned(pin);
         request.wanted = () -> patience == 0 && isValid();
         return keeper.transport.send(stop, request, patience, renewalLimit());
+    }
+
+    /** Returns the renewals of all names as items of a batch, or throws if a stalled member must not be renewed. */
+    List<Map<String, Object>> renewalItems() {
+        return names.stream().map(lock -> {
+            Map<String, Object> item = new LinkedHashMap<>(renewalArguments(lock));
+            item.put("op", kind.renew);
+            return item;
+        }).toList();
+    }
+
+    private Map<String, Object> renewalArguments(String lock) {
+        return switch (kind) {
+            case ONCE -> Map.of("id", lease);
+            case LOCK_SET -> identity(Map.of("name", lock));
+            default -> identity(vitals == null ? Map.of() : vitals.heartbeat(ttl, knowsLevel));
+        };
     }
 
     Reply renewBeforeUse(Signal stop) {

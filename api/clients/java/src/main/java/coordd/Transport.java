@@ -19,6 +19,8 @@ final class Transport {
 
     final Threads threads = new Threads();
     final Jobs jobs = new Jobs(threads);
+    final Crowd crowd = new Crowd();
+    final JointRenewals joint = new JointRenewals();
     final Gate ordinary = new Gate(32);
     final Gate finishing = new Gate(16);
     final Gate startingWaits = new Gate(32);
@@ -76,7 +78,7 @@ final class Transport {
 
     /** Leaves a node unless it is only busy. Returns a pause that is short until every node has been tried. */
     long failOver(Exchange exchange, Outcome outcome, int failures) {
-        if (outcome.body().text("code").equals("overloaded")) {
+        if (outcome.overloaded()) {
             router.suspendSpare();
         }
         if (outcome.status() != 429 || outcome.doubtful()) {

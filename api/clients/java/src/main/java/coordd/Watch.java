@@ -79,7 +79,9 @@ final class Watch {
                     unreachable.fire();
                 }
                 long pause = transport.failOver(exchange, outcome, failures);
-                stop.sleep(Math.max(pause, again.pause(transport, failures == 1, Clock.now() - exchange.sent)));
+                long lasted = Clock.now() - exchange.sent;
+                stop.sleep(Math.max(pause, again.pause(transport, failures == 1, lasted)));
+                transport.crowd.pace(stop, Crowd.needsPacing(outcome, lasted) ? Clock.NEVER : 0);
             }
         }
     }

@@ -117,7 +117,9 @@ final class Worker {
         int slots = freeSlots();
         if (slots > 0 && !polling && (reporting.isEmpty() || !claims.withReports())) {
             polling = true;
-            exchange(stopping, claims.next(options.with("max", slots)), slots, delivery -> {
+            Request claim = claims.next(options.with("max", slots), keeper.transport.crowd.claimWait());
+            claim.idleClaim = claim.wait >= Crowd.CLAIM_WAIT;
+            exchange(stopping, claim, slots, delivery -> {
                 polling = false;
                 stopIfRejected(claims.observe(delivery));
             });
