@@ -9,6 +9,8 @@ import pytest
 
 from tests.clients.driver import environment, missing_tools
 from tests.clients.drivers import register_typescript as typescript
+from tests.support.authority import Authority
+from tests.support.cluster import free_ports
 from tests.support.node import Node, binary
 
 pytestmark = pytest.mark.skipif(bool(missing_tools("typescript")), reason=missing_tools("typescript"))
@@ -26,6 +28,16 @@ def test_the_cases_pass_and_the_process_exits_by_itself(tmp_path, name):
 def test_the_choice_of_a_node_follows_the_vectors(tmp_path):
     script = shutil.copy(Path(__file__).with_name("typescript_choice.mjs"), typescript.project(tmp_path))
     subprocess.run(["node", script, Path(__file__).with_name("choice_vectors.txt")], timeout=240, check=True)
+
+
+def test_a_response_that_precedes_the_write_callback_keeps_its_connection(tmp_path):
+    script = shutil.copy(Path(__file__).with_name("typescript_reuse.mjs"), typescript.project(tmp_path))
+    authority, (plain, secure) = Authority(tmp_path, "ca"), free_ports(2)
+    cert, key = map(str, authority.certificate("n1", names="IP:127.0.0.1"))
+    url = f"https://127.0.0.1:{secure}"
+    with Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},{url}", "--tls-cert", cert, "--tls-key", key):
+        subprocess.run(["node", script], timeout=240, check=True,
+                       env=environment(COORDD_ENDPOINTS=url, COORDD_CA=str(authority.ca)))
 
 
 def test_the_library_compiles_in_strict_mode():

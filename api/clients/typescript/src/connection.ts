@@ -265,7 +265,7 @@ export class Connections extends NodeState {
         if (response.status) endSupervision?.();
         if (!response.complete) return;
         this.lastResponse = link.idleSince = now();
-        finish(response.reusable && !link.socket.writableLength);
+        finish(response.reusable && !link.socket.writableNeedDrain); // A response can precede the callback of its write.
         resolve(response);
       };
     });
