@@ -44,6 +44,9 @@ export class Router {
   #spare: Connections | undefined;
   #spareAt = 0;
   #hadSpare = false;
+  /** The node of the latest probe for a spare connection, and the earliest time to probe that node again. */
+  #probed: Connections | undefined;
+  #reprobeAt = 0;
 
   constructor(nodes: [Connections, ...Connections[]], private readonly config: Config, readonly crowd: Crowd) {
     this.choice = new Choice(nodes);
@@ -185,6 +188,7 @@ export class Router {
     if (signal.aborted) return;
     this.report({ node, purpose: "probe", sent }, outcome);
     if (this.#inFlight || "status" in outcome) this.tick(); // A chain of failing probes would delay the exit of the process.
+    if (reserved && ("cause" in outcome || outcome.status >= 500)) this.#spareAt = Math.max(this.#spareAt, sent + SPARE_INTERVAL);
     this.#hadSpare ||= node === this.#spare && node.hasReserve;
     if (reserved && "status" in outcome && !outcome.reusable) this.suspendSpare();
     if (node === this.choice.current || node === this.choice.choose("renewal")) return;
@@ -207,8 +211,10 @@ export class Router {
     if (this.#hadSpare && !spare.hasReserve) this.#spareAt = time + this.crowd.spareDelay();
     this.#hadSpare = spare.hasReserve;
     if (this.crowd.window && !spare.hasReserve && (time < this.#spareAt || this.crowd.strained())) return;
-    if (spare.hasFreshReserve || !this.choice.beginProbe(spare, time)) return;
-    this.#spareAt = time + SPARE_INTERVAL;
+    if (spare.hasFreshReserve || (spare === this.#probed && time < this.#reprobeAt) || !this.choice.beginProbe(spare, time)) return;
+    this.#probed = spare;
+    this.#reprobeAt = time + SPARE_INTERVAL;
+    if (this.crowd.window) this.#spareAt = this.#reprobeAt;
     void this.#probe(spare, SPARE_PROBE);
   }
 

@@ -23,6 +23,9 @@ final class Router {
     private Node spare;
     private long spareAt;
     private boolean hadSpare;
+    /** The node of the latest probe for a spare connection, and the earliest time to probe that node again. */
+    private Node lastProbed;
+    private long reprobeAt;
 
     Router(Transport transport) {
         this.transport = transport;
@@ -207,6 +210,8 @@ final class Router {
         tick();
         if (forSpare && exchange.response != null && !exchange.response.reusable) {
             suspendSpare();
+        } else if (forSpare && (exchange.response == null || exchange.response.status >= 500)) {
+            spareAt = Math.max(spareAt, exchange.sent + SPARE_INTERVAL);
         }
         Node node = exchange.node;
         hadSpare |= node == spare && node.reserved.hasUsable();
@@ -243,8 +248,16 @@ final class Router {
         }
         hadSpare = open;
         boolean postponed = crowded && !open && (time < spareAt || strained);
-        if (!postponed && !second.reserved.hasFresh() && choice.beginProbe(second, time)) {
-            spareAt = time + SPARE_INTERVAL;
+        if (!postponed && !second.reserved.hasFresh()) {
+            probeSpare(second, time);
+        }
+    }
+
+    private void probeSpare(Node second, long time) {
+        if ((second != lastProbed || time >= reprobeAt) && choice.beginProbe(second, time)) {
+            lastProbed = second;
+            reprobeAt = time + SPARE_INTERVAL;
+            spareAt = transport.crowd.window > 0 ? reprobeAt : spareAt;
             transport.threads.execute(() -> probe(second, true));
         }
     }
