@@ -30,6 +30,11 @@ def test_the_choice_of_a_node_follows_the_vectors(tmp_path):
     subprocess.run(["node", script, Path(__file__).with_name("choice_vectors.txt")], timeout=240, check=True)
 
 
+def test_the_rules_for_a_crowd(tmp_path):
+    script = shutil.copy(Path(__file__).with_name("typescript_crowd.mjs"), typescript.project(tmp_path))
+    subprocess.run(["node", script], timeout=240, check=True)
+
+
 def test_a_response_that_precedes_the_write_callback_keeps_its_connection(tmp_path):
     script = shutil.copy(Path(__file__).with_name("typescript_reuse.mjs"), typescript.project(tmp_path))
     authority, (plain, secure) = Authority(tmp_path, "ca"), free_ports(2)
