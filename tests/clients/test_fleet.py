@@ -136,7 +136,9 @@ def test_a_failed_joint_renewal_ends_no_grant(everyone: Any) -> None:
         other = t.relay(lambda request: 1.5 if request.target == "/livez" else PASS, node="n2")  # No slow call moves there.
         client = t.client([node.url, other.url])
         grants = [client.hold(name=t.name, ttl=TTL), client.hold("session", ttl=TTL)]
-        sleep_until(eventually(lambda: node.matching("/v1/batch"), f"{t.name} renews in a batch")[0].at + TTL)
+        eventually(lambda: node.matching("/v1/batch") or other.requests, f"{t.name} renews in a batch")
+        assert node.matching("/v1/batch"), f"{t.name} has left a healthy node"
+        time.sleep(TTL)
         assert not any(each.seen("lost") for each in grants), grants
         assert any(each.renews for each in other.requests) == fails_over, (t.name, reply(node.matching("/v1/batch")[0]))
 
