@@ -1,5 +1,6 @@
 """An HTTP relay in front of a node that records requests and injects faults."""
 
+import collections
 import contextlib
 import json
 import socket
@@ -9,6 +10,7 @@ from dataclasses import dataclass
 
 PASS, LOSE, HANG = "pass", "lose the response", "accept the request and do nothing"
 WITHHOLD = "execute the request and keep the response back"
+recent_ports = collections.deque(maxlen=1000)
 
 
 @dataclass
@@ -57,6 +59,14 @@ def shut(*sockets):
             each.shutdown(socket.SHUT_RDWR)
 
 
+def listen(address):
+    """Avoids the ports of earlier relays, whose clients may still be retrying."""
+    while (listener := socket.create_server(address)).getsockname()[1] in recent_ports and not address[1]:
+        listener.close()
+    recent_ports.append(listener.getsockname()[1])
+    return listener
+
+
 class Relay:
     """`rule(request)` returns one of the actions above, the bytes of a response, or the seconds by which to delay the response.
 
@@ -67,7 +77,7 @@ class Relay:
         self.added_headers = b""  # They are inserted into each response of the node.
         self.hides_disconnects, self.closed = False, threading.Event()
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
-        self.listener = socket.create_server(address)
+        self.listener = listen(address)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
 
