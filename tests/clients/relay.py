@@ -1,5 +1,6 @@
 """An HTTP relay in front of a node that records requests and injects faults."""
 
+import collections
 import contextlib
 import json
 import socket
@@ -9,6 +10,7 @@ from dataclasses import dataclass
 
 PASS, LOSE, HANG = "pass", "lose the response", "accept the request and do nothing"
 WITHHOLD = "execute the request and keep the response back"
+recent_ports = collections.deque(maxlen=1000)
 
 
 @dataclass
@@ -19,6 +21,12 @@ class Request:
     body: bytes
     at: float
     executed: bool = False
+
+    @property
+    def renews(self):
+        """Whether it is a renewal of any kind, or a batch of them."""
+        names = [each["op"] for each in json.loads(self.body)["requests"]] if self.target == "/v1/batch" else [self.target]
+        return all(word.partition("?")[0].endswith(("renew", "renew_many", "extend", "heartbeat")) for word in names)
 
 
 def response(status, code, retryable=False, headers="Coord-Node: relay\r\n"):
@@ -51,6 +59,14 @@ def shut(*sockets):
             each.shutdown(socket.SHUT_RDWR)
 
 
+def listen(address):
+    """Avoids the ports of earlier relays, whose clients may still be retrying."""
+    while (listener := socket.create_server(address)).getsockname()[1] in recent_ports and not address[1]:
+        listener.close()
+    recent_ports.append(listener.getsockname()[1])
+    return listener
+
+
 class Relay:
     """`rule(request)` returns one of the actions above, the bytes of a response, or the seconds by which to delay the response.
 
@@ -58,8 +74,10 @@ class Relay:
 
     def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0), records_probes=True):
         self.records_probes = records_probes
+        self.added_headers = b""  # They are inserted into each response of the node.
+        self.hides_disconnects, self.closed = False, threading.Event()
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
-        self.listener = socket.create_server(address)
+        self.listener = listen(address)
         self.url = "http://{}:{}".format(*self.listener.getsockname())
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -91,11 +109,15 @@ class Relay:
                     elif action != HANG:
                         node.sendall(head + b"\r\n" + request.body)
             finally:
+                if self.hides_disconnects:  # The request keeps waiting, as it does at a node that has died.
+                    self.closed.wait()
                 shut(node)
 
     def respond(self, node, client, latest):
         with contextlib.suppress(OSError):
             while (data := node.recv(65536)) and latest:
+                if not latest["request"].executed:
+                    data = data.replace(b"\r\n", b"\r\n" + self.added_headers, 1)
                 latest["request"].executed = True
                 if latest["action"] == LOSE:
                     break
@@ -112,13 +134,22 @@ class Relay:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def kill(self):
         shut(self.listener, *self.connections)
+
+    def __exit__(self, *_):
+        self.closed.set()
+        self.kill()
         self.listener.close()
 
 
 class Tunnel(Relay):
     """Forwards bytes without reading them, so that a test can break TLS connections."""
+
+    opens_at = 0.0  # New connections get no response before this time.
+
+    def open_connections(self):
+        return [each for each in self.connections if each.fileno() >= 0]
 
     def serve(self, client):
         def copy(source, target):
@@ -127,6 +158,7 @@ class Tunnel(Relay):
                     target.sendall(data)
             shut(target)
 
+        time.sleep(max(self.opens_at - time.monotonic(), 0))
         with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.port)) as node:
             threading.Thread(target=copy, args=(node, client), daemon=True).start()
             copy(client, node)
