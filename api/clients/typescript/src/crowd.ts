@@ -8,11 +8,10 @@ export const SLOW_RENEWAL = 500;
 export const KEYED_PAUSE_MAX = 6000; // A request keeps its place in a queue for 10 s after its node has died.
 const WINDOW_MAX = 60_000;
 const WINDOW_MEMORY = 60_000; // A node that has just started does not know how many clients are about to connect.
-const SLACK = 1 / 2; // This constant and the next four are multiples of the window.
+const SLACK = 1 / 2; // This constant and the next two are multiples of the window.
 const PAUSE_MIN = 1 / 8;
 const STRAINED_PAUSE_MAX = 2;
-const SPARE_DELAY_MIN = 1;
-const SPARE_DELAY_MAX = 1.5;
+const SPARE_SPREAD_MAX = 12_000; // The next node may be stopped 15 s after the window.
 const LONG_CLAIM_MIN = 120_000;
 const LONG_CLAIM_MAX = 240_000;
 const SHORT_CLAIMS_PERIOD = 3_600_000;
@@ -44,7 +43,8 @@ export class Crowd {
 
   /** Returns how long to wait before replacing the spare connection. */
   spareDelay(): number {
-    return this.window * between(SPARE_DELAY_MIN, SPARE_DELAY_MAX);
+    const spread = Math.min(this.window, SPARE_SPREAD_MAX);
+    return this.window + between(spread / 2, spread);
   }
 
   /** Returns how long the claim of an idle worker waits. */

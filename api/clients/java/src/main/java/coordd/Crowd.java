@@ -13,12 +13,11 @@ final class Crowd {
     private static final long WINDOW_MAX = 60 * Clock.SECOND;
     /** A node that has just started does not know how many clients are about to connect. */
     private static final long WINDOW_MEMORY = 60 * Clock.SECOND;
-    /** This constant and the next four are multiples of the window. */
+    /** This constant and the next two are multiples of the window. */
     private static final double SLACK = 0.5;
     private static final double PAUSE_MIN = 0.125;
     private static final double STRAINED_PAUSE_MAX = 2;
-    private static final double SPARE_DELAY_MIN = 1;
-    private static final double SPARE_DELAY_MAX = 1.5;
+    private static final long SPARE_SPREAD_MAX = 12 * Clock.SECOND; // The next node may be stopped 15 s after the window.
     private static final long LONG_CLAIM_MIN = 120 * Clock.SECOND;
     private static final long LONG_CLAIM_MAX = 240 * Clock.SECOND;
     private static final long SHORT_CLAIMS_PERIOD = 3600 * Clock.SECOND;
@@ -47,8 +46,8 @@ final class Crowd {
 
     /** Returns how long to wait before replacing the spare connection. */
     long spareDelay() {
-        long current = window;
-        return Clock.between((long) (SPARE_DELAY_MIN * current), (long) (SPARE_DELAY_MAX * current));
+        long spread = Math.min(window, SPARE_SPREAD_MAX);
+        return window + Clock.between(spread / 2, spread);
     }
 
     /** Returns how long the claim of an idle worker waits. */
