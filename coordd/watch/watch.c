@@ -463,8 +463,6 @@ uint64_t watches_next_ms(const struct watches *watches)
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
     if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;
-    if (watches->catchup_resumes_ms && watches->catchup_resumes_ms < until_ms)
-        until_ms = watches->catchup_resumes_ms;
     if (watches->holders.first && watches->session_until_ms < until_ms) until_ms = watches->session_until_ms;
     const struct timer *first = heap_first(&watches->deadlines);
     return first && first->at_ms < until_ms ? first->at_ms : until_ms;

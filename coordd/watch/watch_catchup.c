@@ -2,16 +2,13 @@
  * for all who need it. A watcher joins when it has what lies before the convoy; at the end of the history all
  * who are left in it become live, in the same step, so nothing falls in between. */
 #include "base/check.h"
-#include "base/min_max.h"
 #include "coord/primitive/kv/kv_last_change.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { ROWS_PER_TURN = 256, BYTES_PER_TURN = 1024 * 1024 };
-enum { COSTLY_BYTES = 4 * BYTES_PER_TURN, REST_FACTOR = 3, REST_MS_MAX = 500 };
 
 bool watch_catchup_pending(const struct watches *watches)
 {
-    if (watches->catchup_resumes_ms) return false;
     return watches->state_counts[WATCHER_WAITING] || watches->state_counts[WATCHER_CATCHING_UP];
 }
 
@@ -58,18 +55,8 @@ static void arrive(struct watches *watches)
     watches->catchup_revision = watches->view.applied;
 }
 
-/* Encoding a single event can take far longer than the budget. A series of such events would make every turn
- * long, and a renewal needs several turns. */
-static void rest_if_costly(struct watches *watches, size_t bytes, uint64_t began_ms, uint64_t now_ms)
-{
-    if (bytes > COSTLY_BYTES && now_ms - began_ms > WATCH_LIVE_MS)
-        watches->catchup_resumes_ms = now_ms + lesser(REST_FACTOR * (now_ms - began_ms), REST_MS_MAX);
-}
-
 void watch_catchup_step(struct watches *watches)
 {
-    if (watches->catchup_resumes_ms && boottime_ms() >= watches->catchup_resumes_ms)
-        watches->catchup_resumes_ms = 0;
     if (!watch_catchup_pending(watches)) return;
     if (!watches->state_counts[WATCHER_CATCHING_UP]) begin(watches);
     join(watches);
@@ -77,8 +64,7 @@ void watch_catchup_step(struct watches *watches)
     /* To keep up with new entries, it may also read as many revisions as were applied, and use the time that
      * live deliveries have left. */
     uint64_t left_ms = watches->live_spent_ms < WATCH_LIVE_MS ? WATCH_LIVE_MS - watches->live_spent_ms : 0;
-    uint64_t began_ms = boottime_ms(),
-             until_ms = began_ms + WATCH_STEP_MS + (watches->live_revisions ? left_ms : 0);
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS + (watches->live_revisions ? left_ms : 0);
     size_t read = 0;
     for (size_t rows = 0; rows < ROWS_PER_TURN + watches->live_revisions && read < BYTES_PER_TURN; rows++) {
         struct event_cursor cursor;
@@ -90,8 +76,6 @@ void watch_catchup_step(struct watches *watches)
         watches->catchup_revision = cursor.event.revision;
         read += revision_send_stored(watches, &cursor, WATCHER_CATCHING_UP);
         arena_reset(&watches->arena);
-        uint64_t now_ms = boottime_ms();
-        rest_if_costly(watches, read, began_ms, now_ms);
-        if (now_ms >= until_ms) return;
+        if (boottime_ms() >= until_ms) return;
     }
 }

@@ -234,10 +234,9 @@ struct watches {
     size_t live_revisions;  /* the revisions with events in this iteration */
     uint64_t live_spent_ms; /* the time that live deliveries have taken in this iteration */
     struct shared_chunks shared;
-    struct map outlines;         /* by revision */
-    uint64_t rights_serial;      /* It increases when the permissions of readers change. */
-    struct watcher *favored;     /* It may exceed the budget, and no other may until `favored_until_ms`. */
-    uint64_t catchup_resumes_ms; /* when the catch-up ends its rest after a costly event, or 0 */
+    struct map outlines;     /* by revision */
+    uint64_t rights_serial;  /* It increases when the permissions of readers change. */
+    struct watcher *favored; /* It may exceed the budget, and no other may until `favored_until_ms`. */
     uint64_t favored_until_ms, starved_retry_ms;
     struct chunk *bookmarks[STREAM_FORMS]; /* the cached bookmark for the revision in `bookmarked` */
     uint64_t bookmarked[STREAM_FORMS];

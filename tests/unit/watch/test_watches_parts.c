@@ -248,30 +248,6 @@ static void a_slow_turn_leaves_the_rest_to_later_turns(void **state)
     read_to_the_end(world, &client, 1);
 }
 
-static void the_catch_up_rests_after_a_costly_event(void **state)
-{
-    struct world *world = *state;
-    struct stream stream = {0};
-    uint64_t since = one(world, "a", 0);
-    begin(world);
-    tell_large(world, "a", 1, KIND_MADE, 8 * (size_t)LARGE);
-    end(world);
-    one(world, "later", 2);
-    struct call *call = open_since(world, &stream, "", since);
-    clock_step_ms = 30;
-    turn(world);
-    clock_step_ms = 0;
-    assert_true(stream.text.size > LARGE);
-    credit(world, call, &stream);
-    turn(world);
-    assert_int_equal(watches_counts(world->watches).live, 0);
-    assert_in_range(watches_next_ms(world->watches), 1, clock_ms + 500);
-    clock_ms += 500;
-    turn(world);
-    assert_int_equal(watches_counts(world->watches).live, 1);
-    buffer_free(&stream.text);
-}
-
 static void live_deliveries_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
@@ -551,7 +527,6 @@ int main(void)
         TEST(a_revision_that_is_trimmed_midway_ends_with_a_reset),
         TEST(a_deletion_in_a_part_has_the_same_previous_value_as_a_live_one),
         TEST(a_slow_turn_leaves_the_rest_to_later_turns),
-        TEST(the_catch_up_rests_after_a_costly_event),
         TEST(live_deliveries_share_the_time_of_a_turn),
         TEST(the_catch_up_outruns_any_rate_of_entries),
         TEST(more_watchers_of_a_topic_do_not_read_more_of_the_history),
