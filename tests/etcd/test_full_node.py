@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.etcd.http2 import Connection, message
-from tests.etcd.servers import metric
+from tests.etcd.servers import EtcdNode, metric
 from tests.etcd.small_node import MIB, SmallNode
 from tests.support.etcd_memory import start_many
 from tests.support.node import Client, until
@@ -124,6 +124,13 @@ def lacking(node: FullNode, *arguments: Any) -> Any:
     return status == 503 and body["code"] == "overloaded" and body["resource"]
 
 
+def test_a_grpc_error_names_its_resource(tmp_path: Path) -> None:
+    with EtcdNode(tmp_path, "--streams-max", "16") as node, Connection(node.etcd_port) as raw:
+        raw.receive(raw.start("Watch", message("Watch", create_request={"key": b"a"}) * 16, end=False), "Watch", 16)
+        assert raw.call("Observe", name=b"e")[1].endswith("(resource: streams)")
+        assert metric(node, 'capacity_rejected_total{resource="streams"}') == 1
+
+
 def test_a_full_node_serves_renewals_and_releases_everything(tmp_path: Path) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     node = FullNode(tmp_path, "--zookeeper-timeout-max", "1h", "--api-threads", str(THREADS))
@@ -140,12 +147,13 @@ def test_a_full_node_serves_renewals_and_releases_everything(tmp_path: Path) -> 
         fill("zookeeper_watches", crowd.add_zookeeper_watches)
         fill("discovery", crowd.add_discovery)
         fill("events", crowd.add_events)
-        while accounts(node)["streams"]["used"] < accounts(node)["streams"]["limit"]:
+
+        def rejects_streams() -> bool:
             crowd.add_streams()
-        with Stream(node.port, "/v1/watch?prefix=/kv/quiet") as stream:
-            assert stream.refusal()[1]["resource"] == "streams"
-        with Connection(node.etcd_port) as raw:
-            assert raw.call("Observe", name=b"e")[1].endswith("(resource: streams)")
+            with Stream(node.port, "/v1/watch?prefix=/kv/quiet") as stream:
+                return stream.head()[0] == 503 and bool(stream.refusal()[1]["resource"] == "streams")
+
+        until(rejects_streams, "the streams are used up", limit_s=600)
         fill("request_memory", crowd.add_waits)
 
         while not is_full(accounts(node)["connection_memory"]):

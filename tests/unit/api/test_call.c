@@ -3,6 +3,7 @@
  * records what it would send. The tests play the node's part through the mailbox. */
 #include "api/call/call.h"
 #include "base/memory.h"
+#include "base/resource.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/kv/kv.h"
 #include "tests/support/calls.h"
@@ -455,7 +456,7 @@ static void only_two_backups_run_at_a_time(void **state)
     assert_int_equal(pass(), 2);
     node_respond(0, OUTCOME_NO_LEADER);
     node_respond(1, OUTCOME_NO_LEADER);
-    assert_int_equal(world.shared.backups, 0);
+    assert_int_equal(resource_used(RESOURCE_BACKUPS), 0);
 }
 
 /* --- streams --- */
