@@ -42,6 +42,7 @@ def api_permissions(folder):
 # directory -> (own headers it may include, whether it may include a system header)
 PERMISSIONS = {
     "lib/base/crc32c_arm64.h": ((), lambda header, _: header in C_LIBRARY | {"sys/auxv.h"}),  # the processor's features
+    "lib/base/resource.c": (("base/",), lambda header, _: header in C_LIBRARY | {"stdatomic.h"}),  # shared by all threads
     "lib/base/": (("base/",), lambda header, _: header in C_LIBRARY),
     "lib/raft/": (("base/", "raft/"), lambda header, _: header in C_LIBRARY),
     "lib/coord/": (("base/", "coord/"), lambda header, _: header in C_LIBRARY),
