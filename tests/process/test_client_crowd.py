@@ -85,7 +85,7 @@ def test_only_a_crowd_delays_waits_and_streams(client: Start, node: Node, word: 
 def test_overload_delays_a_wait_by_at_most_a_quarter_and_no_call(client: Start, node: Node) -> None:
     for wait, least, most in ("0s", 0, 1), ("12s", 3 / 8, 4):
         with Relay(node.port, first(crowded(60000, "overloaded"))) as relay:
-            assert ended(client("call", "lock.acquire", wait, f"--wait={wait}", through(relay)))[0] == 0
+            assert ended(client("call", "lock.acquire", wait, f"wait={wait}", through(relay)))[0] == 0
             rejected, retry = relay.matching("/acquire")
             assert least <= retry.at - rejected.at < most
 

@@ -14,8 +14,6 @@ enum {
     PAUSE_MS = 100,
     PAUSE_MAX_MS = 1000,
     FDS = 2,
-    ESTABLISHED_MS =
-        1000, /* A wait or stream that fails after this time has probably failed with many others. */
     RENEWAL_INTERVALS = 3, /* An attempt to renew stays in flight for this multiple of request.attempt_ms. */
     QUIET_WAIT_MS =
         6000 /* A node that has a waiting request is probed after this time without any response. */
@@ -289,7 +287,9 @@ static bool check_attempt(struct choice *choice, const struct exchange *exchange
 {
     struct node_attempt attempt = exchange->attempt;
     const struct known_node *node = attempt.node;
-    int64_t now = (int64_t)boot_ms(), slack = (int64_t)exchange->slack_ms;
+    int64_t now = (int64_t)boot_ms(),
+            slack =
+                (int64_t)(exchange->request.wait_ms ? crowd_slack_ms(exchange->crowd) : exchange->slack_ms);
     if (exchange->from_node) return choice_is_foreign(choice, node) && choice_abandons(choice, attempt);
     /* A frozen node keeps its connections open. A wait gives up its place only after a probe has failed. */
     if (exchange->request.wait_ms && now - attempt.sent >= QUIET_WAIT_MS + slack &&
@@ -447,7 +447,7 @@ static bool all_failed_with(const struct client *client, enum failure at_least)
 
 static bool was_established(const struct response *response)
 {
-    return boot_ms() >= response->sent_ms + ESTABLISHED_MS;
+    return boot_ms() >= response->sent_ms + CROWD_ESTABLISHED_MS;
 }
 
 /* Returns an additional pause for a wait or stream that was established when it failed. All clients of a node

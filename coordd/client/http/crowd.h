@@ -7,6 +7,7 @@
 #include "base/slice.h"
 
 enum {
+    CROWD_ESTABLISHED_MS = 1000, /* A wait or stream that fails later has probably failed with many others. */
     CROWD_KEYED_PAUSE_MS =
         6000, /* A wait without a lease keeps its place for only 10 s after its node has died. */
     CROWD_SHORT_CLAIM_MS = 30000, /* Any proxy allows a wait of this length. */

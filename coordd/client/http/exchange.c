@@ -163,6 +163,16 @@ static void restore_signals(void)
     signals_blocked = false;
 }
 
+/* libcurl repeats a request by itself if a reused connection closes without a response. Behind a load balancer, all
+ * waits of a crowd would then reconnect immediately. */
+static bool repeats_wait_in_crowd(const struct exchange *exchange)
+{
+    long sent = 0;
+    curl->getinfo(exchange->easy, CURLINFO_REQUEST_SIZE, &sent);
+    return sent && exchange->request.wait_ms && exchange->crowd->window_ms &&
+           boot_ms() >= exchange->response.sent_ms + CROWD_ESTABLISHED_MS;
+}
+
 /* libcurl does not reuse a connection after its credentials have changed. The files are therefore reloaded
  * only when a new connection is needed, so that a bad rotation does not end a connection that works. */
 static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpose)
@@ -172,7 +182,8 @@ static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpo
     exchange->resolving = false;
     restore_signals();
     credentials_reload(exchange->cluster);
-    return has_old_credentials(exchange) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
+    exchange->was_cut = repeats_wait_in_crowd(exchange);
+    return exchange->was_cut || has_old_credentials(exchange) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
 }
 
 /* If this fails, libcurl continues with the name's next address. */
@@ -419,8 +430,9 @@ static bool can_use_last_address(const struct exchange *exchange)
  * the credentials have changed. */
 static void finish_or_repeat(struct exchange *exchange, CURLcode code)
 {
-    finish(exchange, code);
-    if (exchange->detached) return;
+    if (exchange->was_cut) *exchange->error = 0;
+    finish(exchange, exchange->was_cut ? CURLE_GOT_NOTHING : code);
+    if (exchange->detached || exchange->was_cut) return;
     /* After one connection has timed out, libcurl 7.88 reports every later failure to connect as a timeout. */
     bool unconnected = code == CURLE_COULDNT_CONNECT || (exchange->avoided && !*exchange->address);
     if (node_is_unavailable(exchange) || (!exchange->response.complete && !unconnected))

@@ -19,6 +19,7 @@ struct exchange {
     struct exchange *next;
     CURLM *multi;
     struct cluster *cluster;
+    const struct crowd *crowd;
     const struct endpoint *endpoint;
     char fixed_address[NODE_ADDRESS_SIZE]; /* "" if libcurl chooses the address */
     struct node_attempt attempt;
@@ -51,8 +52,9 @@ struct exchange {
     CURL *easy;
     struct curl_slist *headers, *addresses;
     char error[CURL_ERROR_SIZE];
-    uint64_t credentials_version;                      /* the version that libcurl was given */
-    bool avoided;                                      /* It has skipped an address that failed earlier. */
+    uint64_t credentials_version; /* the version that libcurl was given */
+    bool was_cut;                 /* It has lost its connection, and may not open another. */
+    bool avoided;                 /* It has skipped an address that failed earlier. */
     bool forgot_failures, uses_last_address, reloaded; /* Each of these repetitions happens only once. */
 };
 

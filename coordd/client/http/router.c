@@ -52,6 +52,7 @@ struct exchange *router_add(struct router *router, struct known_node *node, enum
     *exchange = (struct exchange){.next = router->exchanges,
                                   .multi = router->multi,
                                   .cluster = router->cluster,
+                                  .crowd = router->crowd,
                                   .endpoint = router_endpoint(router, node),
                                   .attempt = {node, purpose, (int64_t)boot_ms()},
                                   .request = *request,
