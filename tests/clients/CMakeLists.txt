@@ -1,7 +1,7 @@
 # The client libraries and the example clients, against real nodes; see README.md.
 add_pytests(clients full nodes ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_shim>")
-list(GET released_versions 7 level_8)
-set_property(TEST clients.older_nodes.timing APPEND PROPERTY ENVIRONMENT "TEST_RELEASED=${released_builds}/${level_8}/build/coordd")
+list(GET released_versions 7 old) # This is 0.8.0.
+set_property(TEST clients.older_nodes.timing APPEND PROPERTY ENVIRONMENT "TEST_RELEASED=${released_builds}/${old}/build/coordd")
 set_property(TEST clients.older_nodes.timing PROPERTY FIXTURES_REQUIRED released)
 
 # run.sh selects the oldest toolchains. On the newest ones, CI repeats the main cases of the libraries, and the campaign all.
