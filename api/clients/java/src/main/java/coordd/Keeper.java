@@ -47,6 +47,10 @@ final class Keeper {
     private long nextTick = Clock.NEVER;
     private Runnable cancelTick = () -> {};
 
+    static { // The timer needs these classes, and cannot load them from a directory when the process has no free descriptor.
+        List.of(Round.class, Tenure.Loss.class, Log.class).forEach(Class::getName);
+    }
+
     Keeper(Transport transport) {
         this.transport = transport;
         jobs = transport.jobs;
