@@ -110,7 +110,7 @@ def batch_of_renewals(t):
     quiet, asked, taken, kept_alive = (c.hold(name=t.name + suffix, ttl=TTL, owner="me") for suffix in "abcd")
     lead = c.hold("lead", name=t.name, ttl=TTL)
     t.api("PUT", "kv/{}?lease=" + t.holders("d")[0]["lease"], "x")  # This lease now outlives its lock.
-    eventually(lambda: len(relay.matching("leases/renew")) > 1, "a batch has been renewed")
+    eventually(lambda: len(relay.matching("leases/renew") + relay.matching("/v1/batch")) > 1, "a batch has been renewed")
     t.api("POST", "locks/{}b/yield")
     t.api("POST", "locks/{}d/break")
     t.c.hold(name=t.name + "c", ttl=60, owner="me", on_conflict="takeover", wait=0).finish().result()
