@@ -14,6 +14,7 @@ import pytest
 from tests.clients.driver import LONG, eventually, together
 from tests.clients.program import Program, sleep_until
 from tests.clients.relay import LOSE, PASS, Relay, Tunnel, first, response, shut, success
+from tests.support.access import ADMIN, ask, make_token
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
 from tests.support.node import Client, Node
@@ -95,7 +96,7 @@ def test_an_idle_program_sends_at_most_18_requests_a_minute(everyone: Any) -> No
         program.check()
 
     def behind_a_proxy_that_ends_long_claims(t: Any) -> None:
-        client = t.client([(proxy := crowded(t, 500)).url])
+        client = t.client([(proxy := crowded(t, 500)).url, t.closed_port()])
         client.do("put", key=t.name, value="")
         worker = client.send("work", queue=t.name, ttl=LONG)
         claim = established(t, proxy, "/claim")
@@ -110,6 +111,44 @@ def test_an_idle_program_sends_at_most_18_requests_a_minute(everyone: Any) -> No
         assert wait_of(later[0]) <= 30, t.name
 
     everyone(with_every_kind_of_grant, behind_a_proxy_that_ends_long_claims)
+
+
+def test_claims_stay_short_at_a_sole_address(everyone: Any) -> None:
+    """Behind a load balancer, other nodes respond to the probes, so only its timeout ends a claim at a dead node."""
+    @everyone
+    def _(t: Any) -> None:
+        client = t.client([(balancer := crowded(t, 500)).url])
+        client.do("put", key=t.name, value="")
+        client.send("work", queue=t.name, ttl=LONG)
+        assert wait_of(established(t, balancer, "/claim")) <= 30, t.name
+
+
+def test_a_worker_continues_when_a_long_claim_outlives_its_access_token(everyone: Any, tmp_path: Path) -> None:
+    def check(t: Any) -> None:
+        def await_claim() -> None:
+            eventually(lambda: worker.seen("error") or ask(node, ADMIN, "GET", queue)[2].get("waiting_claims"), "a claim waits")
+
+        queue, file = f"/v1/queues/{t.name}", tmp_path / t.name
+        rules = (f"/kv/{t.name}", "read use"), (f"/queues/{t.name}", "read use")
+        file.write_text(make_token(node, f"{t.name}-old", *rules))
+        relay = t.stack.enter_context(Relay(node.port))
+        relay.added_headers = b"Coord-Reconnect-Ms: 500\r\n"
+        client = t.client([relay.url, t.closed_port()], token_file=file)
+        client.do("put", key=t.name, value="")
+        worker = client.send("work", queue=t.name, ttl=LONG)
+        await_claim()
+        file.write_text(make_token(node, f"{t.name}-new", *rules))
+        ask(node, ADMIN, "DELETE", f"/v1/auth/tokens/{t.name}-old")
+        ask(node, ADMIN, "POST", f"{queue}/tasks", {"payload": {"do": "complete", "result": 1}})
+        worker.next("task")
+        await_claim()
+        ask(node, ADMIN, "DELETE", f"/v1/auth/tokens/{t.name}-new")
+        worker.error("refused", "unauthenticated")
+
+    (admin := tmp_path / "admin").write_text(ADMIN)
+    admin.chmod(0o600)
+    with Node(tmp_path / "node", "--admin-token-file", str(admin)) as node:
+        everyone(check)
 
 
 def test_each_grant_of_a_joint_renewal_has_its_own_outcome(everyone: Any) -> None:

@@ -18,11 +18,11 @@ assert.equal(windowAfter(0, 503, "9000"), 9000);
 assert.equal(windowAfter(59, 200, "500"), 9000);
 assert.equal(windowAfter(61, 504, ""), 9000);
 assert.equal(windowAfter(61, 200, ""), 0);
-assert.equal(crowd.claimWait(), 30_000);
+assert.equal(crowd.claimWait(3), 30_000);
 assert.equal(windowAfter(62, 200, "999999"), 60_000);
 
 crowd.claimInterrupted(180_000, 20_000);
 crowd.claimInterrupted(30_000, 36_000);
-assert.ok(crowd.claimWait() >= 120_000);
+assert.ok(crowd.claimWait(3) >= 120_000);
 crowd.claimInterrupted(180_000, 60_000);
-assert.equal(crowd.claimWait(), 30_000);
+assert.equal(crowd.claimWait(3), 30_000);

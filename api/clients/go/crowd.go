@@ -48,11 +48,25 @@ func (c *crowd) observe(status int, header http.Header, at time.Duration) {
 	}
 }
 
-func (c *crowd) claimWait() time.Duration {
-	if c.window() == 0 || int64(now()) < c.shortClaimsUntil.Load() {
+// claimWait returns how long the claim of an idle worker waits.
+// A sole address may be a load balancer, behind which only the timeout ends a claim at a dead node.
+func (c *crowd) claimWait(addresses int) time.Duration {
+	if c.window() == 0 || addresses == 1 || int64(now()) < c.shortClaimsUntil.Load() {
 		return pollWait
 	}
 	return between(longClaim/2, longClaim)
+}
+
+func (c *crowd) shortenClaims() { c.shortClaimsUntil.Store(int64(now() + longClaimPause)) }
+
+// excusesClaim reports whether a worker continues after the rejection of a long claim.
+// It may have outlived its access token. The next claim is short and has the current token, so its rejection is final.
+func (c *crowd) excusesClaim(wait time.Duration, err error) bool {
+	excused := wait > pollWait && refusal(err).Status == 401
+	if excused {
+		c.shortenClaims()
+	}
+	return excused
 }
 
 // sparePause lets the waits and streams of all clients reconnect before their spare connections.
@@ -83,7 +97,7 @@ func (c *Client) paceWait(ctx context.Context, r *request, v verdict, sent, left
 	lasted, limit := now()-sent, (sent+left-now())/4
 	if r.idleClaim {
 		if limit = never; left > pollWait && lasted > pollWait && v.header["Coord-Node"] == nil {
-			c.crowd.shortClaimsUntil.Store(int64(now() + longClaimPause))
+			c.crowd.shortenClaims()
 		}
 	} else if r.key != "" {
 		limit = min(limit, keyedPause)

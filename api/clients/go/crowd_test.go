@@ -40,7 +40,7 @@ func TestClaimsBecomeShortAfterAProxyHasCutOne(t *testing.T) {
 	for _, header := range []http.Header{{"Coord-Node": {"n1"}}, nil} {
 		cut := verdict{reply: reply{outcome: outcome{status: 503, header: header}}, failed: &setback{}}
 		c.paceWait(context.Background(), &request{idleClaim: true}, cut, now()-time.Minute, longClaim)
-		if wait := c.crowd.claimWait(); (wait == pollWait) != (header == nil) {
+		if wait := c.crowd.claimWait(3); (wait == pollWait) != (header == nil) {
 			t.Fatalf("after a response with %v, claims wait for %v", header, wait)
 		}
 	}

@@ -185,11 +185,13 @@ func (w *worker) claimOf(slots int) api.Args {
 
 func (w *worker) poll(slots int) {
 	w.polling = true
-	r := w.claims.next(w.claimOf(slots), w.client.crowd.claimWait()).pinned(&pin{})
+	r := w.claims.next(w.claimOf(slots), w.client.crowd.claimWait(len(w.client.endpoints()))).pinned(&pin{})
 	r.idleClaim = r.wait >= pollWait
 	w.exchange(w.claiming, r, slots, func(d delivery, err error) {
 		w.polling = false
-		w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
+		if !w.client.crowd.excusesClaim(r.wait, err) {
+			w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
+		}
 	})
 }
 

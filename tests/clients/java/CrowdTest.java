@@ -29,12 +29,12 @@ class CrowdTest {
 
     @Test
     void claimsAreLongUntilAProxyInterruptsOne() throws IOException {
-        assertEquals(30, crowd.claimWait().toSeconds());
+        assertEquals(30, crowd.claimWait(3).toSeconds());
         windowAfter(0, 200, "500");
         crowd.claimInterrupted(180 * Clock.SECOND, 20 * Clock.SECOND);
         crowd.claimInterrupted(30 * Clock.SECOND, 36 * Clock.SECOND);
-        assertTrue(crowd.claimWait().toSeconds() >= 120);
+        assertTrue(crowd.claimWait(3).toSeconds() >= 120);
         crowd.claimInterrupted(180 * Clock.SECOND, 60 * Clock.SECOND);
-        assertEquals(30, crowd.claimWait().toSeconds());
+        assertEquals(30, crowd.claimWait(3).toSeconds());
     }
 }

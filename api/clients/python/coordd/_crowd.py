@@ -62,9 +62,19 @@ class Crowd:
     def spare_delay(self) -> float:
         return self.window + _uniform(0.5, 1) * min(self.window, SPARE_SPREAD_MAX)
 
-    def claim_wait(self) -> float:
-        """Returns the wait of an idle worker. Each claim costs log entries."""
-        return _uniform(*LONG_CLAIM_WAIT) if self.window and now() >= self._short_claims_until else CLAIM_WAIT
+    def claim_wait(self, addresses: int) -> float:
+        """Returns the wait of an idle worker. Each claim costs log entries.
+
+        A sole address may be a load balancer, behind which only the timeout ends a claim at a dead node."""
+        return _uniform(*LONG_CLAIM_WAIT) if self.window and addresses > 1 and now() >= self._short_claims_until else CLAIM_WAIT
+
+    def excuses_claim(self, wait: float, status: int) -> bool:
+        """Returns whether a worker continues after the rejection of a long claim.
+
+        It may have outlived its access token. The next claim is short and has the current token, so its rejection is final."""
+        if excused := wait > CLAIM_WAIT and status == 401:
+            self.note_broken_claim(wait)
+        return excused
 
     def note_broken_claim(self, lasted: float) -> None:
         """A proxy may have ended the claim, because it limits the duration of requests."""

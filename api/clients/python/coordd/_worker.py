@@ -270,11 +270,11 @@ class Worker:
         return {"queues": self.queues, "order": "strict" if self.strict else None}
 
     def _next_claim(self) -> tuple[str, Json]:
-        count = len(self.queues)
+        count, idle_wait = len(self.queues), self.nodes.router.crowd.claim_wait(self.nodes.count)
         if count == 1:
-            return "queue.claim", {"queue": self.queues[0], "wait": self.nodes.router.crowd.claim_wait()}
+            return "queue.claim", {"queue": self.queues[0], "wait": idle_wait}
         if now() >= self.rotate_until:
-            return "queue.claim_any", self._all_queues() | {"wait": self.nodes.router.crowd.claim_wait()}
+            return "queue.claim_any", self._all_queues() | {"wait": idle_wait}
         for _ in range(count):
             self.queues = [*self.queues[1:], self.queues[0]]
             if self.empty_claims or now() >= self.skip_until.get(self.queues[-1], 0):
@@ -388,6 +388,8 @@ class Worker:
                 if error.code == OTHER_CLUSTER:
                     log.warning("the results of tasks of queue %r were discarded, because the cluster has been replaced", queue)
                     return True
+                if self.nodes.router.crowd.excuses_claim(request.wait, error.status):
+                    return False
                 too_new = error.code == "cluster_level"
                 if operation == "queue.next" and (too_new or error.status in (400, 413, 422)):
                     raise

@@ -1,5 +1,6 @@
 // The pauses and time limits of a client whose cluster reports that it has many clients. Without that report, they add nothing.
 
+import { Refused } from "./errors.js";
 import type { Response } from "./response.js";
 import { now, sleep } from "./time.js";
 
@@ -47,9 +48,23 @@ export class Crowd {
     return this.window + between(spread / 2, spread);
   }
 
-  /** Returns how long the claim of an idle worker waits. */
-  claimWait(): number {
-    return this.window && now() >= this.#shortClaimsUntil ? Math.round(between(LONG_CLAIM_MIN, LONG_CLAIM_MAX)) : CLAIM_WAIT;
+  /**
+   * Returns how long the claim of an idle worker waits.
+   * A sole address may be a load balancer, behind which only the timeout ends a claim at a dead node.
+   */
+  claimWait(addresses: number): number {
+    const prolonged = this.window && addresses > 1 && now() >= this.#shortClaimsUntil;
+    return prolonged ? Math.round(between(LONG_CLAIM_MIN, LONG_CLAIM_MAX)) : CLAIM_WAIT;
+  }
+
+  /**
+   * Returns whether a worker continues after the rejection of a long claim.
+   * It may have outlived its access token. The next claim is short and has the current token, so its rejection is final.
+   */
+  excusesClaim(wait: number, error: unknown): boolean {
+    const excused = wait > CLAIM_WAIT && error instanceof Refused && error.status === 401;
+    if (excused) this.claimInterrupted(wait, wait);
+    return excused;
   }
 
   /** Records a claim that has ended without a response of a node, perhaps at the time limit of a proxy. */

@@ -158,7 +158,7 @@ class Worker<Payload> {
   async #waitForTasks(): Promise<void> {
     const { claims, stopping } = this.setup;
     const max = this.#freeSlots();
-    const [operation, args] = claims.next(max, this.keeper.nodes.crowd.claimWait());
+    const [operation, args] = claims.next(max, this.keeper.nodes.crowd.claimWait(this.keeper.nodes.all.length));
     try {
       await this.#exchange(operation, args, max, stopping);
     } catch (error) {
@@ -252,6 +252,7 @@ class Worker<Payload> {
         for (const tenure of tenures) this.#start(tenure, first, claimed);
       }
     } catch (error) {
+      if (this.keeper.nodes.crowd.excusesClaim(request.wait, error)) return;
       // 410 means that an attempt whose response was lost was executed, and that its claim has ended since.
       // A queue that was deleted has taken its tasks with it, and the next claim waits for it to be created again.
       if (!(error instanceof Refused && (error.status === 410 || error.code === "queue_not_found"))) throw error;

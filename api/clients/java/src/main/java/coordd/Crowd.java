@@ -50,10 +50,25 @@ final class Crowd {
         return window + Clock.between(spread / 2, spread);
     }
 
-    /** Returns how long the claim of an idle worker waits. */
-    Duration claimWait() {
-        boolean prolonged = window > 0 && Clock.now() >= shortClaimsUntil;
+    /**
+     * Returns how long the claim of an idle worker waits.
+     * A sole address may be a load balancer, behind which only the timeout ends a claim at a dead node.
+     */
+    Duration claimWait(int addresses) {
+        boolean prolonged = window > 0 && addresses > 1 && Clock.now() >= shortClaimsUntil;
         return Duration.ofNanos(prolonged ? Clock.between(LONG_CLAIM_MIN, LONG_CLAIM_MAX) : CLAIM_WAIT);
+    }
+
+    /**
+     * Returns whether a worker continues after the rejection of a long claim.
+     * It may have outlived its access token. The next claim is short and has the current token, so its rejection is final.
+     */
+    boolean excusesClaim(long wait, CoorddException error) {
+        boolean excused = wait > CLAIM_WAIT && error != null && error.hasStatus(401);
+        if (excused) {
+            claimInterrupted(wait, wait);
+        }
+        return excused;
     }
 
     /** Records a claim that has ended without a response of a node, perhaps at the time limit of a proxy. */

@@ -117,11 +117,14 @@ final class Worker {
         int slots = freeSlots();
         if (slots > 0 && !polling && (reporting.isEmpty() || !claims.withReports())) {
             polling = true;
-            Request claim = claims.next(options.with("max", slots), keeper.transport.crowd.claimWait());
+            Crowd crowd = keeper.transport.crowd;
+            Request claim = claims.next(options.with("max", slots), crowd.claimWait(keeper.transport.nodes().size()));
             claim.idleClaim = claim.wait >= Crowd.CLAIM_WAIT;
             exchange(stopping, claim, slots, delivery -> {
                 polling = false;
-                stopIfRejected(claims.observe(delivery));
+                if (!crowd.excusesClaim(claim.wait, delivery.error)) {
+                    stopIfRejected(claims.observe(delivery));
+                }
             });
         }
     }
