@@ -57,6 +57,8 @@ void link_rates_tick(struct node *node)
         uint64_t to = i < config->member_count ? config->members[i].node : 0;
         if (link->to != to) *link = (struct link_rate){.to = to};
         if (!to || to == self) continue;
+        /* After a long turn, the queue may have waited for this thread. */
+        if (passed_ms > BURST_MS + node->settings.heartbeat_ms) link->queued_bytes = 0;
         if (node->now_ms >= link->sampled_ms + LINK_RATE_INTERVAL_MS + distance_current_ms(node, self, to))
             take_sample(link, peers_traffic(node->peers, to), node->now_ms);
     }

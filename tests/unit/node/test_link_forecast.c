@@ -177,6 +177,15 @@ static void one_slow_sample_barely_changes_a_rate(void **state)
     assert_in_range(pass(1, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
 }
 
+static void a_pause_of_the_sender_is_not_a_slow_link(void **state)
+{
+    (void)state;
+    pass(1, 0, BACKLOG);
+    follower.now_ms += 1000;
+    pass(1, BACKLOG / 4, BACKLOG * 3 / 4);
+    assert_false(rejects_put(LINK_WINDOW_MIN, LINK_WINDOW_MIN));
+}
+
 /* Applies one command, which has waited for the window and has then been in flight. */
 static void apply_after(uint64_t waited_ms, uint64_t flight_ms, size_t bytes)
 {
@@ -245,6 +254,7 @@ int main(void)
         TEST(a_hidden_queue_rejects_late_commands_but_one_pause_does_not),
         TEST(a_narrow_link_gets_longer_samples),
         TEST(one_slow_sample_barely_changes_a_rate),
+        TEST(a_pause_of_the_sender_is_not_a_slow_link),
         TEST(a_quick_flight_neither_inflates_nor_shrinks_the_window),
         TEST(a_longer_route_widens_the_window_but_a_queue_in_the_network_does_not),
         TEST(a_slow_disk_does_not_shrink_the_window),
