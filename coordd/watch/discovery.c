@@ -232,11 +232,13 @@ void discovery_close(struct watches *watches, struct watcher *watcher)
     free(watcher->subscriptions);
 }
 
-/* Ends the streams of the largest rosters until the others fit. */
+/* Ends the streams of the largest rosters until the others fit. A burst in another resource lowers the limit for a
+ * moment, which rejects only new streams. */
 static void keep_budget(struct watches *watches)
 {
     struct discovery *discovery = watches->discovery;
-    while (discovery->feeds.first && !resource_fits(RESOURCE_DISCOVERY, 0)) {
+    while (discovery->feeds.first &&
+           resource_used(RESOURCE_DISCOVERY) > resource_maximum(RESOURCE_DISCOVERY)) {
         struct feed *largest = discovery->feeds.first;
         CHAIN_EACH (feed, &discovery->feeds, link)
             if (feed->roster.bytes >= largest->roster.bytes) largest = feed;

@@ -110,6 +110,25 @@ static void the_largest_roster_yields_to_the_memory_budget(void **state)
     memory_set_limit(UINT64_MAX);
 }
 
+static void a_burst_in_another_resource_ends_no_stream(void **state)
+{
+    struct stream stream = {0};
+    memory_set_limit(512 << 20);
+    put_member(*state, "a", 1, 1);
+    discover(*state, &stream, "a", 0);
+    expect(*state, &stream, 1, 1);
+    size_t other_rosters = resource_maximum(RESOURCE_DISCOVERY) / 2;
+    resource_reserve(RESOURCE_DISCOVERY, other_rosters);
+    resource_reserve(RESOURCE_BYTES_IN_FLIGHT, memory_ceiling());
+    put_member(*state, "a", 2, 1);
+    turn(*state);
+    resource_release(RESOURCE_BYTES_IN_FLIGHT, memory_ceiling());
+    resource_release(RESOURCE_DISCOVERY, other_rosters);
+    memory_set_limit(UINT64_MAX);
+    assert_true(stream.text.size && !stream.last);
+    buffer_free(&stream.text);
+}
+
 /* Responds as a leader that has just had a heartbeat of each member. Returns how many of those the stream gets. */
 static size_t heartbeats_after(struct world *world, struct stream *stream, uint64_t pause_ms)
 {
@@ -169,6 +188,7 @@ static void many_readers_get_heartbeats_less_often(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(the_largest_roster_yields_to_the_memory_budget),
+                                       TEST(a_burst_in_another_resource_ends_no_stream),
                                        TEST(a_slow_node_works_in_steps),
                                        TEST(only_the_periodic_refresh_sends_all_heartbeats),
                                        TEST(many_readers_get_heartbeats_less_often),
