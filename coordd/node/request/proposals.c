@@ -189,7 +189,7 @@ static void reject(struct node *node, struct ticket *ticket, enum resource resou
 {
     ticket->call->response.resource = resource;
     fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED,
-                  resource == RESOURCE_BYTES_IN_FLIGHT
+                  ticket->waiter.waits
                       ? "this node has no memory left for so large a response; retry later, or with "
                         "fewer writes in one batch or connection"
                       : resource_table[resource].message);
@@ -204,7 +204,7 @@ static void queue_admitted(struct node *node)
     }
     for (struct ticket *ticket; (ticket = admission_excess(node));) {
         CHAIN_APPEND(&node->request.proposals.queued, proposal_of(ticket), link);
-        reject(node, ticket, ticket->waiter.waits ? RESOURCE_BYTES_IN_FLIGHT : RESOURCE_WRITE_QUEUE);
+        reject(node, ticket, RESOURCE_WRITE_QUEUE);
     }
 }
 

@@ -1,6 +1,7 @@
 // links: node_fake support
 /* Fair queuing, admission control and the time budget of reads, with a clock that the tests control. */
 #include "api/call/release.h"
+#include "base/resource.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/txn/txn.h"
@@ -211,18 +212,39 @@ static void a_slow_link_limits_large_commands_and_lets_small_ones_pass(void **st
     end_all(21);
 }
 
-static void a_write_waits_for_the_memory_for_its_response(void **state)
+enum { VALUE_BYTES = 100000, POOL_BYTES = 10 * VALUE_BYTES };
+
+/* Returns a write with a large response. Its pool is full. */
+static struct call *write_without_memory(struct node *node)
 {
-    enum { VALUE_BYTES = 100000, POOL_BYTES = 10 * VALUE_BYTES };
-    struct node *node = &world.leader;
     struct call *call = new_call(node, "kv.delete", "key=a prev=true");
     struct slice value = slice_of(arena_alloc(&world.arena, VALUE_BYTES), VALUE_BYTES);
     struct apply apply;
-    (void)state;
     apply_begin(&apply, node->rows, &world.arena, 1, 1, 1);
     kv_operation(KV_OP_PUT)->apply(&apply, &(struct kv_put_args){.key = SLICE("a"), .value = value});
     call->pool = pool_new(POOL_BYTES, POOL_BYTES);
     pool_resize(call->pool, NULL, 0, POOL_BYTES);
+    return call;
+}
+
+static void a_write_that_has_waited_too_long_for_memory_counts_as_backlog(void **state)
+{
+    struct node *node = &world.leader;
+    struct call *call = write_without_memory(node);
+    (void)state;
+    proposals_add_call(node, call);
+    node->now_ms += 2 * (uint64_t)ADMISSION_WAIT_MS;
+    proposals_send(node);
+    assert_int_equal(call->response.outcome, OUTCOME_OVERLOADED);
+    assert_int_equal(resource_table[call->response.resource].metric, REFUSED_BACKLOG);
+    pool_free(call->pool);
+}
+
+static void a_write_waits_for_the_memory_for_its_response(void **state)
+{
+    struct node *node = &world.leader;
+    struct call *call = write_without_memory(node);
+    (void)state;
     assert_int_equal(request_many(call, 0, 2), 0);
     assert_int_equal(request_many(new_call(node, "kv.delete", "key=b"), 2, 1), 1);
     assert_null(admission_next(node));
@@ -482,6 +504,7 @@ int main(void)
         TEST(a_burst_of_any_command_on_distinct_objects_shares_its_flushes),
         TEST(a_slow_link_limits_large_commands_and_lets_small_ones_pass),
         TEST(a_write_waits_for_the_memory_for_its_response),
+        TEST(a_write_that_has_waited_too_long_for_memory_counts_as_backlog),
         TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
         TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
         TEST(after_a_long_turn_reads_wait_for_the_renewals_that_it_delayed),
