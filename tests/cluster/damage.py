@@ -26,6 +26,7 @@ TARGETS = ("state", "log", "state", "log end", "other")
 MOMENTS = ("running", "killed", "running", "stopped")
 KEYS, LOCKS = 150, 8
 PART = 20  # faults for each cluster of a run from the command line
+PROMPT_COMMIT_BYTES = 256 << 10  # A node does not postpone the commit that follows such an entry.
 REPAIRING = "repairing this node"
 
 
@@ -83,6 +84,10 @@ class Model:
                 key = "k/" + "long" * 150 * (number < 10) + f"{number:03}"
                 self.random.choice((self.put, self.put, self.create, self.get, self.delete, self.lock))(key)
                 self.steps += 1
+
+    def write_to_log(self, size):
+        """The condition fails, so the state does not grow."""
+        assert self.call("PUT", "/v1/kv/absent?if_match=1", "x" * size)[0] == 412
 
     def audit(self, name, may_fail=False):
         """Compares a scan of all keys on one node with the model."""
@@ -161,6 +166,9 @@ def apply_fault(cluster, model, seed):
             path = choose_file(node.data, target, moment, draw)
             older = path.read_bytes() if kind == "stale" else b""
             model.step(5)
+            if (kind, target) == ("stale", "state") and VICTIM in cluster.running():
+                model.write_to_log(PROMPT_COMMIT_BYTES)
+                until(lambda: path.read_bytes()[:2 * PAGE] != older[:2 * PAGE], "a commit changes a meta page", pause_s=0.05)
             if moment != "running" and VICTIM in cluster.running():
                 (cluster.kill9 if moment == "killed" else cluster.stop)(VICTIM)
             if (at := damage(path, kind, target, older, draw)) is None:
@@ -174,6 +182,7 @@ def apply_fault(cluster, model, seed):
 
     if moment == "running":
         model.audit(VICTIM, may_fail=True)
+        model.write_to_log(PROMPT_COMMIT_BYTES)
         goal = model.steps + 15  # These span a commit of the state.
         model.step(10)
         until(lambda: model.steps >= goal, "more requests", pause_s=0.05)
@@ -201,7 +210,7 @@ def campaign(cluster, seeds):
         model = Model(cluster, seeds[0])
         until(lambda: model.call("PUT", "/v1/kv/" + "x" * 600, "")[0] < 300, "long keys are allowed", pause_s=0.05)
         for _ in range(17):  # These fill the first segment of the log, but not the state.
-            assert model.call("PUT", "/v1/kv/absent?if_match=1", "x" * 500_000)[0] == 412
+            model.write_to_log(500_000)
         model.step(300)
         load = threads.submit(model.run, ending)
         try:
