@@ -104,15 +104,17 @@ static void say_greeting(struct drive *drive)
 static void say_proof(struct drive *drive)
 {
     uint8_t proof[PEER_PROOF_SIZE];
-    struct slice greetings = slice_of(drive->session.greetings, sizeof drive->session.greetings);
+    struct slice greetings = slice_of(drive->session.greetings, (size_t)2 * PEER_GREETING_SIZE);
     peer_prove(&drive->secret, !drive->session.dials, greetings, proof);
     uint8_t twist = choice(drive);
     if (twist & 1)
         proof[twist >> 3] ^= twist;
     else if (drive->session.stage == PEER_PROVING && !drive->wire.size)
         drive->proved = true;
-    if (!drive->sealing.mac)
+    if (!drive->sealing.mac) {
+        drive->sealing.is_gmac = drive->world.level >= PEER_GMAC_LEVEL;
         peer_seal_begin(&drive->sealing, &drive->secret, !drive->session.dials, greetings);
+    }
     buffer_add(&drive->wire, proof, sizeof proof);
 }
 
@@ -183,6 +185,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct drive drive;
     static const uint8_t nonce[PEER_NONCE_SIZE] = "a nonce";
+    static const uint8_t levels[] = {0, PEER_PARITY_LEVEL, PEER_GMAC_LEVEL, PEER_GMAC_LEVEL};
     drive = (struct drive){.identity = {1, 1, "n1"}, .script = slice_of(data, size)};
     uint8_t kind = choice(&drive);
     if (kind & 1) {
@@ -191,7 +194,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     drive.world = (struct peer_world){.identity = &drive.identity,
                                       .advertise = "here:1",
-                                      .level = kind & 16 ? PEER_PARITY_LEVEL : 0,
+                                      .level = levels[kind >> 4 & 3],
                                       .secrets = &drive.secret,
                                       .secret_count = drive.secret.size > 0};
     drive.session =
