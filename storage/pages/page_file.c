@@ -97,7 +97,7 @@ void page_prefetch(const struct page_file *file, uint64_t first, uint64_t count)
 }
 
 /* Of a large value, only the first page is read. Appended leaves alternate with the pages of their values, so a request
- * spans small gaps. A leaf whose values all lie in such a gap needs no further request. */
+ * spans small gaps. A leaf whose values are all in such a gap needs no further request. */
 void page_prefetch_below(const struct page_file *file, const struct page *page)
 {
     enum { GAP_PAGES = 8 };
