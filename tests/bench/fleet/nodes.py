@@ -54,7 +54,7 @@ class Nodes(Common, servers.Processes):
         return command
 
     def ready(self):
-        return all(self.ask(name, "GET", "/v1/locks") is not None for name in self.names)
+        return all(self.ask(name, "GET", "/readyz") is not None for name in self.names)
 
     def leader(self):
         return until(lambda: self.request("GET", "/v1/cluster")["leader"], "a leader", pause_s=0.1)
