@@ -75,7 +75,9 @@ def test_only_a_crowd_delays_waits_and_streams(client: Start, node: Node, word: 
         relay.requests.clear()
         relay.disconnect()
         await_age(established, 4.5)
-        assert len(relay.matching(word)) == (0 if window_ms else 1)
+        # Outside a crowd, libcurl itself repeats the request. If that overtakes the disconnect, a numbered retry follows.
+        attempts = [each.headers.get("coord-attempt") for each in relay.matching(word)]
+        assert not attempts if window_ms else len(attempts) == 1 or attempts == [None, "2"]
         assert word == "/watch" or len(relay.matching("/renew")) >= 2
         process.terminate()
         ended(process, 3)
