@@ -8,7 +8,7 @@
 
 enum {
     SLOW_FOR_MS = 1000, /* A briefer queue may be a burst or a pause. */
-    BURST_MS = 500,     /* Over a shorter time, a narrow link can look broken. */
+    BURST_MS = 500,     /* Over a shorter time, buffers can make a link look broken or fast. */
     SLOW_START_ROUND_TRIPS = 10,
     BRIEF_MS = 4000,
     KEPT_FACTOR = 4,
@@ -30,13 +30,16 @@ static void take_sample(struct link_rate *link, struct peer_traffic traffic, uin
     uint64_t took_ms = now_ms - link->sampled_ms;
     bool queues = bytes < link->queued_bytes, slow = queues && bytes > PEERS_BUSY_BYTES;
     if (queues && !slow && took_ms < BURST_MS) return;
+    if (!slow) took_ms = larger(took_ms, BURST_MS);
     uint64_t bytes_per_s = bytes * 1000 / took_ms;
     if ((!slow && bytes_per_s > RECOVERY_FACTOR * link->bytes_per_s) ||
         now_ms >= link->slow_ms + larger(kept_ms(link), BRIEF_MS))
         link->lasted_ms = 0;
-    if (slow) {
-        uint64_t past_ms = lesser(link->lasted_ms, AVERAGED_MS);
+    /* A link that has emptied its queue might have delivered more, so its sample can only raise the rate. */
+    uint64_t past_ms = lesser(link->lasted_ms, AVERAGED_MS);
+    if (slow || bytes_per_s > link->bytes_per_s)
         link->bytes_per_s = (past_ms * link->bytes_per_s + 1000 * bytes) / (past_ms + took_ms);
+    if (slow) {
         link->lasted_ms += took_ms;
         link->slow_ms = now_ms;
     }
@@ -59,7 +62,9 @@ void link_rates_tick(struct node *node)
         if (!to || to == self) continue;
         /* After a long turn, the queue may have waited for this thread. */
         if (passed_ms > BURST_MS + node->settings.heartbeat_ms) link->queued_bytes = 0;
-        if (node->now_ms >= link->sampled_ms + LINK_RATE_INTERVAL_MS + distance_current_ms(node, self, to))
+        /* A sample should begin as soon as there is a queue. */
+        if (link->queued_bytes <= PEERS_BUSY_BYTES ||
+            node->now_ms >= link->sampled_ms + LINK_RATE_INTERVAL_MS + distance_current_ms(node, self, to))
             take_sample(link, peers_traffic(node->peers, to), node->now_ms);
     }
 }
