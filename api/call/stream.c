@@ -6,15 +6,36 @@
 
 /* --- chunks --- */
 
-struct chunk *chunk_new(struct slice bytes)
+/* The bytes may lie in the block. */
+static struct chunk *place_chunk(void *block, struct slice bytes)
 {
     CHECK(bytes.size <= UINT32_MAX);
-    struct chunk *chunk = memory_new(sizeof *chunk + bytes.size);
+    struct chunk *chunk = block;
+    memmove(chunk->bytes, bytes.data, bytes.size);
     atomic_init(&chunk->references, 1);
     chunk->size = (uint32_t)bytes.size;
-    memcpy(chunk->bytes, bytes.data, bytes.size);
+    chunk->batch = NULL;
     resource_reserve(RESOURCE_EVENTS, bytes.size);
     return chunk;
+}
+
+struct chunk *chunk_new(struct slice bytes)
+{
+    return place_chunk(memory_new(sizeof(struct chunk) + bytes.size), bytes);
+}
+
+struct chunk *chunk_take(struct buffer *text)
+{
+    enum { COPIED_MAX = 128 * 1024 }; /* Above this size, the page faults of a new block dominate. */
+    struct slice bytes = buffer_slice(text);
+    if (bytes.size <= COPIED_MAX || text->data == text->lent) {
+        struct chunk *copy = chunk_new(bytes);
+        buffer_free(text);
+        return copy;
+    }
+    void *block = memory_resize(text->data, sizeof(struct chunk) + bytes.size);
+    *text = (struct buffer){0};
+    return place_chunk(block, slice_of(block, bytes.size));
 }
 
 void chunk_hold(struct chunk *chunk)

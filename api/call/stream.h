@@ -29,6 +29,8 @@ struct chunk {
 
 /* The new chunk has one reference. */
 struct chunk *chunk_new(struct slice bytes);
+/* Like chunk_new, and also frees the buffer. A large one becomes the chunk, which saves a second block. */
+struct chunk *chunk_take(struct buffer *text);
 void chunk_hold(struct chunk *chunk);
 void chunk_release(struct chunk *chunk);
 /* Returns the size of all chunks in this process. */

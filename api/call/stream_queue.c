@@ -324,8 +324,7 @@ static void end_with_event(struct stream *stream, const char *type, struct slice
 {
     struct buffer text = {0};
     stream_control(type, dispatcher_view(stream->dispatcher)->applied, false, detail, stream->form, &text);
-    struct chunk *chunk = chunk_new(buffer_slice(&text));
-    buffer_free(&text);
+    struct chunk *chunk = chunk_take(&text);
     push(stream, chunk);
     chunk_release(chunk);
     stream->lost = true;

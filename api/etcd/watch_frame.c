@@ -52,8 +52,7 @@ struct chunk *watch_frame_without_prev(const struct chunk *chunk)
         etcd_append_element(ETCD_WATCH_EVENTS, &etcd_event_type, &event, &out);
         arena_reset(&arena);
     }
-    struct chunk *copy = chunk_new(buffer_slice(&out));
-    buffer_free(&out);
+    struct chunk *copy = chunk_take(&out);
     arena_free(&arena);
     return copy;
 }

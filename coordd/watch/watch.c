@@ -104,8 +104,7 @@ struct chunk *watch_control(const char *type, uint64_t revision, bool resumable,
 {
     struct buffer text = {0};
     stream_control(type, revision, resumable, slice_text(detail), form, &text);
-    struct chunk *chunk = chunk_new(buffer_slice(&text));
-    buffer_free(&text);
+    struct chunk *chunk = chunk_take(&text);
     return chunk;
 }
 

@@ -52,8 +52,7 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
     struct buffer text = {0};
     send_text(watches, &call->arena, &event, "held", false, call->request.form, &text);
     if (sends_keepalives(watches)) add_keepalive(watches, held, event.revision, call->request.form, &text);
-    struct chunk *chunk = chunk_new(buffer_slice(&text));
-    buffer_free(&text);
+    struct chunk *chunk = chunk_take(&text);
     struct watcher *watcher = watcher_new(watches, call, &held->request);
     watcher->held = held;
     watcher->seen = watcher->resume_revision = event.revision;
@@ -136,8 +135,7 @@ bool watches_session(struct watches *watches, uint64_t session, uint64_t until_m
 static void send_keepalive(struct watches *watches, struct watcher *watcher, struct buffer *text)
 {
     add_keepalive(watches, watcher->held, watches->view.applied, watcher->form, text);
-    struct chunk *chunk = chunk_new(buffer_slice(text));
-    buffer_free(text);
+    struct chunk *chunk = chunk_take(text);
     send_chunk(watches, watcher, chunk, false);
     chunk_release(chunk);
 }

@@ -309,10 +309,9 @@ static void finish(struct watches *watches, struct watcher *watcher)
     uint64_t applied = watches->view.applied;
     struct buffer text = {0};
     stream_control("bookmark", applied, true, (struct slice){0}, watcher->form, &text);
-    struct chunk *chunk = chunk_new(buffer_slice(&text));
+    struct chunk *chunk = chunk_take(&text);
     send_chunk(watches, watcher, chunk, false);
     chunk_release(chunk);
-    buffer_free(&text);
     watcher->resume_revision = applied;
     initial_free(watcher->initial);
     watcher->initial = NULL;

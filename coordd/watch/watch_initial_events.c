@@ -14,7 +14,7 @@ bool initial_send(struct watches *watches, struct watcher *watcher, const struct
         send_event_text(watches, &watches->arena, event, true, watcher->form, &text);
     bool admitted = text.size <= WATCH_SMALL_BYTES || watch_memory_admits(watches, watcher);
     if (admitted) {
-        struct chunk *chunk = chunk_new(buffer_slice(&text));
+        struct chunk *chunk = chunk_take(&text);
         send_chunk(watches, watcher, chunk, false);
         chunk_release(chunk);
     } else {

@@ -107,7 +107,7 @@ static struct chunk *chunk_of(struct watches *watches, struct watcher *watcher, 
     struct buffer text = {0};
     encode(watches, *part, watcher->place, &text);
     bool large = text.size > WATCH_SMALL_BYTES;
-    if (!large || collected || watch_memory_admits(watches, watcher)) chunk = chunk_new(buffer_slice(&text));
+    if (!large || collected || watch_memory_admits(watches, watcher)) chunk = chunk_take(&text);
     if (chunk && (large || part->more)) shared_add(watches, part, chunk);
     buffer_free(&text);
     return chunk;

@@ -110,13 +110,13 @@ static struct chunk *chunk_of(struct sending *sending, struct match *match, stru
     if (match->denied[watcher->form] && !watcher->held) return NULL;
     struct buffer text = {0};
     send_event_text(watches, sending->arena, match->event, more, watcher->form, &text);
+    sending->bytes += text.size;
     bool large = text.size > WATCH_SMALL_BYTES;
     if (large && !watcher->held && !watch_memory_admits(watches, watcher))
         match->denied[watcher->form] = true;
     else
-        *place = chunk_new(buffer_slice(&text));
+        *place = chunk_take(&text);
     if (*place && large) shared_add(watches, &part, *place);
-    sending->bytes += text.size;
     buffer_free(&text);
     return *place;
 }

@@ -212,6 +212,25 @@ static void a_chunk_lives_as_long_as_anybody_holds_it(void **state)
     assert_int_equal(chunk_bytes_alive(), before);
 }
 
+static void a_chunk_takes_a_buffer_of_any_size(void **state)
+{
+    (void)state;
+    uint64_t before = chunk_bytes_alive();
+    for (uint32_t words = 1; words < 1000000; words *= 8) {
+        struct buffer text = {0}, expected = {0};
+        for (uint32_t i = 1; i <= words; i++) buffer_add_u32le(&text, i);
+        buffer_add_slice(&expected, buffer_slice(&text));
+        struct chunk *chunk = chunk_take(&text);
+        assert_null(text.data);
+        assert_null(chunk->batch);
+        assert_int_equal(chunk_bytes_alive(), before + expected.size);
+        assert_memory_equal(chunk->bytes, expected.data, expected.size);
+        chunk_release(chunk);
+        buffer_free(&expected);
+    }
+    assert_int_equal(chunk_bytes_alive(), before);
+}
+
 static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
 {
     (void)state;
@@ -261,6 +280,7 @@ int main(void)
         cmocka_unit_test(tags_of_what_can_be_waited_for),
         cmocka_unit_test(streams_go_on_behind_their_last_event),
         cmocka_unit_test(a_chunk_lives_as_long_as_anybody_holds_it),
+        cmocka_unit_test(a_chunk_takes_a_buffer_of_any_size),
         cmocka_unit_test(parcels_come_to_their_home_in_order_behind_the_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
