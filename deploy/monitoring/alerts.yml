@@ -29,7 +29,7 @@ groups:
       - alert: CoorddProblem
         expr: >-
           max by (job, code, severity) (
-          coordd_problems{code!~"no_leader|member_down|member_crashed|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held|access_gap"}
+          coordd_problems{code!~"no_leader|member_down|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held|access_gap"}
           and on (job, instance) coordd_ready == 1) > 0
         for: 5m
         annotations:

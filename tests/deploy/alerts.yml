@@ -44,7 +44,14 @@ tests:
               summary: A node of coordd has crashed or was killed
               description: Run `coordd doctor` to see the node and its crash record.
               runbook: /guide/reference/problems.html#member_crashed
-      - {eval_time: 9m, alertname: CoorddProblem, exp_alerts: []}
+      - eval_time: 9m
+        alertname: CoorddProblem
+        exp_alerts:
+          - exp_labels: {severity: info, job: coordd, code: member_crashed}
+            exp_annotations:
+              summary: coordd has the problem member_crashed
+              description: Run `coordd doctor`, or open the console, to see what is affected and what to do.
+              runbook: /guide/reference/problems.html#member_crashed
       - {eval_time: 12m, alertname: CoorddNodeCrashed, exp_alerts: *crashed}
 
   - name: one node is down, the others serve
