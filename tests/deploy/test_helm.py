@@ -226,6 +226,12 @@ def test_the_scheduler_spreads_the_nodes_over_zones_and_machines(api):
             assert (machines[4] is None) == (release == "required"), "only a requirement makes a pod wait for the full machine"
 
 
+@pytest.mark.parametrize("values, validates", [("backup.keep=7", True), ("backup.validate=false", False),
+                                               ("backup.image=old", False), ("backup.image=new,backup.validate=true", True)])
+def test_a_custom_backup_image_gets_no_flag_that_it_may_lack(api, values, validates):
+    assert ("--validate" in helm(api, "template", CHART, "--set", f"image=coordd,{values}")) == validates
+
+
 @pytest.mark.parametrize("value", ["replicas=2", "backup.keep=0", "acessControl=true", "image=", "spread=wide"])
 def test_a_wrong_value_is_rejected(api, value):
     with pytest.raises(AssertionError, match=re.search(r"(\w+)=", value)[1]):

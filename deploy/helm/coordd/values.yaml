@@ -73,6 +73,8 @@ backup:
   env: []
   envFrom: []
   resources: {}
+  # Whether each backup is validated. By default, it is unless you set backup.image, which needs coordd 0.9.0 or later for that.
+  validate: null
 
 # These objects need the Prometheus Operator.
 monitoring:

@@ -23,7 +23,8 @@ spec:
             - name: backup
               {{- include "coordd.container" (.Values.backup.image | default .Values.image) | nindent 14 }}
               workingDir: /tmp
-              args: [backup, /backups, --validate, --keep, {{ int .Values.backup.keep | quote }}{{ with .Values.backup.pipe }}, --pipe, {{ replace "$" "$$" . | toJson }}{{ end }}]
+              {{- $validates := ternary .Values.backup.validate (empty .Values.backup.image) (kindIs "bool" .Values.backup.validate) }}
+              args: [backup, /backups, {{ if $validates }}--validate, {{ end }}--keep, {{ int .Values.backup.keep | quote }}{{ with .Values.backup.pipe }}, --pipe, {{ replace "$" "$$" . | toJson }}{{ end }}]
               env:
                 - {name: COORDD_ENDPOINTS, value: "{{ include "coordd.scheme" . }}://{{ $name }}:7400"}
                 {{- include "coordd.credentials" . | indent 16 }}
