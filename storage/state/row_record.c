@@ -43,8 +43,7 @@ void row_record_put(MDB_cursor *cursor, struct slice slot, const struct row_reco
     size_t size = body_at + record->body.size;
     MDB_val k = state_val(slot), v = {size + RECORD_CRC_SIZE, NULL};
     state_must(mdb_cursor_put(cursor, &k, &v, MDB_RESERVE | flags), "put");
-    uint8_t *bytes = v.mv_data;
-    if (!bytes) state_fail(MDB_CORRUPTED, "put"); /* In a damaged page, LMDB may reserve nothing. */
+    uint8_t *bytes = state_reserved(v);
     if (body_at) {
         memcpy(bytes, &key_size, sizeof key_size);
         memcpy(bytes + sizeof key_size, record->key.data, key_size);

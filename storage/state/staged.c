@@ -70,8 +70,7 @@ static void write_chunks(struct writer *writer, size_t least)
         uint32_t crc = crc32c(crc32c(0, key.data, key.size), rest.data, size);
         MDB_val k = state_val(key), v = {size + sizeof crc, NULL};
         state_must(mdb_put(writer->stored->writer.txn, writer->stored->about, &k, &v, MDB_RESERVE), "stage");
-        if (!v.mv_data) state_fail(MDB_CORRUPTED, "stage");
-        memcpy(v.mv_data, rest.data, size);
+        memcpy(state_reserved(v), rest.data, size);
         memcpy((char *)v.mv_data + size, &crc, sizeof crc);
         writer->size.bytes += size;
         rest = slice_skip(rest, size);

@@ -135,6 +135,13 @@ static inline void state_must(int error, const char *what)
     if (error) state_fail(error, what);
 }
 
+/* Returns the space of a put with MDB_RESERVE. In a damaged page, LMDB may succeed without reserving any. */
+static inline uint8_t *state_reserved(MDB_val value)
+{
+    if (!value.mv_data) state_fail(MDB_CORRUPTED, "put");
+    return value.mv_data;
+}
+
 static inline MDB_val state_val(struct slice bytes)
 {
     return (MDB_val){bytes.size, (void *)bytes.data};
