@@ -50,9 +50,7 @@ static uint64_t served_cost(const struct node *node, uint64_t leader, uint64_t v
     uint64_t cost =
         larger(inverse(link_rates_of(node, leader, voter)), inverse(link_rates_of(node, voter, leader)));
     if (!cost) cost = inverse(suspected_rate(node, voter));
-    if (cost || !report_of(node, voter).stalled) return cost;
-    /* A voter with a slow disk would stall under any leader. */
-    return peer_info_of(node, voter).flush_ms > DISK_SLOW_MS ? 0 : inverse(STALLED_BYTES_PER_S);
+    return cost || !report_of(node, voter).stalled ? cost : inverse(STALLED_BYTES_PER_S);
 }
 
 /* Returns 0 if this leader serves a quorum without a known limit. */
@@ -134,8 +132,7 @@ static void send_echo(struct node *node, struct echo *echo, uint64_t to, size_t 
 {
     struct wire_echo wire = {.sent_ms = node->now_ms,
                              .padding = slice_of(arena_alloc(&node->turn, bytes), bytes)};
-    *echo =
-        (struct echo){.to = to, .sent_ms = node->now_ms, .bytes = bytes, .bytes_per_s = echo->bytes_per_s};
+    *echo = (struct echo){.to = to, .sent_ms = node->now_ms, .bytes = bytes};
     node_send(node, to, WIRE_ECHO, &wire);
 }
 
@@ -171,15 +168,12 @@ static void repeat_lost_echoes(struct node *node)
             send_echo(node, echo, echo->to, ECHO_BYTES_MIN);
 }
 
-/* A single slow echo may be a pause or a lost packet, so a result counts only if the previous echo supports it. */
 static void continue_echoes(struct node *node, struct echo *echo)
 {
-    uint64_t took_ms = larger(node->now_ms - echo->sent_ms, 1), previous = echo->bytes_per_s;
+    uint64_t took_ms = larger(node->now_ms - echo->sent_ms, 1);
     echo->bytes_per_s = 2 * echo->bytes * 1000 / took_ms;
     if (took_ms < ECHO_MS && echo->bytes < ECHO_BYTES_MAX)
         send_echo(node, echo, echo->to, 2 * echo->bytes);
-    else if (!previous || echo->bytes_per_s < previous / 2)
-        send_echo(node, echo, echo->to, echo->bytes);
     else
         echo->bytes = 0;
 }

@@ -36,7 +36,7 @@ struct fitness {
     struct echo {
         uint64_t to, sent_ms;
         uint64_t bytes;       /* The size of the echo in flight, or 0 when the result is final. */
-        uint64_t bytes_per_s; /* The rate of the last echo that has returned. */
+        uint64_t bytes_per_s; /* The final result. */
     } echoes[RAFT_MEMBERS_MAX];
 };
 

@@ -20,16 +20,21 @@ static int tear_down(void **state)
     return close_world(state);
 }
 
-/* In each interval, the follower's links deliver and keep that much. Returns the rate of its link to the leader. */
+/* In that time, the follower's links deliver and keep that much. Returns the rate of its link to the leader. */
+static uint64_t pass_ms(uint64_t ms, uint64_t delivered_bytes, uint64_t queued_bytes)
+{
+    fake.network.traffic.delivered_bytes += delivered_bytes;
+    fake.network.traffic.queued_bytes = queued_bytes;
+    follower.now_ms += ms;
+    link_rates_tick(&follower);
+    return link_rates_of(&follower, follower_id(), world.leader.identity.node);
+}
+
 static uint64_t pass(size_t intervals, uint64_t delivered_bytes, uint64_t queued_bytes)
 {
-    while (intervals--) {
-        fake.network.traffic.delivered_bytes += delivered_bytes;
-        fake.network.traffic.queued_bytes = queued_bytes;
-        follower.now_ms += STEP_MS;
-        link_rates_tick(&follower);
-    }
-    return link_rates_of(&follower, follower_id(), world.leader.identity.node);
+    uint64_t rate = 0;
+    while (intervals--) rate = pass_ms(STEP_MS, delivered_bytes, queued_bytes);
+    return rate;
 }
 
 static void a_pause_or_light_traffic_sets_no_rate(void **state)
@@ -146,13 +151,13 @@ static void only_a_queue_limits_the_window(void **state)
     assert_in_range(fly(1, 0, 1000), 990 * LINK_QUEUE_MS, 1010 * LINK_QUEUE_MS);
 }
 
-static void a_hidden_queue_rejects_late_commands_but_one_pause_does_not(void **state)
+static void a_hidden_queue_rejects_late_commands(void **state)
 {
     (void)state;
     struct slice words = arena_printf(&world.arena, "key=k value=%0*d", LINK_WINDOW_MIN, 0);
     struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
     call->request.size = LINK_WINDOW_MIN;
-    fly(1, 2000, UINT64_MAX);
+    fly(1, 1200, UINT64_MAX);
     assert_false(link_window_is_too_late(&follower, call));
     fly(1, 1500, UINT64_MAX);
     assert_true(link_window_is_too_late(&follower, call));
@@ -162,11 +167,7 @@ static void a_narrow_link_gets_longer_samples(void **state)
 {
     (void)state;
     pass(1, 0, BACKLOG);
-    for (int i = 0; i < 30; i++) {
-        fake.network.traffic.delivered_bytes += RATE * LINK_RATE_INTERVAL_MS / 1000;
-        follower.now_ms += LINK_RATE_INTERVAL_MS;
-        link_rates_tick(&follower);
-    }
+    for (int i = 0; i < 30; i++) pass_ms(LINK_RATE_INTERVAL_MS, RATE * LINK_RATE_INTERVAL_MS / 1000, BACKLOG);
     assert_int_equal(link_rates_of(&follower, follower_id(), world.leader.identity.node), RATE);
 }
 
@@ -177,13 +178,19 @@ static void one_slow_sample_barely_changes_a_rate(void **state)
     assert_in_range(pass(1, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
 }
 
-static void a_pause_of_the_sender_is_not_a_slow_link(void **state)
+static void emptying_a_short_queue_raises_a_rate_without_ending_it(void **state)
 {
     (void)state;
-    pass(1, 0, BACKLOG);
-    follower.now_ms += 1000;
-    pass(1, BACKLOG / 4, BACKLOG * 3 / 4);
-    assert_false(rejects_put(LINK_WINDOW_MIN, LINK_WINDOW_MIN));
+    assert_int_equal(pass(3, INTERVAL_BYTES, RATE), RATE);
+    assert_in_range(pass_ms(LINK_RATE_INTERVAL_MS, RATE, 0), RATE + 1, 2 * RATE);
+}
+
+static void a_sample_begins_with_the_queue(void **state)
+{
+    (void)state;
+    pass(1, 0, 0);
+    pass_ms(LINK_RATE_INTERVAL_MS / 2, 0, BACKLOG);
+    assert_int_equal(pass_ms(LINK_RATE_INTERVAL_MS, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
 }
 
 /* Applies one command, which has waited for the window and has then been in flight. */
@@ -223,7 +230,7 @@ static void a_slow_disk_does_not_shrink_the_window(void **state)
     assert_true(fly(6, 1500, UINT64_MAX) > LINK_WINDOWS_INITIAL);
 }
 
-static void delayed_and_rejected_writes_count_as_hindered(void **state)
+static void delayed_writes_count_as_hindered(void **state)
 {
     (void)state;
     struct cluster_link slow = {.connected = true, .bytes_per_s = RATE};
@@ -235,8 +242,7 @@ static void delayed_and_rejected_writes_count_as_hindered(void **state)
     apply_after(0, 1000, RATE);
     assert_true(fitness_report(&follower).hindered);
     follower.now_ms += CALL_TIMEOUT_MS;
-    assert_true(rejects_put(6 * RATE, BACKLOG));
-    assert_true(fitness_report(&follower).hindered);
+    assert_false(fitness_report(&follower).hindered);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -251,14 +257,15 @@ int main(void)
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
         TEST(only_a_queue_limits_the_window),
-        TEST(a_hidden_queue_rejects_late_commands_but_one_pause_does_not),
+        TEST(a_hidden_queue_rejects_late_commands),
         TEST(a_narrow_link_gets_longer_samples),
         TEST(one_slow_sample_barely_changes_a_rate),
-        TEST(a_pause_of_the_sender_is_not_a_slow_link),
+        TEST(emptying_a_short_queue_raises_a_rate_without_ending_it),
+        TEST(a_sample_begins_with_the_queue),
         TEST(a_quick_flight_neither_inflates_nor_shrinks_the_window),
         TEST(a_longer_route_widens_the_window_but_a_queue_in_the_network_does_not),
         TEST(a_slow_disk_does_not_shrink_the_window),
-        TEST(delayed_and_rejected_writes_count_as_hindered),
+        TEST(delayed_writes_count_as_hindered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -159,14 +159,6 @@ static void a_new_leader_that_is_unfit_leaves_for_a_stable_voter(void **state)
     assert_int_equal(lead_for(node, 1), 2);
 }
 
-static void voters_that_stall_on_slow_disks_do_not_depose_the_leader(void **state)
-{
-    struct node *node = *state;
-    stall_voters(node);
-    told[2].flush_ms = told[3].flush_ms = 3000;
-    assert_int_equal(lead_for(node, 100), 0);
-}
-
 /* The leader's links have a queue for 400 ms, and deliver 100 kB/s meanwhile. */
 static void queue_briefly(struct node *node)
 {
@@ -195,8 +187,8 @@ static void a_brief_queue_counts_if_writes_remain_hindered(void **state)
     assert_int_equal(lead_for(node, 5), 2);
 }
 
-/* Tests the link to voter 3 for leader 2, with a pause during one of the echoes. Returns the reported rate. */
-static uint64_t test_link(struct node *node, uint64_t bytes_per_ms, size_t paused_echo)
+/* Tests the link to voter 3 for leader 2. Returns the reported rate. */
+static uint64_t test_link(struct node *node, uint64_t bytes_per_ms)
 {
     node->status.leader = 2;
     told[2].report = (struct wire_report){.term = ++node->status.term, .wants_echoes = true};
@@ -206,16 +198,16 @@ static uint64_t test_link(struct node *node, uint64_t bytes_per_ms, size_t pause
     for (size_t i = 0; (echo = fake_take_frame(3, WIRE_ECHO)); i++) {
         assert_in_range(i, 0, 6);
         assert_int_equal(fitness_report(node).quorum_bytes_per_s, 0);
-        node->now_ms += 2 * echo->padding.size / bytes_per_ms + (i == paused_echo ? 1500 : 0);
+        node->now_ms += 2 * echo->padding.size / bytes_per_ms;
         fitness_receive_echo(node, 3, &(struct wire_echo){echo->sent_ms, true, echo->padding});
     }
     return fitness_report(node).quorum_bytes_per_s;
 }
 
-static void one_pause_does_not_spoil_the_test_of_a_link(void **state)
+static void echoes_measure_the_rate_of_a_link(void **state)
 {
-    for (size_t i = 0; i < 6; i++) assert_in_range(test_link(*state, 10000, i), 9900000, 10100000);
-    assert_in_range(test_link(*state, 20, SIZE_MAX), 19900, 20100);
+    assert_in_range(test_link(*state, 10000), 9900000, 10100000);
+    assert_in_range(test_link(*state, 20), 19900, 20100);
 }
 
 static void a_lost_echo_is_sent_again_once_the_link_is_idle(void **state)
@@ -358,9 +350,8 @@ int main(void)
         TEST(long_turns_are_not_distance),
         TEST(a_leader_leaves_if_a_stalled_quorum_does_better_without_it),
         TEST(a_new_leader_that_is_unfit_leaves_for_a_stable_voter),
-        TEST(voters_that_stall_on_slow_disks_do_not_depose_the_leader),
         TEST(a_brief_queue_counts_if_writes_remain_hindered),
-        TEST(one_pause_does_not_spoil_the_test_of_a_link),
+        TEST(echoes_measure_the_rate_of_a_link),
         TEST(a_lost_echo_is_sent_again_once_the_link_is_idle),
         TEST(an_optional_transfer_skips_unstable_voters),
         TEST(the_members_share_the_initial_window),
