@@ -6,7 +6,7 @@
 
 /* --- chunks --- */
 
-/* The bytes may lie in the block. */
+/* The bytes may overlap the block. */
 static struct chunk *place_chunk(void *block, struct slice bytes)
 {
     CHECK(bytes.size <= UINT32_MAX);
