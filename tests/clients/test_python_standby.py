@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import socket
@@ -121,7 +122,8 @@ def start(node):
 
 
 def finish(process):
-    return process.communicate(timeout=120)[0]
+    """Omits the warning about a long stall, because the length of a stall depends on how fast the other programs start."""
+    return re.sub(r".* was renewed meanwhile, .*\n", "", process.communicate(timeout=120)[0])
 
 
 def held(node, name):
