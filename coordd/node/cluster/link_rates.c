@@ -51,8 +51,8 @@ static void take_sample(struct link_rate *link, struct peer_traffic traffic, uin
 void link_rates_tick(struct node *node)
 {
     struct link_rates *rates = &node->cluster.link_rates;
-    uint64_t self = node->identity.node;
-    if (node->now_ms - rates->ticked_ms < LINK_RATE_INTERVAL_MS / 4) return;
+    uint64_t passed_ms = node->now_ms - rates->ticked_ms, self = node->identity.node;
+    if (passed_ms < LINK_RATE_INTERVAL_MS / 4) return;
     const struct raft_config *config = raft_config_in_force(node->raft);
     rates->ticked_ms = node->now_ms;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
@@ -60,6 +60,8 @@ void link_rates_tick(struct node *node)
         uint64_t to = i < config->member_count ? config->members[i].node : 0;
         if (link->to != to) *link = (struct link_rate){.to = to};
         if (!to || to == self) continue;
+        /* After a long turn, the queue may have waited for this thread. */
+        if (passed_ms > BURST_MS + node->settings.heartbeat_ms) link->queued_bytes = 0;
         /* A sample should begin as soon as there is a queue. */
         if (link->queued_bytes <= PEERS_BUSY_BYTES ||
             node->now_ms >= link->sampled_ms + LINK_RATE_INTERVAL_MS + distance_current_ms(node, self, to))

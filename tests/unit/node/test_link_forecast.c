@@ -178,6 +178,14 @@ static void one_slow_sample_barely_changes_a_rate(void **state)
     assert_in_range(pass(1, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
 }
 
+static void a_pause_of_the_sender_is_not_a_slow_link(void **state)
+{
+    (void)state;
+    pass(1, 0, BACKLOG);
+    pass_ms(1000 + STEP_MS, BACKLOG / 4, BACKLOG * 3 / 4);
+    assert_false(rejects_put(LINK_WINDOW_MIN, LINK_WINDOW_MIN));
+}
+
 static void emptying_a_short_queue_raises_a_rate_without_ending_it(void **state)
 {
     (void)state;
@@ -260,6 +268,7 @@ int main(void)
         TEST(a_hidden_queue_rejects_late_commands),
         TEST(a_narrow_link_gets_longer_samples),
         TEST(one_slow_sample_barely_changes_a_rate),
+        TEST(a_pause_of_the_sender_is_not_a_slow_link),
         TEST(emptying_a_short_queue_raises_a_rate_without_ending_it),
         TEST(a_sample_begins_with_the_queue),
         TEST(a_quick_flight_neither_inflates_nor_shrinks_the_window),
