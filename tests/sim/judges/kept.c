@@ -185,7 +185,8 @@ static bool is_kept(const struct asked *asked)
 static bool is_known(const struct grant *grant)
 {
     while ((grant = grant->upgrades))
-        if (!grant->asked || grant->asked->told) return true; /* perhaps handed on to its lease */
+        if (grant->told || !grant->asked || grant->asked->told)
+            return true; /* perhaps handed on to its lease */
     return false;
 }
 
