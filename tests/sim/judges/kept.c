@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "coord/store/key.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
@@ -33,6 +34,8 @@ static bool leads(const struct sim_node *sim)
     return node->now_ms - raft_quorum_heard_ms(node->raft) < ALONE_MS;
 }
 
+static uint64_t commit_wait_ms; /* How long the leader has waited for the entry that `commits` follows. */
+
 /* What it appended is committed soon after: nothing waits behind thousands of entries. */
 static bool commits(const struct raft_status *status)
 {
@@ -41,7 +44,8 @@ static bool commits(const struct raft_status *status)
         awaited = status->last_index;
         since_ms = world.now_ms;
     }
-    return world.now_ms < since_ms + QUIET_MS;
+    commit_wait_ms = world.now_ms - since_ms;
+    return commit_wait_ms < QUIET_MS;
 }
 
 /* It may have renewals in its mailbox whose clients went long ago. */
@@ -67,7 +71,9 @@ static uint64_t majority_trip_ms(const struct sim_node *leader)
         for (; at && sorted[at - 1] > trip_ms; at--) sorted[at] = sorted[at - 1];
         sorted[at] = trip_ms;
     }
-    return sorted[raft_config_quorum(config) - 1];
+    uint64_t trip_ms = sorted[raft_config_quorum(config) - 1];
+    /* Entries in lost or overtaken frames are sent again, which the state of the links does not show. */
+    return world.faults.lost || world.faults.delayed ? larger(trip_ms, commit_wait_ms) : trip_ms;
 }
 
 /* "When a lease ends" in api/guide/grants.md allows an expiry three round trips to a majority. The longest
