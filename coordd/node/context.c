@@ -106,6 +106,7 @@ void node_publish_state(struct node *node)
     uint64_t ahead_ms = wall_time_ahead_ms(node->rows);
     bool awaits_quorum = node->leader.term && !node->disk.saving.blocked &&
                          node->now_ms > node->status.heard_ms + 2 * node->settings.heartbeat_ms;
+    bool awaits_renewals = node->request.renewals.pause_until_ms != 0;
     const struct operation_set *suspended = &node->request.suspension.operations;
     pending_wall_time(node->pending, ahead_ms);
     watches_see(node->watches, &(struct watches_view){.rows = node->rows,
@@ -118,7 +119,8 @@ void node_publish_state(struct node *node)
                                                       .latest_ms = node->saved_ms,
                                                       .no_leader_since_ms = node->leader.unknown_since_ms,
                                                       .suspended = suspended,
-                                                      .awaits_quorum = awaits_quorum});
+                                                      .awaits_quorum = awaits_quorum,
+                                                      .awaits_renewals = awaits_renewals});
 }
 
 const char *node_name(const struct node *node)

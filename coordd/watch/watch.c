@@ -417,10 +417,15 @@ static void give_signs(struct watches *watches)
     watches->slot = (watches->slot + 1) % WATCH_SLOTS;
 }
 
-void watches_turn(struct watches *watches)
+static bool has_backlog(const struct watches *watches)
 {
-    holds_catch_up(watches);
-    watch_memory_step(watches);
+    return watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
+           parts_pending(watches) || discovery_pending(watches);
+}
+
+/* Each step encodes at least one event, which can exceed any time budget. */
+static void send_backlog(struct watches *watches)
+{
     initial_step(watches);
     discovery_step(watches);
     /* A watcher that has finished one large revision may need the next one. */
@@ -429,7 +434,15 @@ void watches_turn(struct watches *watches)
         watch_catchup_step(watches);
         if (!parts_step(watches) || boottime_ms() >= until_ms) break;
     }
-    watches->live_spent_ms = watches->live_revisions = 0;
+    watches->live_revisions = 0;
+}
+
+void watches_turn(struct watches *watches)
+{
+    holds_catch_up(watches);
+    watch_memory_step(watches);
+    if (!watches->view.awaits_renewals) send_backlog(watches);
+    watches->live_spent_ms = 0;
     polls_step(watches);
     holds_step(watches);
     uint64_t now_ms = watches->view.now_ms;
@@ -455,10 +468,9 @@ void watches_post(struct watches *watches)
 uint64_t watches_next_ms(const struct watches *watches)
 {
     bool woken = watches->woken.first;
-    bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
-                parts_pending(watches) || (woken && !response_backlog_is_full()) || watches->due.first ||
-                watches->over.first || watches->ended || pending_has_granted(watches->pending);
-    if (busy || discovery_pending(watches)) return 0;
+    bool busy = (woken && !response_backlog_is_full()) || watches->due.first || watches->over.first ||
+                watches->ended || pending_has_granted(watches->pending);
+    if (busy || (has_backlog(watches) && !watches->view.awaits_renewals)) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
     if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;

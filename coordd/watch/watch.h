@@ -38,6 +38,7 @@ struct watches_view {
     uint64_t latest_ms; /* the latest clock reading of this iteration; after now_ms if a flush took long */
     uint64_t no_leader_since_ms; /* since when no leader has been known; 0 while one is known */
     bool awaits_quorum; /* This node is the leader, and its followers are late. Large revisions then wait. */
+    bool awaits_renewals; /* A long turn has delayed renewals. Watchers that are not live then wait. */
     const struct operation_set *suspended; /* The queries that must not run, or NULL. */
 };
 void watches_see(struct watches *watches, const struct watches_view *view);

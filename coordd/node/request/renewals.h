@@ -13,14 +13,15 @@ struct node;
 enum batch_phase { BATCH_BEGIN, BATCH_COMPLETE, BATCH_PHASES };
 enum { BATCH_BYTES_MIN = 8 * 1024, BATCH_WINDOW_BYTES = 1024 * 1024, BATCH_BUDGET_US = 10000 };
 
-/* One read or batch can exceed any budget, and a renewal needs several turns. After a turn of this length, reads
- * and batches therefore pause until the single renewals that it delayed are complete, but at most equally long. */
+/* One read, batch or event can exceed any budget, and a renewal needs several turns. After a turn of this length, reads,
+ * batches and watchers that are behind therefore pause until the single renewals that it delayed are complete, but at
+ * most equally long. */
 enum { LONG_TURN_MS = 40, PAUSE_MS_MAX = 250 };
 
 struct renewals {
     uint64_t until_us[BATCH_PHASES]; /* When the phase's budget ends; 0 if it is unused in this turn. */
     uint64_t delayed_ms;             /* The long turn delayed the renewals that had arrived by this time. */
-    uint64_t pause_until_ms;         /* 0 if reads and batches do not pause. */
+    uint64_t pause_until_ms;         /* 0 if there is no pause. */
 };
 
 /* `busy_ms` is the length of the previous turn. */

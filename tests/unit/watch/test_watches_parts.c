@@ -248,6 +248,23 @@ static void a_slow_turn_leaves_the_rest_to_later_turns(void **state)
     read_to_the_end(world, &client, 1);
 }
 
+static void only_live_watchers_are_served_while_renewals_are_delayed(void **state)
+{
+    struct world *world = *state;
+    struct stream live = {0}, behind = {0};
+    open_now(world, &live, "a", EXACT);
+    world->view.awaits_renewals = true;
+    one(world, "a", 7);
+    open_since(world, &behind, "a", 0);
+    turn(world);
+    assert_string_equal(told(&live), "made a 7 at 1;");
+    assert_string_equal(told(&behind), "");
+    assert_true(watches_next_ms(world->watches) > world->view.now_ms);
+    world->view.awaits_renewals = false;
+    turn(world);
+    assert_string_equal(told(&behind), "made a 7 at 1;");
+}
+
 static void live_deliveries_share_the_time_of_a_turn(void **state)
 {
     struct world *world = *state;
@@ -527,6 +544,7 @@ int main(void)
         TEST(a_revision_that_is_trimmed_midway_ends_with_a_reset),
         TEST(a_deletion_in_a_part_has_the_same_previous_value_as_a_live_one),
         TEST(a_slow_turn_leaves_the_rest_to_later_turns),
+        TEST(only_live_watchers_are_served_while_renewals_are_delayed),
         TEST(live_deliveries_share_the_time_of_a_turn),
         TEST(the_catch_up_outruns_any_rate_of_entries),
         TEST(more_watchers_of_a_topic_do_not_read_more_of_the_history),
