@@ -58,7 +58,7 @@ void programs_open(void);
 void programs_add_waiters(void);
 void programs_add_load(size_t bytes_per_ms);
 void programs_add_writers_everywhere(void);
-/* No new request is overdue during that time. Renewals keep their deadlines. */
+/* No request is overdue during that time. Renewals keep their deadlines. */
 void programs_excuse_delays(uint64_t duration_ms);
 /* From now on, each new attempt at these nodes must succeed promptly. Bit N stands for node N. */
 void programs_demand_full_service(unsigned healthy);

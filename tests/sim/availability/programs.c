@@ -342,6 +342,8 @@ void programs_add_writers_everywhere(void)
 void programs_excuse_delays(uint64_t duration_ms)
 {
     excused_until_ms = world.now_ms + duration_ms;
+    for (struct program *program = programs; program < programs + program_count; program++)
+        if (!is_renewing(program)) program->deadline_ms = larger(program->deadline_ms, excused_until_ms);
 }
 
 void programs_demand_full_service(unsigned healthy)
