@@ -61,7 +61,7 @@ void link_window_refresh(struct node *node)
 {
     struct link_window *window = &node->request.link_window;
     if (node->now_ms < window->expires_ms) return;
-    window->expected_ms = 0;
+    window->previous_ms = window->expected_ms = 0;
     admission_set_link(node, initial_bytes(node));
 }
 
@@ -93,7 +93,9 @@ void link_window_sample(struct node *node)
     /* A quick flight may not have used the whole window. */
     if (flight_ms > limit_ms || fitting > current)
         admission_set_link(node, lesser(larger(fitting, LINK_WINDOW_MIN), LINK_WINDOW_MAX));
-    window->expected_ms = 2 * flight_ms - lesser(flight_ms, base_ms);
+    uint64_t usual_ms = lesser(flight_ms, window->previous_ms); /* One long flight may be a pause. */
+    window->expected_ms = 2 * usual_ms - lesser(usual_ms, base_ms);
+    window->previous_ms = flight_ms;
     window->expires_ms = node->now_ms + flight_ms + CALL_TIMEOUT_MS;
     if (window->total_ms > base_ms + BAD_DELAY_MS) window->hindered_ms = node->now_ms;
 }

@@ -19,7 +19,8 @@ struct link_window {
     uint64_t expires_ms;
     uint64_t flight_bytes, flight_ms, total_ms; /* Of the last applied command, until it has been sampled. */
     uint64_t hindered_ms;                       /* When a command was last badly delayed. */
-    uint64_t expected_ms;                       /* The next flight, if the delay doubles. */
+    uint64_t previous_ms;                       /* The last sampled flight. */
+    uint64_t expected_ms;                       /* The next one, if the delay doubles. */
 };
 
 /* Call this before a command requests admission. It resets an outdated window. */

@@ -64,9 +64,15 @@ class System(Processes):
     def term(self):
         return max(int(self.must(name, "maintenance/status")["raftTerm"]) for name in NAMES)
 
+    def leads(self, name):
+        status = self.must(name, "maintenance/status")
+        return status.get("leader") == status["header"]["member_id"]
+
+    def leader(self):
+        return until(lambda: next(filter(self.leads, NAMES), None), "a node leads", pause_s=0.05)
+
     def follower(self):
-        statuses = {name: self.must(name, "maintenance/status") for name in NAMES}
-        return next(name for name, status in statuses.items() if status["leader"] != status["header"]["member_id"])
+        return next(name for name in NAMES if not self.leads(name))
 
 
 class Coordd(System):

@@ -151,13 +151,13 @@ static void only_a_queue_limits_the_window(void **state)
     assert_in_range(fly(1, 0, 1000), 990 * LINK_QUEUE_MS, 1010 * LINK_QUEUE_MS);
 }
 
-static void a_hidden_queue_rejects_late_commands(void **state)
+static void a_hidden_queue_rejects_late_commands_but_one_pause_does_not(void **state)
 {
     (void)state;
     struct slice words = arena_printf(&world.arena, "key=k value=%0*d", LINK_WINDOW_MIN, 0);
     struct call *call = new_call(&follower, "kv.put", (const char *)words.data);
     call->request.size = LINK_WINDOW_MIN;
-    fly(1, 1200, UINT64_MAX);
+    fly(1, 2000, UINT64_MAX);
     assert_false(link_window_is_too_late(&follower, call));
     fly(1, 1500, UINT64_MAX);
     assert_true(link_window_is_too_late(&follower, call));
@@ -265,7 +265,7 @@ int main(void)
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
         TEST(only_a_queue_limits_the_window),
-        TEST(a_hidden_queue_rejects_late_commands),
+        TEST(a_hidden_queue_rejects_late_commands_but_one_pause_does_not),
         TEST(a_narrow_link_gets_longer_samples),
         TEST(one_slow_sample_barely_changes_a_rate),
         TEST(a_pause_of_the_sender_is_not_a_slow_link),
