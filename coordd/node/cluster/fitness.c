@@ -3,20 +3,17 @@
 
 #include "base/min_max.h"
 #include "coordd/node/context.h"
-#include "coordd/peers/peers.h"
 
 enum {
     CHECK_MS = 100,
     DOUBT_MS = 3000,
-    LASTING_MS = CALL_TIMEOUT_MS + 2000, /* A single late write is reported for CALL_TIMEOUT_MS. */
     /* The leader sends everything several times. If its links share one interface, each gets only a part of the rate. */
     BETTER_FACTOR = 4,
     STALLED_BYTES_PER_S = 8192, /* No lower rate can be measured. */
     ECHO_BYTES_MIN = 32 * 1024,
     ECHO_BYTES_MAX = 1024 * 1024,
-    ECHO_MS = 1000, /* The echoes stop growing when one takes this long. */
-    ECHO_LOST_MS = 4 * ECHO_MS,
-    ECHO_VALID_MS = 30000
+    ECHO_MS = 1000,       /* The echoes stop growing when one takes this long. */
+    ECHO_VALID_MS = 30000 /* The test then begins again, also if an echo was lost. */
 };
 
 /* Converts a rate into the nanoseconds for a kilobyte, and back. LINK_RATE_PENDING gives 0. */
@@ -34,32 +31,15 @@ static struct wire_report report_of(const struct node *node, uint64_t id)
 
 /* --- the leader --- */
 
-/* The link window keeps a queue short, and the buffers of a proxy can hide most of it. The rate then expires or stays
- * pending. If writes remain hindered, a brief queue is therefore evidence enough. */
-static uint64_t suspected_rate(const struct node *node, uint64_t voter)
-{
-    const struct fitness *fitness = &node->cluster.fitness;
-    if (fitness->state == FITNESS_FIT || node->now_ms < fitness->fit_ms + LASTING_MS) return 0;
-    bool hindered = report_of(node, voter).hindered || fitness_report(node).hindered;
-    return hindered ? link_rates_recent(node, voter) : 0;
-}
-
 static uint64_t served_cost(const struct node *node, uint64_t leader, uint64_t voter, uint64_t bytes)
 {
     (void)bytes;
     uint64_t cost =
         larger(inverse(link_rates_of(node, leader, voter)), inverse(link_rates_of(node, voter, leader)));
-    if (!cost) cost = inverse(suspected_rate(node, voter));
     return cost || !report_of(node, voter).stalled ? cost : inverse(STALLED_BYTES_PER_S);
 }
 
-/* Returns 0 if this leader serves a quorum without a known limit. */
-static uint64_t served_bytes_per_s(const struct node *node)
-{
-    return inverse(distance_to_quorum(node, node->identity.node, served_cost, 0));
-}
-
-static bool writes_suffer(const struct node *node)
+static bool any_writes_suffer(const struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     for (size_t i = 0; i < config->member_count; i++) {
@@ -69,26 +49,26 @@ static bool writes_suffer(const struct node *node)
     return false;
 }
 
-enum fitness_state fitness_decide(enum fitness_state state, struct fitness_facts facts)
+enum fitness_state fitness_decide(bool writes_suffer, uint64_t since_fit_ms)
 {
-    if (!facts.writes_suffer) return FITNESS_FIT;
-    if (state == FITNESS_FIT) return FITNESS_SUFFERING;
-    if (state == FITNESS_SUFFERING && facts.links_limit) return FITNESS_LIMITED;
-    if (state == FITNESS_LIMITED && facts.state_ms >= DOUBT_MS) return FITNESS_IN_DOUBT;
-    return state;
+    if (!writes_suffer) return FITNESS_FIT;
+    return since_fit_ms < DOUBT_MS ? FITNESS_SUFFERING : FITNESS_IN_DOUBT;
+}
+
+/* Returns 0 unless this leader is in doubt and its links are known to limit every quorum. */
+static uint64_t doubted_bytes_per_s(const struct node *node)
+{
+    if (node->cluster.fitness.state != FITNESS_IN_DOUBT) return 0;
+    return inverse(distance_to_quorum(node, node->identity.node, served_cost, 0));
 }
 
 static void update_state(struct node *node)
 {
     struct fitness *fitness = &node->cluster.fitness;
-    bool suffer = node->leader.term && writes_suffer(node);
-    uint64_t served = suffer ? served_bytes_per_s(node) : 0;
-    struct fitness_facts facts = {suffer, served != 0, node->now_ms - fitness->entered_ms};
-    enum fitness_state next = fitness_decide(fitness->state, facts);
     if (fitness->state == FITNESS_FIT) fitness->fit_ms = node->now_ms;
-    if (next != fitness->state) fitness->entered_ms = node->now_ms;
-    fitness->state = next;
-    if (next != FITNESS_IN_DOUBT) return;
+    fitness->state =
+        fitness_decide(node->leader.term && any_writes_suffer(node), node->now_ms - fitness->fit_ms);
+    uint64_t served = doubted_bytes_per_s(node);
     if (served && served <= STALLED_BYTES_PER_S) fitness->stalled_ms = node->now_ms;
 }
 
@@ -99,7 +79,7 @@ bool fitness_exceeds(const struct node *node, uint64_t voter, uint64_t bytes_per
 
 bool fitness_prefers(const struct node *node, uint64_t voter)
 {
-    uint64_t own = node->cluster.fitness.state == FITNESS_IN_DOUBT ? served_bytes_per_s(node) : 0;
+    uint64_t own = doubted_bytes_per_s(node);
     return own && fitness_exceeds(node, voter, own);
 }
 
@@ -158,16 +138,6 @@ static void begin_echoes(struct node *node)
     }
 }
 
-/* A reconnection discards the frames in flight. */
-static void repeat_lost_echoes(struct node *node)
-{
-    struct echo *echoes = node->cluster.fitness.echoes;
-    for (struct echo *echo = echoes; echo < echoes + RAFT_MEMBERS_MAX; echo++)
-        if (echo->bytes && node->now_ms >= echo->sent_ms + ECHO_LOST_MS &&
-            !peers_is_busy(node->peers, echo->to, PEER_BULK))
-            send_echo(node, echo, echo->to, ECHO_BYTES_MIN);
-}
-
 static void continue_echoes(struct node *node, struct echo *echo)
 {
     uint64_t took_ms = larger(node->now_ms - echo->sent_ms, 1);
@@ -223,9 +193,6 @@ void fitness_tick(struct node *node)
     if (node->now_ms < fitness->check_ms) return;
     fitness->check_ms = node->now_ms + CHECK_MS;
     update_state(node);
-    if (node->leader.term || !report_of(node, node->status.leader).wants_echoes) return;
-    if (has_echoes(node))
-        repeat_lost_echoes(node);
-    else
+    if (!node->leader.term && report_of(node, node->status.leader).wants_echoes && !has_echoes(node))
         begin_echoes(node);
 }

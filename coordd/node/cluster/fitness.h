@@ -1,9 +1,9 @@
 /* Judges a leader by what becomes of the writes.
  *
- * Each member reports whether its writes are hindered or stalled. The leader is in doubt
- * while writes suffer and every quorum includes a voter that is stalled or has a slow link to it. The links between the
- * followers are idle, so their rates are unknown, and they may be just as slow. The followers therefore exchange echoes
- * of growing size. A voter that reaches a quorum much faster without the leader should lead (leader/succession.h). */
+ * Each member reports whether its writes are hindered or stalled, and the leader is in doubt if that lasts. The links
+ * between the followers are idle, so their rates are unknown. The followers therefore exchange echoes of growing size.
+ * If every quorum of the leader includes a voter that is stalled or has a slow link to it, a voter that reaches a
+ * quorum much faster without the leader should lead (leader/succession.h). */
 #ifndef COORDD_NODE_CLUSTER_FITNESS_H
 #define COORDD_NODE_CLUSTER_FITNESS_H
 
@@ -14,21 +14,13 @@ struct node;
 
 enum fitness_state {
     FITNESS_FIT,       /* This node does not lead, or no writes suffer. */
-    FITNESS_SUFFERING, /* Writes suffer, but nothing points to the leader's links. */
-    FITNESS_LIMITED,   /* The links have limited every quorum, which may be a brief congestion. */
-    FITNESS_IN_DOUBT   /* Writes have kept suffering since then, so the followers test their links. */
-};
-
-struct fitness_facts {
-    bool writes_suffer; /* This node leads, and a member reports hindered or stalled writes. */
-    bool links_limit;   /* Every quorum includes a voter that is stalled or has a slow link to this node. */
-    uint64_t state_ms;  /* How long the current state has lasted. */
+    FITNESS_SUFFERING, /* Writes suffer, which may be a brief congestion. */
+    FITNESS_IN_DOUBT   /* Writes have kept suffering, so the followers test their links. */
 };
 
 /* A struct of zeroes is idle. */
 struct fitness {
     enum fitness_state state;
-    uint64_t entered_ms;               /* When that state began. */
     uint64_t fit_ms;                   /* The last check that began in FITNESS_FIT. */
     uint64_t check_ms;                 /* When the next check is due. */
     uint64_t stalled_ms;               /* When the links of this leader last carried no writes, or 0. */
@@ -40,8 +32,8 @@ struct fitness {
     } echoes[RAFT_MEMBERS_MAX];
 };
 
-/* Returns the next state. This is a pure function. */
-enum fitness_state fitness_decide(enum fitness_state state, struct fitness_facts facts);
+/* Returns the next state. Writes suffer if this node leads and a member reports them as hindered or stalled. */
+enum fitness_state fitness_decide(bool writes_suffer, uint64_t since_fit_ms);
 void fitness_tick(struct node *node);
 struct wire_report fitness_report(const struct node *node);
 void fitness_receive_echo(struct node *node, uint64_t from, const struct wire_echo *wire);

@@ -7,22 +7,12 @@
 #include "coordd/peers/peers.h"
 
 enum {
-    SLOW_FOR_MS = 1000, /* A briefer queue may be a burst or a pause. */
-    BURST_MS = 500,     /* Over a shorter time, buffers can make a link look broken or fast. */
+    BURST_MS = 500, /* Over a shorter time, buffers can make a link look broken. */
     SLOW_START_ROUND_TRIPS = 10,
-    BRIEF_MS = 4000,
-    KEPT_FACTOR = 4,
-    KEPT_MS_MIN = 1500,
-    AVERAGED_MS = 3000, /* With packet loss, single samples vary widely. */
-    RECOVERY_FACTOR = 4 /* Emptying the queue this much faster ends the measurement. */
+    KEPT_MS = 1500, /* A rate rejects the very transfers that could correct it, so it must expire soon. */
+    FORGOTTEN_MS = 4000, /* A later slow sample begins a new measurement. */
+    AVERAGED_MS = 3000   /* With packet loss, single samples vary widely. */
 };
-
-/* A rate rejects the very transfers that could correct it, so only lasting slowness is remembered for long. */
-static uint64_t kept_ms(const struct link_rate *link)
-{
-    return lesser(KEPT_MS_MIN + KEPT_FACTOR * (larger(link->lasted_ms, BRIEF_MS) - BRIEF_MS),
-                  LINK_RATE_KEPT_MS);
-}
 
 static void take_sample(struct link_rate *link, struct peer_traffic traffic, uint64_t now_ms)
 {
@@ -30,16 +20,10 @@ static void take_sample(struct link_rate *link, struct peer_traffic traffic, uin
     uint64_t took_ms = now_ms - link->sampled_ms;
     bool queues = bytes < link->queued_bytes, slow = queues && bytes > PEERS_BUSY_BYTES;
     if (queues && !slow && took_ms < BURST_MS) return;
-    if (!slow) took_ms = larger(took_ms, BURST_MS);
-    uint64_t bytes_per_s = bytes * 1000 / took_ms;
-    if ((!slow && bytes_per_s > RECOVERY_FACTOR * link->bytes_per_s) ||
-        now_ms >= link->slow_ms + larger(kept_ms(link), BRIEF_MS))
-        link->lasted_ms = 0;
-    /* A link that has emptied its queue might have delivered more, so its sample can only raise the rate. */
-    uint64_t past_ms = lesser(link->lasted_ms, AVERAGED_MS);
-    if (slow || bytes_per_s > link->bytes_per_s)
-        link->bytes_per_s = (past_ms * link->bytes_per_s + 1000 * bytes) / (past_ms + took_ms);
+    if (now_ms >= link->slow_ms + FORGOTTEN_MS) link->lasted_ms = 0;
     if (slow) {
+        uint64_t past_ms = lesser(link->lasted_ms, AVERAGED_MS);
+        link->bytes_per_s = (past_ms * link->bytes_per_s + 1000 * bytes) / (past_ms + took_ms);
         link->lasted_ms += took_ms;
         link->slow_ms = now_ms;
     }
@@ -77,19 +61,9 @@ uint64_t link_rates_of(const struct node *node, uint64_t from, uint64_t to)
     }
     const struct link_rate *links = node->cluster.link_rates.links;
     for (const struct link_rate *link = links; link < links + RAFT_MEMBERS_MAX; link++) {
-        if (link->to != to || !link->lasted_ms || node->now_ms >= link->slow_ms + kept_ms(link)) continue;
-        bool is_certain =
-            link->lasted_ms >= larger(SLOW_FOR_MS, SLOW_START_ROUND_TRIPS * distance_to_peer_ms(node, to));
+        if (link->to != to || !link->lasted_ms || node->now_ms >= link->slow_ms + KEPT_MS) continue;
+        bool is_certain = link->lasted_ms >= SLOW_START_ROUND_TRIPS * distance_to_peer_ms(node, to);
         return is_certain ? link->bytes_per_s : LINK_RATE_PENDING;
     }
-    return 0;
-}
-
-uint64_t link_rates_recent(const struct node *node, uint64_t to)
-{
-    const struct link_rate *links = node->cluster.link_rates.links;
-    for (const struct link_rate *link = links; link < links + RAFT_MEMBERS_MAX; link++)
-        if (link->to == to && link->slow_ms && node->now_ms < link->slow_ms + LINK_RATE_KEPT_MS)
-            return link->bytes_per_s;
     return 0;
 }

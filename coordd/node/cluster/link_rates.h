@@ -9,12 +9,9 @@
 
 struct node;
 
-enum {
-    LINK_RATE_INTERVAL_MS = 100,
-    LINK_RATE_KEPT_MS = 30000 /* The longest time for which a rate outlives its last slow sample. */
-};
+enum { LINK_RATE_INTERVAL_MS = 100 };
 
-/* The rate of a link whose queue is too new to judge. It limits the window, but is too high to reject a write. */
+/* The rate of a link that may still be in TCP's slow start. It limits the window, but is too high to reject a write. */
 #define LINK_RATE_PENDING (UINT64_C(1) << 50)
 
 /* A struct of zeroes is idle. */
@@ -31,7 +28,5 @@ struct link_rates {
 void link_rates_tick(struct node *node);
 /* Returns the bytes per second of a link, as measured here or as reported, or 0 if it is not known to be slow. */
 uint64_t link_rates_of(const struct node *node, uint64_t from, uint64_t to);
-/* Returns the estimate for this node's link, however uncertain, or 0 if it has had no queue for LINK_RATE_KEPT_MS. */
-uint64_t link_rates_recent(const struct node *node, uint64_t to);
 
 #endif

@@ -41,26 +41,16 @@ static void a_pause_or_light_traffic_sets_no_rate(void **state)
 {
     (void)state;
     assert_int_equal(pass(10, INTERVAL_BYTES, 100), 0);
-    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
     assert_int_equal(pass(10, 0, BACKLOG), 0);
     assert_int_equal(pass(1, BACKLOG, 0), 0);
 }
 
-static void a_rate_lasts_until_the_link_is_faster_or_it_is_outdated(void **state)
+static void a_rate_expires_soon_however_long_the_link_was_slow(void **state)
 {
     (void)state;
-    assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
-    assert_int_equal(pass(1, BACKLOG, 0), 0);
     assert_int_equal(pass(40, INTERVAL_BYTES, BACKLOG), RATE);
-    assert_int_equal(pass(LINK_RATE_KEPT_MS / STEP_MS - 1, 100, 0), RATE);
+    assert_int_equal(pass(2, 100, 0), RATE);
     assert_int_equal(pass(1, 100, 0), 0);
-}
-
-static void brief_congestion_is_soon_forgotten(void **state)
-{
-    (void)state;
-    assert_int_equal(pass(8, INTERVAL_BYTES, BACKLOG), RATE);
-    assert_int_equal(pass(3, 100, 0), 0);
 }
 
 static void slow_start_on_a_long_link_sets_no_rate(void **state)
@@ -186,11 +176,14 @@ static void a_pause_of_the_sender_is_not_a_slow_link(void **state)
     assert_false(rejects_put(LINK_WINDOW_MIN, LINK_WINDOW_MIN));
 }
 
-static void emptying_a_short_queue_raises_a_rate_without_ending_it(void **state)
+static void a_measurement_continues_only_after_a_short_gap(void **state)
 {
     (void)state;
-    assert_int_equal(pass(3, INTERVAL_BYTES, RATE), RATE);
-    assert_in_range(pass_ms(LINK_RATE_INTERVAL_MS, RATE, 0), RATE + 1, 2 * RATE);
+    uint64_t rate = pass(10, 10 * (uint64_t)INTERVAL_BYTES, BACKLOG);
+    assert_int_equal(pass(4, 100, 0), 0);
+    assert_in_range(pass(2, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
+    pass(8, 100, 0);
+    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), RATE);
 }
 
 static void a_sample_begins_with_the_queue(void **state)
@@ -198,7 +191,7 @@ static void a_sample_begins_with_the_queue(void **state)
     (void)state;
     pass(1, 0, 0);
     pass_ms(LINK_RATE_INTERVAL_MS / 2, 0, BACKLOG);
-    assert_int_equal(pass_ms(LINK_RATE_INTERVAL_MS, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
+    assert_int_not_equal(pass_ms(LINK_RATE_INTERVAL_MS, INTERVAL_BYTES, BACKLOG), 0);
 }
 
 /* Applies one command, which has waited for the window and has then been in flight. */
@@ -259,8 +252,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_pause_or_light_traffic_sets_no_rate),
-        TEST(a_rate_lasts_until_the_link_is_faster_or_it_is_outdated),
-        TEST(brief_congestion_is_soon_forgotten),
+        TEST(a_rate_expires_soon_however_long_the_link_was_slow),
         TEST(slow_start_on_a_long_link_sets_no_rate),
         TEST(only_the_links_that_a_command_needs_count),
         TEST(a_command_that_cannot_cross_in_time_is_rejected),
@@ -269,7 +261,7 @@ int main(void)
         TEST(a_narrow_link_gets_longer_samples),
         TEST(one_slow_sample_barely_changes_a_rate),
         TEST(a_pause_of_the_sender_is_not_a_slow_link),
-        TEST(emptying_a_short_queue_raises_a_rate_without_ending_it),
+        TEST(a_measurement_continues_only_after_a_short_gap),
         TEST(a_sample_begins_with_the_queue),
         TEST(a_quick_flight_neither_inflates_nor_shrinks_the_window),
         TEST(a_longer_route_widens_the_window_but_a_queue_in_the_network_does_not),

@@ -159,34 +159,6 @@ static void a_new_leader_that_is_unfit_leaves_for_a_stable_voter(void **state)
     assert_int_equal(lead_for(node, 1), 2);
 }
 
-/* The leader's links have a queue for 400 ms, and deliver 100 kB/s meanwhile. */
-static void queue_briefly(struct node *node)
-{
-    for (uint64_t left = 4; left--;) {
-        fake.network.traffic.queued_bytes = left * 20000;
-        fake.network.traffic.delivered_bytes += 20000;
-        node->now_ms = fake.clock.now_ms += 200;
-        link_rates_tick(node);
-    }
-    assert_int_equal(link_rates_of(node, 1, 2), LINK_RATE_PENDING);
-}
-
-static void a_brief_queue_counts_if_writes_remain_hindered(void **state)
-{
-    struct node *node = *state;
-    stall_voters(node);
-    told[2].report.stalled = told[3].report.stalled = false;
-    queue_briefly(node);
-    told[2].report.hindered = told[3].report.hindered = true;
-    assert_int_equal(lead_for(node, 6), 0);
-    told[3].report.hindered = false;
-    assert_int_equal(lead_for(node, 30), 0);
-    told[3].report.hindered = true;
-    assert_int_equal(lead_for(node, 30), 0);
-    queue_briefly(node);
-    assert_int_equal(lead_for(node, 5), 2);
-}
-
 /* Tests the link to voter 3 for leader 2. Returns the reported rate. */
 static uint64_t test_link(struct node *node, uint64_t bytes_per_ms)
 {
@@ -210,16 +182,14 @@ static void echoes_measure_the_rate_of_a_link(void **state)
     assert_in_range(test_link(*state, 20), 19900, 20100);
 }
 
-static void a_lost_echo_is_sent_again_once_the_link_is_idle(void **state)
+static void the_next_test_repeats_a_lost_echo(void **state)
 {
     struct node *node = *state;
     node->status.leader = 2;
     told[2].report = (struct wire_report){.term = node->status.term, .wants_echoes = true};
-    fake.network.busy[PEER_BULK] = true;
-    lead_for(node, 10);
+    lead_for(node, 30);
     assert_int_equal(fake_count_frames(WIRE_ECHO), 1);
-    fake.network.busy[PEER_BULK] = false;
-    lead_for(node, 3);
+    lead_for(node, 1);
     assert_int_equal(fake_count_frames(WIRE_ECHO), 2);
 }
 
@@ -289,25 +259,22 @@ static void an_outdated_round_trip_does_not_attract_leadership(void **state)
     assert_int_equal(lead_for(*state, 100), 0);
 }
 
-static void doubt_needs_lasting_harm_and_limiting_links(void **state)
+static void doubt_needs_lasting_harm(void **state)
 {
     (void)state;
-    static const struct {
-        struct fitness_facts facts;
-        enum fitness_state from, to;
-    } rows[] = {
-        {{true, true, 9000}, FITNESS_FIT, FITNESS_SUFFERING},
-        {{true, false, 9000}, FITNESS_SUFFERING, FITNESS_SUFFERING},
-        {{true, true, 0}, FITNESS_SUFFERING, FITNESS_LIMITED},
-        {{true, true, 2999}, FITNESS_LIMITED, FITNESS_LIMITED},
-        {{true, false, 3000}, FITNESS_LIMITED, FITNESS_IN_DOUBT},
-        {{true, false, 0}, FITNESS_IN_DOUBT, FITNESS_IN_DOUBT},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        assert_int_equal(fitness_decide(rows[i].from, rows[i].facts), rows[i].to);
-        assert_int_equal(fitness_decide(rows[i].from, (struct fitness_facts){.links_limit = true}),
-                         FITNESS_FIT);
-    }
+    assert_int_equal(fitness_decide(true, 2999), FITNESS_SUFFERING);
+    assert_int_equal(fitness_decide(true, 3000), FITNESS_IN_DOUBT);
+    assert_int_equal(fitness_decide(false, 9000), FITNESS_FIT);
+}
+
+static void a_leader_in_doubt_stays_unless_its_links_are_the_cause(void **state)
+{
+    struct node *node = *state;
+    stall_voters(node);
+    told[2].report.stalled = told[3].report.stalled = false;
+    told[2].report.hindered = told[3].report.hindered = true;
+    assert_int_equal(lead_for(node, 100), 0);
+    assert_true(fitness_report(node).wants_echoes);
 }
 
 static void slow_links_toward_the_leader_count_too(void **state)
@@ -328,7 +295,7 @@ static void a_stalled_leader_repeats_its_transfer_and_then_rejects_writes(void *
 {
     struct node *node = *state;
     stall_voters(node);
-    assert_int_equal(lead_for(node, 5), 2);
+    assert_int_equal(lead_for(node, 4), 2);
     assert_int_equal(lead_for(node, 1), 2);
     node->leader.term = 0;
     lead_for(node, 4);
@@ -350,14 +317,14 @@ int main(void)
         TEST(long_turns_are_not_distance),
         TEST(a_leader_leaves_if_a_stalled_quorum_does_better_without_it),
         TEST(a_new_leader_that_is_unfit_leaves_for_a_stable_voter),
-        TEST(a_brief_queue_counts_if_writes_remain_hindered),
         TEST(echoes_measure_the_rate_of_a_link),
-        TEST(a_lost_echo_is_sent_again_once_the_link_is_idle),
+        TEST(the_next_test_repeats_a_lost_echo),
         TEST(an_optional_transfer_skips_unstable_voters),
         TEST(the_members_share_the_initial_window),
         TEST(a_distant_leader_under_load_leaves_for_a_voter_that_carries_the_load),
         TEST(an_outdated_round_trip_does_not_attract_leadership),
-        TEST(doubt_needs_lasting_harm_and_limiting_links),
+        TEST(doubt_needs_lasting_harm),
+        TEST(a_leader_in_doubt_stays_unless_its_links_are_the_cause),
         TEST(slow_links_toward_the_leader_count_too),
         TEST(a_stalled_leader_repeats_its_transfer_and_then_rejects_writes),
     };
