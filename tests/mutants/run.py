@@ -24,7 +24,7 @@ CRASH_RUNS = 8  # The full tier runs these seeds of the crash test.
 TIMEOUT_SECONDS = 1800
 CPU_SECONDS = 60  # for each process; the simulator runs each seed in a separate one
 TARGETS = {"script": "script_run", "sim": "sim", "handoffs": "sim", "largest": "sim", "availability": "sim",
-           "crash": "crash"}
+           "links": "sim", "crash": "crash"}
 
 
 def target_of(test: Test) -> str:
@@ -77,7 +77,7 @@ class Runner:
             if passed and f"[       OK ] {value}\n" not in output:
                 raise Failure(f"{test.arguments[0]} did not run the case {value}")
             return passed, output
-        if test.kind in ("handoffs", "largest", "availability"):
+        if test.kind in ("handoffs", "largest", "availability", "links"):
             return self.execute([str(program), f"--{test.kind}", value])
         if test.kind == "crash":
             # The program also fails if its runs miss a situation, so it needs all of its usual runs to pass.

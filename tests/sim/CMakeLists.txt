@@ -47,5 +47,7 @@ add_tier_test(sim.availability quick compute $<TARGET_FILE:sim> --availability 1
 add_tier_test(sim.slow_leader full compute $<TARGET_FILE:sim> --availability 196)
 add_tier_test(sim.sudden_bulk_writes full compute $<TARGET_FILE:sim> --availability 689)
 add_tier_test(sim.former_leader_without_writes full compute $<TARGET_FILE:sim> --availability 1048)
+add_tier_test(sim.links full compute $<TARGET_FILE:sim> --links 1 12)
+add_tier_test(sim.more_links campaign compute CORES 2 $<TARGET_FILE:sim> --links 13 132 10 2)
 add_tier_test(sim.largest full compute $<TARGET_FILE:sim> --largest 1 3)
 add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -P ${CMAKE_CURRENT_SOURCE_DIR}/same.cmake)

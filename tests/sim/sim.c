@@ -1,13 +1,14 @@
 /* The simulator's main loop and command line:
  *
- *   sim [-v | -c | --digest] [--handoffs | --largest | --membership | --availability] [SEED [COUNT [FAILURES [JOBS]]]]
+ *   sim [-v | -c | --digest] [--handoffs | --largest | --membership | --availability | --links]
+ *       [SEED [COUNT [FAILURES [JOBS]]]]
  *
  * It runs COUNT seeds from SEED on, each in its own process, until FAILURES of them have failed, and prints
  * the command that replays each failure. The exit status is 1 if a seed failed, or if 1,000 or more seeds
  * never reached one of the marks. -v prints the trace. -c lists the operations and options with which no
  * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run.
  * --handoffs, --largest and --membership replace the random clients and faults with the script of that name in clients/.
- * --availability runs the checker in availability/. A batch that checks the operations or the marks includes one
+ * --availability and --links run the checker in availability/. A batch that checks the operations or the marks includes one
  * such run and one membership script for every five seeds. */
 #include "tests/sim/availability/availability.h"
 #include "tests/sim/clients/largest.h"
@@ -533,6 +534,8 @@ static bool run_seed(uint64_t seed, struct totals *totals)
             live();
         else if (strcmp(world.script, "--availability") == 0)
             availability_run();
+        else if (strcmp(world.script, "--links") == 0)
+            link_stories_run();
         else
             run_script();
         add_up(totals);
@@ -599,7 +602,8 @@ int main(int argc, char **argv)
         argv++;
     }
     if (argc > 1 && (strcmp(argv[1], "--handoffs") == 0 || strcmp(argv[1], "--largest") == 0 ||
-                     strcmp(argv[1], "--membership") == 0 || strcmp(argv[1], "--availability") == 0)) {
+                     strcmp(argv[1], "--membership") == 0 || strcmp(argv[1], "--availability") == 0 ||
+                     strcmp(argv[1], "--links") == 0)) {
         world.script = argv[1];
         argc--;
         argv++;

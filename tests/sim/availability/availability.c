@@ -60,9 +60,8 @@ static void choose_scenario(void)
     world.scenario = name;
 }
 
-static void start_cluster(void)
+void availability_start_cluster(bool writes_much, bool needs_data)
 {
-    bool writes_much = scenario->bulk_count || scenario->load;
     world.faults =
         (struct faults){.in_order = true,
                         .drift = true,
@@ -77,7 +76,7 @@ static void start_cluster(void)
 
     open_actor(&admin);
     ask(&admin, leader(), call_of("kv.put", "key=app/config value=1"));
-    for (size_t i = 0; i < INITIAL_VALUES && scenario->needs_data; i++)
+    for (size_t i = 0; i < INITIAL_VALUES && needs_data; i++)
         ask(&admin, leader(), large_put(INITIAL_VALUE_BYTES));
     run_for(QUIET_MS);
 }
@@ -138,8 +137,7 @@ static void carry_load(void)
     availability_run_for(CHANGE_MS);
     programs_demand_full_service(~0U);
     availability_run_for(LOAD_MS - CHANGE_MS);
-    unsigned rejections = programs_take_tally().rejections;
-    if (rejections) sim_fail("%u writes were rejected, although the links can carry them", rejections);
+    programs_check_none_rejected();
 }
 
 static void saturate_links(void)
@@ -159,10 +157,7 @@ static void saturate_links(void)
         sim_fail("a renewal has taken %llu ms", (unsigned long long)tally.longest_renewal_ms);
     if (tally.longest_small_write_ms > SMALL_WRITE_MS)
         sim_fail("a small write has taken %llu ms", (unsigned long long)tally.longest_small_write_ms);
-    if (tally.unknown_outcomes)
-        sim_fail("%u requests have ended with an unknown outcome", tally.unknown_outcomes);
-    if (tally.written_bytes < scenarios_bulk_rate() * LOAD_MS / 3)
-        sim_fail("the bulk writers have stored only %llu bytes", (unsigned long long)tally.written_bytes);
+    programs_check_bulk_writes(tally, scenarios_bulk_rate() * LOAD_MS);
     mark(MARK_LINKS_SATURATED);
 }
 
@@ -185,10 +180,10 @@ static void delete_data(void)
 void availability_run(void)
 {
     choose_scenario();
-    start_cluster();
+    availability_start_cluster(scenario->bulk_count || scenario->load, scenario->needs_data);
     programs_open();
     if (!scenario->fills) programs_add_waiters();
-    if (scenario->load) programs_add_load(scenario->load);
+    if (scenario->load) programs_add_load(scenario->load, draw(2));
     if (scenario->writes_everywhere) programs_add_writers_everywhere();
     subscribers_open();
     availability_run_for(1500 + draw(5000));

@@ -14,8 +14,15 @@ enum {
 
 /* Runs the script of `sim --availability`. */
 void availability_run(void);
+/* Starts world.node_count nodes, without faults. */
+void availability_start_cluster(bool writes_much, bool needs_data);
 /* Lets the nodes and the clients run. */
 void availability_run_for(uint64_t duration_ms);
+
+/* --- link_stories.c --- */
+
+/* Runs the script of `sim --links`. */
+void link_stories_run(void);
 
 /* --- scenarios.c --- */
 
@@ -41,6 +48,10 @@ extern const size_t scenario_count;
 uint64_t scenarios_bulk_rate(void);
 /* Returns the longest round trip that a fault has set. */
 uint64_t scenarios_round_trip_ms(void);
+/* Limits all links of that node, or of all nodes if it is NULL. A rate of 0 is unlimited. */
+void scenarios_throttle(const struct sim_node *victim, uint64_t rate, uint64_t delay_ms);
+/* Returns a number from `least` on. Each of its doublings is equally likely. */
+uint64_t draw_wide(uint64_t least, unsigned doublings);
 /* Ends every fault. */
 void scenarios_heal(void);
 
@@ -56,7 +67,8 @@ struct tally {
 void programs_open(void);
 /* Adds long polls, and workers, candidates and lock waiters that compete with each other. */
 void programs_add_waiters(void);
-void programs_add_load(size_t bytes_per_ms);
+/* The writers use all nodes if `spreads` is set, and otherwise one follower. */
+void programs_add_load(size_t bytes_per_ms, bool spreads);
 void programs_add_writers_everywhere(void);
 /* No request is overdue during that time. Renewals keep their deadlines. */
 void programs_excuse_delays(uint64_t duration_ms);
@@ -67,6 +79,10 @@ void programs_add_bulk_writers(size_t count, size_t value_bytes);
 void programs_accept_full(bool accept);
 /* Returns what has happened since the last call. */
 struct tally programs_take_tally(void);
+/* Takes the tally, and fails if it has a rejection. */
+void programs_check_none_rejected(void);
+/* Fails if an outcome was unknown, or if the writers have stored much less than one link could carry. */
+void programs_check_bulk_writes(struct tally taken, uint64_t link_bytes);
 /* Returns when the next step is due. */
 uint64_t programs_step(void);
 /* Returns a put of a value that does not compress. */

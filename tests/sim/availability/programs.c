@@ -325,10 +325,8 @@ void programs_add_waiters(void)
     add(&producer, node_at(world.node_count - 1), 0);
 }
 
-/* The writers use one follower, or all nodes. */
-void programs_add_load(size_t bytes_per_ms)
+void programs_add_load(size_t bytes_per_ms, bool spreads)
 {
-    bool spreads = draw(2);
     for (size_t i = 0; i < LOAD_WRITERS; i++)
         add(&load_writer, node_at(spreads ? i : world.node_count - 1),
             bytes_per_ms * LOAD_PAUSE_MS / LOAD_WRITERS);
@@ -368,6 +366,20 @@ struct tally programs_take_tally(void)
     struct tally taken = tally;
     tally = (struct tally){0};
     return taken;
+}
+
+void programs_check_none_rejected(void)
+{
+    unsigned rejections = programs_take_tally().rejections;
+    if (rejections) sim_fail("%u writes were rejected, although the links can carry them", rejections);
+}
+
+void programs_check_bulk_writes(struct tally taken, uint64_t link_bytes)
+{
+    if (taken.unknown_outcomes)
+        sim_fail("%u requests have ended with an unknown outcome", taken.unknown_outcomes);
+    if (taken.written_bytes < link_bytes / 3)
+        sim_fail("the bulk writers have stored only %llu bytes", (number)taken.written_bytes);
 }
 
 /* A long poll has no heartbeat. At a node that stalls, it waits for its timeout, as it does at a dead machine. */

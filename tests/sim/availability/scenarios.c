@@ -57,22 +57,25 @@ uint64_t scenarios_round_trip_ms(void)
     return 2 * longest_delay_ms;
 }
 
+void scenarios_throttle(const struct sim_node *victim, uint64_t rate, uint64_t delay_ms)
+{
+    longest_delay_ms = larger(longest_delay_ms, delay_ms);
+    for (unsigned n = 1; n <= world.node_count; n++)
+        if (!victim || victim->number == n) bandwidth_limit(n, rate, delay_ms);
+}
+
 static void throttle(const struct sim_node *victim, uint64_t rate, uint64_t delay_ms_max)
 {
-    uint64_t delay_ms = 1 + draw(delay_ms_max);
-    longest_delay_ms = larger(longest_delay_ms, delay_ms);
-    bandwidth_limit(victim->number, rate, delay_ms);
+    scenarios_throttle(victim, rate, 1 + draw(delay_ms_max));
 }
 
 /* All links get the same rate and delay, so that no member is a better place for the leader. */
 static void throttle_all(uint64_t rate, uint64_t delay_ms)
 {
-    longest_delay_ms = larger(longest_delay_ms, delay_ms);
-    for (unsigned n = 1; n <= world.node_count; n++) bandwidth_limit(n, rate, delay_ms);
+    scenarios_throttle(NULL, rate, delay_ms);
 }
 
-/* Each doubling of `least` is equally likely. */
-static uint64_t draw_wide(uint64_t least, unsigned doublings)
+uint64_t draw_wide(uint64_t least, unsigned doublings)
 {
     least <<= draw(doublings);
     return least + draw(least);

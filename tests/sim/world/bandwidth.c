@@ -9,7 +9,7 @@ static struct link {
     uint64_t bytes_per_ms, delay_ms;
     uint64_t idle_at_us[PEER_LANES]; /* When the last queued byte leaves. */
 } links[NODES_MAX + 1][NODES_MAX + 1];
-static size_t frame_limits[NODES_MAX + 1];
+static size_t frame_limits[NODES_MAX + 1], proxy_bytes;
 
 /* The queued frames keep their times. */
 static void set_limit(struct link *link, uint64_t bytes_per_ms, uint64_t delay_ms)
@@ -19,12 +19,22 @@ static void set_limit(struct link *link, uint64_t bytes_per_ms, uint64_t delay_m
     link->delay_ms = delay_ms;
 }
 
+void bandwidth_limit_incoming(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms)
+{
+    for (unsigned other = 1; other <= NODES_MAX; other++)
+        set_limit(&links[other][node], bytes_per_ms, delay_ms);
+}
+
 void bandwidth_limit(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms)
 {
-    for (unsigned other = 1; other <= NODES_MAX; other++) {
+    bandwidth_limit_incoming(node, bytes_per_ms, delay_ms);
+    for (unsigned other = 1; other <= NODES_MAX; other++)
         set_limit(&links[node][other], bytes_per_ms, delay_ms);
-        set_limit(&links[other][node], bytes_per_ms, delay_ms);
-    }
+}
+
+void bandwidth_add_proxies(size_t buffer_bytes)
+{
+    proxy_bytes = buffer_bytes;
 }
 
 void bandwidth_limit_frames(unsigned to, size_t bytes)
@@ -60,7 +70,8 @@ uint64_t bandwidth_queued_bytes(unsigned from, unsigned to)
     const struct link *link = &links[from][to];
     uint64_t idle_at_ms = larger(link->idle_at_us[PEER_URGENT], link->idle_at_us[PEER_BULK]) / 1000;
     if (!link->bytes_per_ms) return UINT64_MAX;
-    return (larger(idle_at_ms + link->delay_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
+    uint64_t bytes = (larger(idle_at_ms + link->delay_ms, world.now_ms) - world.now_ms) * link->bytes_per_ms;
+    return bytes - lesser(bytes, proxy_bytes);
 }
 
 uint64_t bandwidth_crossing_ms(unsigned from, unsigned to)

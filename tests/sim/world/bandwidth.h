@@ -13,12 +13,16 @@ struct transit {
 
 /* Sets both directions of all links of a node. A rate of 0 is unlimited, which is the default. */
 void bandwidth_limit(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms);
+/* Sets only the direction toward the node. */
+void bandwidth_limit_incoming(unsigned node, uint64_t bytes_per_ms, uint64_t delay_ms);
+/* A proxy on every link buffers that many bytes, which the sender takes for delivered. */
+void bandwidth_add_proxies(size_t buffer_bytes);
 /* Larger frames do not reach the node, as with a wrong MTU. 0 removes the limit. */
 void bandwidth_limit_frames(unsigned to, size_t bytes);
 bool bandwidth_drops(unsigned to, size_t bytes);
 /* Queues a frame behind the others of its lane. */
 struct transit bandwidth_send(unsigned from, unsigned to, enum peer_lane lane, size_t bytes);
-/* Returns the bytes that have yet to cross a link, or UINT64_MAX if its rate is unlimited. */
+/* Returns the bytes that the sender sees waiting for a link, or UINT64_MAX if its rate is unlimited. */
 uint64_t bandwidth_queued_bytes(unsigned from, unsigned to);
 /* Returns how long a small frame takes if it is sent now, after the frames that are queued. */
 uint64_t bandwidth_crossing_ms(unsigned from, unsigned to);
