@@ -166,11 +166,12 @@ static void lasting_congestion(void)
     expect_no_rejection(SETTLING_MS);
 }
 
-/* The load fills the routers' queues on the leader's links, which delays both lanes. */
+/* The load fills the routers' queues on the leader's links, which delays both lanes. On slower links, too few
+ * bytes pass between two round trips to count as a load (cluster/distance.h), so that delay can pass for distance. */
 static void saturated_links(void)
 {
     enum { WRITERS = 24, VALUE_MS = 330 };
-    uint64_t rate = draw_wide(300, 1), delay_ms = draw_wide(1, 5), queue_ms = draw_wide(10, 4);
+    uint64_t rate = draw_wide(600, 1), delay_ms = draw_wide(1, 5), queue_ms = draw_wide(10, 4);
     scenarios_throttle(NULL, rate, delay_ms);
     availability_run_for(SETTLING_MS);
     programs_take_tally();
