@@ -7,7 +7,8 @@
 #include "coordd/peers/peers.h"
 
 enum {
-    BURST_MS = 500, /* Over a shorter time, buffers can make a link look broken. */
+    SLOW_FOR_MS = 1000, /* A briefer queue may be a burst or a pause. */
+    BURST_MS = 500,     /* Over a shorter time, buffers can make a link look broken. */
     SLOW_START_ROUND_TRIPS = 10,
     KEPT_MS = 1500, /* A rate rejects the very transfers that could correct it, so it must expire soon. */
     FORGOTTEN_MS = 4000, /* A later slow sample begins a new measurement. */
@@ -62,7 +63,8 @@ uint64_t link_rates_of(const struct node *node, uint64_t from, uint64_t to)
     const struct link_rate *links = node->cluster.link_rates.links;
     for (const struct link_rate *link = links; link < links + RAFT_MEMBERS_MAX; link++) {
         if (link->to != to || !link->lasted_ms || node->now_ms >= link->slow_ms + KEPT_MS) continue;
-        bool is_certain = link->lasted_ms >= SLOW_START_ROUND_TRIPS * distance_to_peer_ms(node, to);
+        bool is_certain =
+            link->lasted_ms >= larger(SLOW_FOR_MS, SLOW_START_ROUND_TRIPS * distance_to_peer_ms(node, to));
         return is_certain ? link->bytes_per_s : LINK_RATE_PENDING;
     }
     return 0;

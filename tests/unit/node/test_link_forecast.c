@@ -41,6 +41,7 @@ static void a_pause_or_light_traffic_sets_no_rate(void **state)
 {
     (void)state;
     assert_int_equal(pass(10, INTERVAL_BYTES, 100), 0);
+    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
     assert_int_equal(pass(10, 0, BACKLOG), 0);
     assert_int_equal(pass(1, BACKLOG, 0), 0);
 }
@@ -183,7 +184,7 @@ static void a_measurement_continues_only_after_a_short_gap(void **state)
     assert_int_equal(pass(4, 100, 0), 0);
     assert_in_range(pass(2, INTERVAL_BYTES, BACKLOG), rate * 3 / 4, rate);
     pass(8, 100, 0);
-    assert_int_equal(pass(2, INTERVAL_BYTES, BACKLOG), RATE);
+    assert_int_equal(pass(3, INTERVAL_BYTES, BACKLOG), RATE);
 }
 
 static void a_sample_begins_with_the_queue(void **state)
@@ -191,7 +192,7 @@ static void a_sample_begins_with_the_queue(void **state)
     (void)state;
     pass(1, 0, 0);
     pass_ms(LINK_RATE_INTERVAL_MS / 2, 0, BACKLOG);
-    assert_int_not_equal(pass_ms(LINK_RATE_INTERVAL_MS, INTERVAL_BYTES, BACKLOG), 0);
+    assert_int_equal(pass_ms(LINK_RATE_INTERVAL_MS, INTERVAL_BYTES, BACKLOG), LINK_RATE_PENDING);
 }
 
 /* Applies one command, which has waited for the window and has then been in flight. */
