@@ -11,7 +11,7 @@ struct node;
 
 enum { LINK_RATE_INTERVAL_MS = 100 };
 
-/* The rate of a link that may still be in TCP's slow start. It limits the window, but is too high to reject a write. */
+/* The rate of a link whose queue is too new to judge. It limits the window, but is too high to reject a write. */
 #define LINK_RATE_PENDING (UINT64_C(1) << 50)
 
 /* A struct of zeroes is idle. */
