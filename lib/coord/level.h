@@ -219,7 +219,7 @@ enum {
     X(LARGE_MULTIS, 9, "the data that a multi of znodes deletes or replaces has a separate limit")           \
     X(BLOCKED_RUN_LAST, 9, "blocked requests run again only after the entry's operation has returned")       \
     X(LEASES_PINNED, 9, "an implicit lease that a request names lives until its operation returns")          \
-    X(ORPHANS_REMOVED, 9, "parties that entered a barrier on a lease that had just ended are removed")
+    X(ORPHANS_REMOVED, 9, "parties and claims on a lease that ended during their request are removed")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

@@ -296,9 +296,9 @@ struct primitive {
     void (*new_cluster)(struct apply *apply, uint64_t gap);
     /* The conditions of GET /v1/wait, terminated by one without a type. May be NULL. */
     const struct condition_kind *conditions;
-    /* For an attachment whose lease does not exist: returns true if an old level has left it behind, and the
-     * primitive is going to remove it. Any other orphan violates an invariant. May be NULL. */
-    bool (*will_remove_orphan)(struct apply *apply, uint64_t lease, struct slice tag);
+    /* For an attachment whose lease does not exist: returns true if an old level can have left it behind
+     * (lease/lease_orphan.h), and `lease_ended` would accept it. May be NULL. */
+    bool (*is_orphan)(struct apply *apply, uint64_t lease, struct slice tag);
     /* Aborts if the primitive's rows violate an invariant. */
     void (*check)(struct rows *rows, struct arena *arena);
 };

@@ -4,8 +4,9 @@
  * lease -> how many attachments it has, kept only of those that had many; KEY_SESSION node ->
  * session lease. Operation codes: 1 to 19.
  *
- * Invariants: 1. an attachment's lease has a row. 2. a LEASE_OWN or LEASE_DELAY lease has an attachment. 3. a
- * session row's lease exists and is a LEASE_SESSION. 4. where there is a count of attachments, it is right.
+ * Invariants: 1. an attachment's lease has a row, except as in lease_orphan.h. 2. a LEASE_OWN or LEASE_DELAY
+ * lease has an attachment. 3. a session row's lease exists and is a LEASE_SESSION. 4. where there is a count of
+ * attachments, it is right.
  */
 #include "coord/lease/lease.h"
 
@@ -13,6 +14,7 @@
 #include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_orphan.h"
 #include "coord/lease/lease_pin.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -347,12 +349,10 @@ static void check_attachments(struct apply *apply)
     for (long_key_of(&from, KEY_ATTACHMENT); rows_next_long(apply->rows, &from, 1, &key, &value);) {
         uint64_t lease;
         CHECK(key.size >= ATTACHMENT_HEAD && primitive_by_code(key.data[ATTACHMENT_HEAD - 1]));
-        const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
         key = slice_of(from.bytes + 1, key.size - 1);
         CHECK(take_u64be(&key, &lease));
-        if (lease_get_stored(apply, lease, &row)) continue;
-        CHECK(primitive->will_remove_orphan &&
-              primitive->will_remove_orphan(apply, lease, slice_skip(key, 1)));
+        CHECK(lease_get_stored(apply, lease, &row) ||
+              lease_orphan_is_expected(apply, lease, key.data[0], slice_skip(key, 1)));
     }
 }
 

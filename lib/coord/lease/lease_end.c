@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_orphan.h"
 #include "coord/store/key.h"
 
 bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row)
@@ -123,6 +124,6 @@ void lease_check_ending(struct apply *apply)
     uint64_t ending = 0, deferred = 0;
     while (row_next(apply, &from, 1, &key, lease_row_record, &lease)) ending += lease.ending != 0;
     for (from = key_of(KEY_DEFERRED); rows_next(apply->rows, &from, 1, &key, &value);)
-        deferred += value.data[0] == lease_primitive.code;
+        deferred += value.data[0] == lease_primitive.code && !lease_orphans_have_tag(slice_skip(value, 1));
     CHECK(ending == deferred);
 }

@@ -6,6 +6,7 @@
 #include "coord/budget.h"
 #include "coord/footprint.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_orphan.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/txn/txn.h"
@@ -560,6 +561,14 @@ const struct operation *const operation_lease_heard = &operations[OP_HEARD];
 const struct operation *const operation_lease_expire = &operations[OP_EXPIRE];
 const struct operation *const operation_lease_session = &operations[OP_SESSION];
 
+static void deferred(struct apply *apply, struct slice tag)
+{
+    if (lease_orphans_have_tag(tag))
+        lease_orphans_remove(apply, tag);
+    else
+        lease_end_deferred(apply, tag);
+}
+
 const struct primitive lease_primitive = {
     .name = "lease",
     .code = 2,
@@ -568,6 +577,7 @@ const struct primitive lease_primitive = {
     .events = lease_events,
     .event_count = LEASE_EVENTS,
     .lease_ended = lease_on_expire_ended,
-    .deferred = lease_end_deferred,
+    .deferred = deferred,
+    .level_raised = lease_orphans_level_raised,
     .check = lease_check,
 };

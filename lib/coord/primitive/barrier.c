@@ -9,7 +9,6 @@
  * that are inside are notified when they leave. */
 #include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/budget.h"
 #include "coord/object/blocked_request.h"
 #include "coord/object/simple_object.h"
 
@@ -271,59 +270,12 @@ static void wait_ended(struct apply *apply, uint64_t request, struct slice name,
     if (gone) remove_lost_party(apply, &barrier, gone, may_return);
 }
 
-/* --- orphans ---
- *
- * Below RULE_LEASES_PINNED, a party can enter on a lease that ends during its request. Such an orphan never expires.
- * When the level rises, deferred work visits all barriers and treats each orphan as a party whose lease has ended. */
-
-static const struct party *find_orphan(struct apply *apply, const struct barrier *barrier)
-{
-    const struct party *present = barrier->present.items;
-    struct lease_row lease;
-    budget_move(apply, (1 + barrier->present.count) * MOVED_INSPECTED);
-    for (size_t i = 0; i < barrier->present.count; i++)
-        if (present[i].lease && !lease_get_stored(apply, present[i].lease, &lease)) return &present[i];
-    return NULL;
-}
-
-static void remove_orphans_from(struct apply *apply, struct slice name)
-{
-    struct key from = key_with(KEY_BARRIER, name);
-    for (bool first = true; object_next(apply, &from, &name); first = false) {
-        if (!first && budget_moved_over(apply, MOVED_DEFER)) {
-            work_defer(apply, BARRIER_CODE, name);
-            return;
-        }
-        struct barrier barrier;
-        simple_load(apply, &kind, name, &barrier);
-        const struct party *orphan = find_orphan(apply, &barrier);
-        if (!orphan) continue;
-        simple_detach(apply, &kind, name, orphan->id, orphan->lease);
-        remove_lost_party(apply, &barrier, orphan, false);
-        from = key_with(KEY_BARRIER, name); /* It may have more orphans. */
-    }
-}
-
-static void level_raised(struct apply *apply, uint64_t old_level)
-{
-    struct key from = key_of(KEY_BARRIER);
-    struct slice first;
-    bool begins = rule_holds(apply, RULE_ORPHANS_REMOVED) &&
-                  !rule_holds(&(struct apply){.level = old_level}, RULE_ORPHANS_REMOVED);
-    if (begins && object_next(apply, &from, &first)) work_defer(apply, BARRIER_CODE, first);
-}
-
-static bool will_remove_orphan(struct apply *apply, uint64_t lease, struct slice tag)
+static bool is_orphan(struct apply *apply, uint64_t lease, struct slice tag)
 {
     struct barrier barrier;
-    struct slice name = slice_take_until(&tag, 0), key, work;
-    simple_load(apply, &kind, name, &barrier);
+    simple_load(apply, &kind, slice_take_until(&tag, 0), &barrier);
     const struct party *party = find(&barrier, tag, 0);
-    if (!party || party->lease != lease) return false;
-    if (!rule_holds(apply, RULE_ORPHANS_REMOVED)) return true;
-    for (struct key from = key_of(KEY_DEFERRED); rows_next(apply->rows, &from, 1, &key, &work);)
-        if (work.data[0] == BARRIER_CODE) return slice_compare(slice_skip(work, 1), name) <= 0;
-    return false;
+    return party && party->lease == lease;
 }
 
 SIMPLE_FUNCTIONS
@@ -359,5 +311,4 @@ static const struct event_kind events[] = {{BARRIER_CHANGED, "changed", &state_r
                                            {BARRIER_BROKE, "broken", &state_record, NULL}};
 
 const struct primitive barrier_primitive = SIMPLE_PRIMITIVE(
-    "barrier", BARRIER_CODE, .lease_ended = lease_ended, .wait_ended = wait_ended,
-    .level_raised = level_raised, .deferred = remove_orphans_from, .will_remove_orphan = will_remove_orphan);
+    "barrier", BARRIER_CODE, .lease_ended = lease_ended, .wait_ended = wait_ended, .is_orphan = is_orphan);

@@ -80,12 +80,74 @@ static void orphans_are_valid_until_level_9_has_removed_them(void **state)
     assert_true(coord_world_says(world, "\"broken_by\":\"a\""));
 }
 
+/* A claim names a lease whose last attachment is a waiting claim with a stale fence. It removes that claim, and
+ * below level 9 it thereby ends its own lease. The queue's rate lets it take a task that the other one could not. */
+static enum outcome claim_behind_fenced_claim(struct coord_world *world, const char *operation,
+                                              const char *queues, bool gets_task)
+{
+    DO("queue.put", "{\"queue\":\"q\",\"rate\":1}");
+    DO("queue.enqueue", "{\"queue\":\"q\"}");
+    DO("queue.claim", "{\"queue\":\"q\"}");
+    if (gets_task) DO("queue.enqueue", "{\"queue\":\"q\"}");
+    DO("lock.acquire", "{\"name\":\"shard\"}");
+    unsigned long long token = world->index;
+    const char *claim = JSON("{%s,\"wait\":\"1m\",\"lease\":\"L%llx\"}", queues, token << LEASE_ENTRY_BITS);
+    assert_int_equal(coord_world_guarded(world, NULL, "shard", token, operation, claim), 0);
+    coord_world_do(world, "lock.break", "{\"name\":\"shard\"}");
+    world->time_ms += 1000;
+    return coord_world_do(world, operation, claim);
+}
+
+static void raise_to_level_9(struct coord_world *world)
+{
+    DO("cluster.raise", "{\"level\":9}");
+    for (int entries = 0; coord_has_deferred(world->rows) && entries < 100; entries++) DO("pulse", "{}");
+    assert_false(coord_has_deferred(world->rows));
+}
+
+static void level_9_ends_a_claim_that_waits_without_a_lease(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 8);
+    assert_int_equal(claim_behind_fenced_claim(world, "queue.claim", "\"queue\":\"q\"", false), 0);
+    uint64_t request = world->index;
+    raise_to_level_9(world);
+    assert_int_equal(world->other_index, request);
+    assert_int_equal(world->other_outcome, OUTCOME_LEASE_OVER);
+}
+
+static void assert_level_9_frees_the_task(struct coord_world *world, const char *operation,
+                                          const char *queues)
+{
+    const char *task = "{\"queue\":\"q\",\"id\":\"2\"}";
+    level_begin(world->rows, 8);
+    assert_int_equal(claim_behind_fenced_claim(world, operation, queues, true), OUTCOME_OK);
+    coord_world_ask(world, "queue.get_task", task);
+    assert_true(coord_world_says(world, "\"state\":\"claimed\""));
+    raise_to_level_9(world);
+    assert_int_equal(coord_world_ask(world, "queue.get_task", task), OUTCOME_OK);
+    assert_false(coord_world_says(world, "\"state\":\"claimed\""));
+}
+
+static void level_9_frees_a_task_that_was_claimed_without_a_lease(void **state)
+{
+    assert_level_9_frees_the_task(*state, "queue.claim", "\"queue\":\"q\"");
+}
+
+static void level_9_frees_such_a_task_of_a_claim_on_several_queues(void **state)
+{
+    assert_level_9_frees_the_task(*state, "queue.claim_any", "\"queues\":[\"p\",\"q\"]");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         COORD_TEST(a_lease_outlives_the_wait_that_its_request_replaces),
         COORD_TEST(an_unused_lease_ends_with_the_operation),
         COORD_TEST(orphans_are_valid_until_level_9_has_removed_them),
+        COORD_TEST(level_9_ends_a_claim_that_waits_without_a_lease),
+        COORD_TEST(level_9_frees_a_task_that_was_claimed_without_a_lease),
+        COORD_TEST(level_9_frees_such_a_task_of_a_claim_on_several_queues),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

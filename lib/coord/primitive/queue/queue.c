@@ -540,6 +540,7 @@ const struct primitive queue_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = queue_lease_ended,
+    .is_orphan = queue_is_orphan,
     .may_end_after_actions = true,
     .wait_ended = queue_wait_ended,
     .wait_moved = queue_wait_moved,

@@ -611,6 +611,7 @@ void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason);
 
 /* --- hooks of the primitive --- */
 void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+bool queue_is_orphan(struct apply *apply, uint64_t lease, struct slice tag);
 void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 void queue_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);
 struct slice queue_tag_path(struct apply *apply, struct slice tag);

@@ -208,12 +208,11 @@ static void check_claim(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_CLAIMED) == (task->lease != 0));
     if (task->state != TASK_CLAIMED) return;
-    struct key lease = key_numbered(KEY_LEASE, task->lease),
-               attachment = key_numbered(KEY_ATTACHMENT, task->lease);
+    struct key attachment = key_numbered(KEY_ATTACHMENT, task->lease);
     key_byte(&attachment, QUEUE_CODE);
     key_number(&attachment, task->id);
     CHECK(task->token && task->attempts);
-    CHECK(is_there(checking, &lease) && is_there(checking, &attachment));
+    CHECK(is_there(checking, &attachment)); /* lease_check looks for its lease. */
     if (task->worker.size) ++*worker_of(checking, task->queue, task->worker);
     checking->claimed++;
 }

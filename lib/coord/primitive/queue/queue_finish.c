@@ -394,6 +394,17 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     queue_save(&queue);
 }
 
+bool queue_is_orphan(struct apply *apply, uint64_t lease, struct slice tag)
+{
+    struct slice name;
+    struct task task;
+    uint64_t id, arrived;
+    if (is_task(tag, &id)) return task_get(apply, id, &task) && task.lease == lease;
+    if (!queue_waiter_parse_tag(tag, &name, &arrived)) return false;
+    struct key waiter = queue_waiter_key(name, arrived);
+    return rows_has(apply->rows, key_slice(&waiter));
+}
+
 struct slice queue_tag_path(struct apply *apply, struct slice tag)
 {
     struct slice name;
