@@ -492,7 +492,7 @@ void judge_commit_entry(const struct apply *apply, const struct command *command
 
 void judge_time_turn(const struct sim_node *sim);
 void judge_time_entry(const struct raft_entry *entry, uint64_t time_ms);
-void judge_time_set(const struct command *command); /* it was applied */
+void judge_time_set(const struct raft_entry *entry, const struct command *command); /* it was applied */
 /* By how much the time of day was ahead of that of entries: the nth of all such spans; false: none. */
 bool judge_time_ahead(size_t nth, uint64_t *ahead_ms);
 void judge_level(const struct command *command);

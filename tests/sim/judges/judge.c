@@ -249,7 +249,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         judge_znodes_entry(&apply, &command);
         judge_access_entry(&apply, &command);
         judge_commit_entry(&apply, &command);
-        judge_time_set(&command);
+        judge_time_set(entry, &command);
         ending_leases_end_entry(&apply);
         if (command.operation == operation_deferred) mark(MARK_PULSE_DONE);
         if (command.operation == operation_digest) mark(MARK_DIGEST_COMPARED);

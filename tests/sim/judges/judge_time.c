@@ -14,6 +14,14 @@ static struct {
     bool keeps_time;
 } seen[NODES_MAX + 1];
 static struct map terms; /* those whose leader kept the time before */
+static struct position {
+    uint64_t term, index;
+} last_with_faults; /* The newest entry that a leader has proposed before the calm. */
+
+static bool follows_faults(uint64_t term, uint64_t index)
+{
+    return term != last_with_faults.term ? term > last_with_faults.term : index > last_with_faults.index;
+}
 
 /* While all wall clocks are right, a leader's entry time is the true time, whatever outages came before. */
 static void judge_true_time(const struct sim_node *sim)
@@ -32,6 +40,11 @@ void judge_time_turn(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
     judge_true_time(sim);
+    if (node->leader.term && !world.calm) {
+        uint64_t index = raft_status(node->raft).last_index;
+        if (follows_faults(node->leader.term, index))
+            last_with_faults = (struct position){node->leader.term, index};
+    }
     if (seen[sim->number].process != node) {
         seen[sim->number].process = node;
         seen[sim->number].keeps_time = false;
@@ -68,11 +81,12 @@ static void judge_turn(int64_t by_ms)
     last_ms = by_ms;
 }
 
-void judge_time_set(const struct command *command)
+void judge_time_set(const struct raft_entry *entry, const struct command *command)
 {
     if (command->operation != operation_clock_set || ahead_count == SETS_MAX) return;
     uint64_t ahead_ms = wall_time_ahead_ms(judge_rows());
-    if (world.calm) judge_turn((int64_t)(ahead_ms - aheads_ms[ahead_count - 1]));
+    if (world.calm && follows_faults(entry->term, entry->index))
+        judge_turn((int64_t)(ahead_ms - aheads_ms[ahead_count - 1]));
     aheads_ms[ahead_count++] = ahead_ms;
     mark(MARK_CLOCK_SET);
 }
