@@ -143,6 +143,12 @@ static unsigned isolation_faults(const struct node *node)
     return 1u << FAULT_LONG_NO_LEADER | (is_outage ? 0 : 1u << FAULT_ISOLATED);
 }
 
+/* A leader that is handing over holds new writes back, and then sends them to its successor. */
+static bool forwards_writes(const struct node *node)
+{
+    return !node->leader.term || (raft_transferring(node->raft) && !succession_is_draining(node));
+}
+
 static unsigned faults_of(const struct node *node)
 {
     uint64_t unknown_ms = node->leader.unknown_since_ms;
@@ -154,7 +160,7 @@ static unsigned faults_of(const struct node *node)
     if (is_empty(node)) faults |= 1u << FAULT_EMPTY;
     if (!unknown_ms && session_is_late(node)) faults |= 1u << FAULT_NO_SESSION;
     if (node->readiness.lagging && !(faults & 1u << FAULT_NO_LEADER)) faults |= 1u << FAULT_LAGGING;
-    if ((node->readiness.stuck || fitness_links_have_stalled(node)) && !node->leader.term)
+    if ((node->readiness.stuck || fitness_links_have_stalled(node)) && forwards_writes(node))
         faults |= 1u << FAULT_STUCK;
     if (!node->request.session.id && !node->disk.saving.blocked && !(faults & 1u << FAULT_NO_LEADER))
         faults |= 1u << FAULT_CATCHING_UP;
