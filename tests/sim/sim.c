@@ -296,10 +296,21 @@ static uint64_t runs_at_ms(const struct sim_node *sim)
     return at_ms < sim->paused_until_ms ? sim->paused_until_ms : at_ms;
 }
 
-/* A removed member's machine is switched off and emptied, unless it has become a member again meanwhile. */
+static bool is_awaited(const struct sim_node *sim)
+{
+    for (size_t n = 1; n <= world.node_count; n++) {
+        const struct node *node = nodes[n].node;
+        if (node && node->raft && raft_config_member(raft_config_in_force(node->raft), sim->id)) return true;
+    }
+    return false;
+}
+
+/* A removed member's machine is switched off and emptied, unless it has become a member again meanwhile. Only a leader
+ * can tell, and its election may need that very machine. */
 static void switch_off(struct sim_node *sim)
 {
     if (!sim_config()) {
+        sim->present = world.calm && is_awaited(sim);
         sim->up_at_ms = world.now_ms + 500;
     } else if (sim_is_member(sim)) {
         sim->present = true;
