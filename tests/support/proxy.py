@@ -178,7 +178,7 @@ class Network:
         return None
 
 
-def inode_of(port, dialled):
+def socket_field(offset, port, dialled):
     """Of the socket on loopback from that local port to the dialled one (sock_diag(7)). Reading /proc/net/tcp instead takes
     so long, after thousands of connections of other tests, that no greeting is finished in time."""
     address = socket.inet_aton("127.0.0.1")
@@ -187,7 +187,16 @@ def inode_of(port, dialled):
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 4) as diag:
         diag.send(struct.pack("=IHHII", 16 + len(request), 20, 1, 1, 0) + request)
         answer = diag.recv(4096)
-    return struct.unpack_from("=I", answer, 16 + 68)[0] if struct.unpack_from("=IH", answer)[1] == 20 else None
+    return struct.unpack_from("=I", answer, 16 + offset)[0] if struct.unpack_from("=IH", answer)[1] == 20 else None
+
+
+def inode_of(port, dialled):
+    return socket_field(68, port, dialled)
+
+
+def unread_bytes(connection):
+    """Counts what the other end of a connection on loopback has received and not read."""
+    return socket_field(56, connection.getpeername()[1], connection.getsockname()[1])
 
 
 def owner(port, dialled, pids):
