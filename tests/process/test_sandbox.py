@@ -116,8 +116,9 @@ def test_the_skipped_time_is_bounded(box):
 # --- reset ---
 
 def test_reset_gives_an_empty_cluster_at_the_real_time(box):
+    for _ in range(50):  # A token also counts the node's own entries, of which a slow start has more.
+        box.ok("PUT", "/v1/kv/a", "1")
     _, headers, old = box.request("POST", "/v1/locks/a/acquire?ttl=1h")
-    box.ok("PUT", "/v1/kv/a", "1")
     box.control("advance?by=10m")
     box.control("outage?for=1h")
     with box.client() as client:
@@ -125,7 +126,7 @@ def test_reset_gives_an_empty_cluster_at_the_real_time(box):
         before = datetime.now(timezone.utc) - timedelta(seconds=1)
         assert before < when(box.control("reset")["time"]) <= datetime.now(timezone.utc)
         assert client.request("GET", "/v1/kv/a")[0] == 404
-    assert box.ok("POST", "/v1/locks/a/acquire?ttl=1h")["token"] == old["token"]
+    assert box.ok("POST", "/v1/locks/a/acquire?ttl=1h")["token"] < old["token"]
     pinned = {"Coord-Cluster": headers["Coord-Cluster"]}
     assert box.code("POST", f"/v1/locks/a/release?token={old['token']}", pinned) == (409, "other_cluster")
 
