@@ -171,9 +171,10 @@ static void look_at_locks(struct arena *arena)
         struct slice arrived = slice_skip(key, key.size - sizeof waiter.arrived);
         CHECK(take_u64be(&arrived, &waiter.arrived));
         const struct asked *asked = ledger_asked_at(waiter.arrived);
-        /* A later request of the lease has inherited the place at another node, with its own deadline. */
-        if (waiter.left && asked && waiter.origin != asked->session && waiter.until_ms > judge_time_ms())
-            continue;
+        /* A remembered place has a deadline of its own if a later request of the lease has inherited it at
+         * another node, or if the wait began at level 1, which stored no deadline. */
+        bool own_deadline = asked && (waiter.origin != asked->session || !asked->mended);
+        if (waiter.left && own_deadline && waiter.until_ms > judge_time_ms()) continue;
         if (!waiter.answer_index && is_forsaken(asked) && !asked->keeps_place)
             sim_fail("a place in the queue of a lock is kept for c%u (entry %llu), who went %llu ms ago",
                      asked->who, (number)waiter.arrived, (number)(world.now_ms - asked->gone_ms));
