@@ -139,7 +139,7 @@ def test_it_serves_and_runs_client_commands(root, tmp_path):
 
 def test_it_records_a_crash(root, tmp_path):
     node = Node(tmp_path, data="/data").start()
-    node.signal(signal.SIGABRT)
+    node.signal(signal.SIGSEGV)  # qemu does not pass SIGABRT on to the program.
     assert node.wait_exit()
     stack = records(root / "data")[0]["stack"]
     assert len(stack.split()) > 2 and logged_record(node)["stack"] == stack
