@@ -162,9 +162,11 @@ def test_429_too_many_wait_for_one_lock(own_node):
     """10,000 may. Their clients then leave all at once."""
     node = own_node("--connections-max", "12000")
     acquire(node, "x")
-    crowd = [Raw(node.port).request("POST", "/v1/locks/x/acquire?wait=10m") for _ in range(10000)]
+    crowd = []
     with node.client() as client:
-        until(lambda: so_many_wait(client, 10000), "10,000 wait", 180, 0.05)
+        while len(crowd) < 10000:  # A slow node would reject a part of one large burst as overloaded.
+            crowd += [Raw(node.port).request("POST", "/v1/locks/x/acquire?wait=10m") for _ in range(100)]
+            until(lambda: so_many_wait(client, len(crowd)), f"{len(crowd)} wait")
         status, headers, problem = client.request("POST", "/v1/locks/x/acquire?wait=10m")
         assert (status, problem["code"], problem["retryable"]) == (429, "too_many_waiters", True)
         assert headers["Retry-After"] == "1"
