@@ -114,8 +114,9 @@ fake_node() { # Some API tests need it, whichever program they test.
     cmake -DCOORDD_TESTS=ON "$ENGINE_DIR/builds/amd64" && ninja -C "$ENGINE_DIR/builds/amd64" fake_node
 }
 
-image() {
-    bash $engine in env DOCKER_BUILDKIT=1 docker build --network=host --build-arg COMMIT=$TEST_COMMIT -f deploy/Dockerfile -t coordd .
+image() { # The build arguments equal those of Compose, so that its build finds every layer in the cache.
+    bash $engine in env DOCKER_BUILDKIT=1 docker build --network=host --build-arg COMMIT=$TEST_COMMIT --build-arg COORDD_IMAGE= \
+        -f deploy/Dockerfile -t coordd .
 }
 
 # A Debian 12 that boots and has the release installed. /newer.deb is a package from plain cpack to upgrade to.
