@@ -1,6 +1,7 @@
 // links: api lib support
 /* Who leads a group when several things happen in one entry: one leader for each token, and none whose lease
  * is over. */
+#include "coord/budget.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 
@@ -362,6 +363,39 @@ static void a_leader_may_be_appointed_and_retired_in_one_transaction(void **stat
     assert_true(coord_world_says(world, "\"former_leader\":null"));
 }
 
+/* The entry has the budget for the first end only. The others stay alive until deferred work reaches them. */
+static void expire_with_little_budget(struct coord_world *world, struct lease_expire_item *items,
+                                      size_t count)
+{
+    struct apply apply;
+    struct lease_expire_args args = {1, {items, count}};
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    apply.bytes_moved = MOVED_DEFER;
+    coord_apply(&apply, &(struct command){world->time_ms, operation_lease_expire, 0, 0, &args, {0}});
+    for (size_t i = 0; i < count; i++) assert_int_equal(lease_is_ending(&apply, items[i].lease), i > 0);
+    coord_check(world->rows, &world->arena);
+}
+
+static void a_member_whose_lease_is_ending_is_skipped(void **state)
+{
+    struct coord_world *world = *state;
+    begin(world);
+    struct lease_expire_item items[] = {end_of(world, "a"), end_of(world, "b"), end_of(world, "c")};
+    expire_with_little_budget(world, items, 3);
+    assert_true(group_says(world, "\"leader\":\"d\""));
+}
+
+static void nobody_leads_while_the_last_lease_is_ending(void **state)
+{
+    struct coord_world *world = *state;
+    begin(world);
+    GROUP_DO(world, "group.leave", "{'group':'g','id':'c','force':true}");
+    GROUP_DO(world, "group.leave", "{'group':'g','id':'d','force':true}");
+    struct lease_expire_item items[] = {end_of(world, "a"), end_of(world, "b")};
+    expire_with_little_budget(world, items, 2);
+    assert_true(group_says(world, "\"leader\":null"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -383,6 +417,8 @@ int main(void)
         COORD_TEST(a_group_whose_last_leader_drains_may_be_deleted),
         COORD_TEST(a_large_fleet_that_drains_does_not_either),
         COORD_TEST(a_fleet_that_drains_does_not_keep_the_new_ones_from_leading),
+        COORD_TEST(a_member_whose_lease_is_ending_is_skipped),
+        COORD_TEST(nobody_leads_while_the_last_lease_is_ending),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,6 +48,13 @@ static uint64_t check_timer(struct group *group, uint64_t at_ms, enum group_work
     return at_ms > 0;
 }
 
+/* A member whose lease is ending stays alive until deferred work releases it, but it can no longer lead. */
+static bool may_lead(struct group *group, const struct member *member)
+{
+    return member->state == MEMBER_ALIVE && !member->draining &&
+           !lease_is_ending(group->apply, member->lease);
+}
+
 static void check_members(struct group *group, struct group_totals *totals)
 {
     uint64_t counts[MEMBER_STATES + 1] = {0}, guarded = 0, draining = 0, eligible = 0, all = 0, ejected = 0,
@@ -59,8 +66,7 @@ static void check_members(struct group *group, struct group_totals *totals)
         counts[member.state]++;
         guarded += member.guarded;
         draining += member.state == MEMBER_ALIVE && member.draining;
-        CHECK(member.state != MEMBER_ALIVE || member.draining || member.order >= group->row.drained ||
-              group->row.rescan_ms);
+        CHECK(member.order >= group->row.drained || group->row.rescan_ms || !may_lead(group, &member));
         eligible += member.eligible;
         withheld += member.withheld;
         CHECK(!member.eligible || member.state == MEMBER_ALIVE);
@@ -79,11 +85,6 @@ static void check_members(struct group *group, struct group_totals *totals)
     totals->members += all;
 }
 
-static bool may_lead(const struct member *member)
-{
-    return member->state == MEMBER_ALIVE && !member->draining;
-}
-
 /* Nobody leads only when nobody may, as far as was looked, or for the rest of an entry that had a leader. */
 static void check_leader(struct group *group)
 {
@@ -97,7 +98,7 @@ static void check_leader(struct group *group)
         CHECK(!group->row.leader_timer_ms);
     } else if (group->config.leader && !group->row.leader_timer_ms && !group->row.former.size &&
                member_next(group, MEMBER_ALIVE, &from, &member)) {
-        CHECK(!may_lead(&member));
+        CHECK(!may_lead(group, &member));
     }
 }
 
