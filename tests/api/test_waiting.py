@@ -1,6 +1,7 @@
 """Requests that wait: grants, deadlines, clients that go away, and the end of the node."""
 
 import json
+import selectors
 import signal
 import socket
 import time
@@ -162,12 +163,20 @@ def test_429_too_many_wait_for_one_lock(own_node):
     """10,000 may. Their clients then leave all at once."""
     node = own_node("--connections-max", "12000")
     acquire(node, "x")
-    crowd = []
-    with node.client() as client:
-        while len(crowd) < 10000:  # A slow node would reject a part of one large burst as overloaded.
-            crowd += [Raw(node.port).request("POST", "/v1/locks/x/acquire?wait=10m") for _ in range(100)]
-            until(lambda: so_many_wait(client, len(crowd)), f"{len(crowd)} wait")
-        status, headers, problem = client.request("POST", "/v1/locks/x/acquire?wait=10m")
+    request = ("POST", "/v1/locks/x/acquire?wait=10m")
+    crowd = [Raw(node.port).request(*request) for _ in range(10000)]
+    with node.client() as client, selectors.DefaultSelector() as answered:
+        for each in crowd:
+            answered.register(each.socket, selectors.EVENT_READ, each)
+
+        def all_wait():
+            for key, _ in answered.select(0):  # A slow node rejects a part of the burst, and those clients retry.
+                assert json.loads(key.data.reply().body)["code"] == "overloaded"
+                key.data.request(*request)
+            return so_many_wait(client, 10000)
+
+        until(all_wait, "10,000 wait", 180, 0.05)
+        status, headers, problem = client.request(*request)
         assert (status, problem["code"], problem["retryable"]) == (429, "too_many_waiters", True)
         assert headers["Retry-After"] == "1"
         assert client.request("POST", "/v1/locks/x/acquire")[0] == 423, "who only tries is told as ever"
