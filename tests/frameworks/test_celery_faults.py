@@ -1,6 +1,7 @@
 """Celery workers that stop, die or lose their claims."""
 
 import collections
+import os
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -54,6 +55,23 @@ def test_a_warm_shutdown_finishes_the_running_task_and_returns_the_others(site, 
     counts, ran = queue(node), len(site.runs())
     assert (counts["done"], counts["ready"], counts["totals"]["lost"]) == (ran, 6 - ran, 0)
     assert site.app.control.purge() == 7 - ran and queue(node)["length"] == 0
+
+
+def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(site, node):
+    worker = site.worker("w", "-c", "1", "--without-mingle", "-l", "DEBUG")
+    assert site.send("echo", 1).get(WAIT) == 1
+    inspect = site.app.control.inspect(["w@test"], timeout=WAIT)
+    until(lambda: not inspect.active()["w@test"], "the child is idle")
+    child, = inspect.stats()["w@test"]["pool"]["processes"]
+    os.kill(child, signal.SIGSTOP)
+    site.send("note", "late")
+    until(lambda: inspect.reserved()["w@test"], "the worker has the task")
+    assert inspect.ping()  # The main loop has since written the task to the child's pipe.
+    worker.process.terminate()
+    worker.logs("Stopping Pool")
+    os.kill(child, signal.SIGCONT)
+    assert worker.process.wait(WAIT) == 0
+    assert (site.runs(), queue(node)["done"], queue(node)["length"]) == ([("late", "-")], 2, 0)
 
 
 def test_a_worker_that_has_lost_its_claims_discards_the_prefetched_tasks(site, node):

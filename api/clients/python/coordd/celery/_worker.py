@@ -98,6 +98,16 @@ class Attach(bootsteps.StartStopStep):
             _hide_tokens(channel.connection.client)
 
 
+class KeepDispatchedTasks(bootsteps.StartStopStep):
+    """A stopping worker flushes its pool, which makes recent versions of Celery forget the tasks that no child has confirmed yet.
+
+    The children still run those tasks. Without this step they are never acknowledged, so they run a second time."""
+
+    def close(self, parent: WorkController) -> None:
+        if parent.app.connection_for_read().transport.driver_type == "coordd":
+            setattr(parent.pool, "flush", lambda: None)
+
+
 def _count_crashes(request: Request, channel: Channel) -> None:
     """Celery requeues the task of a dead child like one that has asked for it. Only the former must use up an attempt."""
     def on_failure(info: ExceptionInfo, *arguments: Any, **options: Any) -> None:
@@ -121,4 +131,5 @@ def prepare(worker: WorkController) -> None:
     for step in (Gossip, Mingle):  # Workers exchange their revocations only on the transports that Celery lists.
         step.compatible_transports.add("coordd")
     worker.app.steps["consumer"].add(Attach)
+    worker.app.steps["worker"].add(KeepDispatchedTasks)
     signals.task_received.connect(_on_task_received)
