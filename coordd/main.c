@@ -10,6 +10,7 @@
 #include "coordd/client/commands/guess.h"
 #include "coordd/commands.h"
 #include "coordd/config/config.h"
+#include "coordd/config/config_node.h"
 #include "coordd/config/config_ports.h"
 #include "coordd/config/config_serve.h"
 #include "coordd/config/config_table.h"
@@ -220,33 +221,14 @@ static int serve(int argc, char **argv)
     zones_open();
     struct mailbox *mailbox = mailbox_new();
     bool misconfigured = false;
-    struct node_settings settings = {.data_dir = config.data_dir,
-                                     .name = config.name,
-                                     .label = config.label,
-                                     .heartbeat_ms = config.heartbeat_ms,
-                                     .election_ms = config.election_timeout_ms,
-                                     .leader_priority = config.leader_priority,
-                                     .log_keep_bytes = config.log_keep_mb << 20,
-                                     .mailbox = mailbox,
-                                     .figures = figures_new(),
-                                     .peer_listen = config.peer_listen,
-                                     .advertise_peer = config.advertise_peer,
-                                     .initial_cluster = config.initial_cluster,
-                                     .join = config.join,
-                                     .observer = config.observer,
-                                     .on_applied = applied_mark_advance,
-                                     .without_repair = !config.repair,
-                                     .damage = restart_damage(),
-                                     .level = config.max_level,
-                                     .misconfigured = &misconfigured,
-                                     .ports = config_ports(&config),
-                                     .open = front_ends_reachable(&config) != NULL,
-                                     .admin = config.admin_token_file != NULL,
-                                     .cluster_secret_file = config.cluster_secret_file,
-                                     .second_cluster_secret_file = config.second_cluster_secret_file,
-                                     .peer_cert = config.peer_cert,
-                                     .peer_key = config.peer_key,
-                                     .peer_ca = config.peer_ca};
+    struct node_settings settings = config_node_settings(&config);
+    settings.mailbox = mailbox;
+    settings.figures = figures_new();
+    settings.on_applied = applied_mark_advance;
+    settings.damage = restart_damage();
+    settings.misconfigured = &misconfigured;
+    settings.ports = config_ports(&config);
+    settings.open = front_ends_reachable(&config) != NULL;
     bool can_open = lmdb_version_check(error, sizeof error) && api_tls_open(&config, error, sizeof error) &&
                     front_ends_open(&config, error, sizeof error) &&
                     ports_allow_first_start(&config, error, sizeof error);

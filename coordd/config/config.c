@@ -289,15 +289,26 @@ static bool read_file(struct reading *reading)
     return true;
 }
 
+static void put_defaults(struct reading *reading)
+{
+    for (size_t i = 0; i < config_row_count; i++)
+        if (!reading->given[i] && config_rows[i].initial)
+            CHECK(put(reading, &config_rows[i], config_rows[i].initial));
+}
+
+void config_defaults(struct config *config)
+{
+    *config = (struct config){0};
+    put_defaults(&(struct reading){.config = config});
+}
+
 bool config_read(struct config *config, int argc, char *const *argv, char *error, size_t error_size)
 {
     struct reading reading = {.config = config, .error = error, .error_size = error_size};
     *config = (struct config){.argc = argc, .argv = argv};
     if (!read_flags(&reading, argc, argv) || !read_environment(&reading) || !read_file(&reading))
         return false;
-    for (size_t i = 0; i < config_row_count; i++)
-        if (!reading.given[i] && config_rows[i].initial)
-            CHECK(put(&reading, &config_rows[i], config_rows[i].initial));
+    put_defaults(&reading);
     if (config->election_timeout_ms < 5 * config->heartbeat_ms)
         return REFUSE(&reading, "--election-timeout-ms must be at least 5 times --heartbeat-ms");
     if (config->second_admin_token_file && !config->admin_token_file)

@@ -49,6 +49,8 @@ struct config {
 /* On failure, returns false with one line for the operator in `error`, and the settings read so far stay
  * set. The strings are valid as long as argv, the environment and `config` are. */
 bool config_read(struct config *config, int argc, char *const *argv, char *error, size_t error_size);
+/* Gives every setting its default, and ignores the environment. */
+void config_defaults(struct config *config);
 void config_free(struct config *config);
 /* Appends the names of the settings that differ and need a restart, such as "listen, hosts". Settings that
  * SIGHUP reloads are omitted. */

@@ -6,6 +6,7 @@
 #include "api/metrics/figures.h"
 #include "api/metrics/node_view.h"
 #include "base/memory.h"
+#include "coordd/config/config_node.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/process/log.h"
 #include "storage/disk.h"
@@ -28,25 +29,18 @@ static bool create_directory(struct sandbox_node *sandbox)
     return false;
 }
 
-/* The settings have no peer address, so the node cannot join a cluster. */
+/* The command rejects the flags for peers, so the node cannot join a cluster. */
 bool sandbox_node_start(struct sandbox_node *sandbox)
 {
-    const struct config *config = sandbox->config;
     char error[1024];
     if (!*sandbox->directory && !create_directory(sandbox)) return false;
     if (!sandbox->figures) sandbox->figures = figures_new();
-    struct node_settings settings = {.data_dir = sandbox->directory,
-                                     .name = config->name,
-                                     .label = config->label ? config->label : "sandbox",
-                                     .heartbeat_ms = config->heartbeat_ms,
-                                     .election_ms = config->election_timeout_ms,
-                                     .leader_priority = config->leader_priority,
-                                     .log_keep_bytes = config->log_keep_mb << 20,
-                                     .level = config->max_level,
-                                     .stays_alone = true,
-                                     .mailbox = sandbox->mailbox,
-                                     .figures = sandbox->figures,
-                                     .admin = config->admin_token_file != NULL};
+    struct node_settings settings = config_node_settings(sandbox->config);
+    settings.data_dir = sandbox->directory;
+    if (!settings.label) settings.label = "sandbox";
+    settings.stays_alone = true;
+    settings.mailbox = sandbox->mailbox;
+    settings.figures = sandbox->figures;
     sandbox->node = node_open(&settings, error, sizeof error);
     if (!sandbox->node) LOG(ERROR, "refused to start", {"why", error});
     if (!sandbox->node || !sandbox->api) return sandbox->node != NULL;

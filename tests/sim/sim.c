@@ -25,6 +25,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "coord/level.h"
+#include "coordd/config/config_node.h"
 #include "tests/sim/world/short_history.h"
 #include "tests/support/small_slices.h"
 
@@ -231,19 +232,17 @@ static void start(struct sim_node *sim)
     char error[600] = "";
     move(sim);
     write_command_line(sim);
-    struct node_settings settings = {.data_dir = sim->data_dir,
-                                     .name = sim->name,
-                                     .damage = sim->report[0] ? sim->report : NULL,
-                                     .heartbeat_ms = 100,
-                                     .election_ms = 1000,
-                                     .leader_priority = LEADER_PRIORITY_DEFAULT,
-                                     .level = schemes_level(sim),
-                                     .admin = callers_admin(),
-                                     .observer = sim->observes,
-                                     .log_keep_bytes = world.faults.log_keep_bytes,
-                                     .mailbox = (struct mailbox *)sim,
-                                     .initial_cluster = sim->joins ? NULL : sim->founders,
-                                     .join = sim->joins ? sim->join : NULL};
+    struct node_settings settings = config_node_defaults();
+    settings.data_dir = sim->data_dir;
+    settings.name = sim->name;
+    settings.damage = sim->report[0] ? sim->report : NULL;
+    settings.level = schemes_level(sim);
+    settings.admin = callers_admin();
+    settings.observer = sim->observes;
+    settings.log_keep_bytes = world.faults.log_keep_bytes;
+    settings.mailbox = (struct mailbox *)sim;
+    settings.initial_cluster = sim->joins ? NULL : sim->founders;
+    settings.join = sim->joins ? sim->join : NULL;
     sim_current = sim;
     sim->lag_ms = 0;
     judge_size_begin_turn();

@@ -14,6 +14,7 @@
 #include "coord/store/key.h"
 #include "coord/primitive/backup.h"
 #include "coord/lease/lease.h"
+#include "coordd/config/config_node.h"
 #include "coordd/process/clock.h"
 #include "coordd/offline/survivor.h"
 #include "storage/snapshot/backup.h"
@@ -88,12 +89,11 @@ static bool live(struct sim_node *sim, void (*act)(struct sim_node *sim))
 static void open_node(struct sim_node *sim)
 {
     char error[600] = "";
-    struct node_settings settings = {.data_dir = sim->data_dir,
-                                     .name = sim->name,
-                                     .heartbeat_ms = 100,
-                                     .election_ms = 1000,
-                                     .leader_priority = LEADER_PRIORITY_DEFAULT,
-                                     .mailbox = (struct mailbox *)sim};
+    struct node_settings settings = config_node_defaults();
+    settings.data_dir = sim->data_dir;
+    settings.name = sim->name;
+    settings.log_keep_bytes = 0;
+    settings.mailbox = (struct mailbox *)sim;
     sim->offset_ms = draw(1000000) + 1000;
     sim->node = node_open(&settings, error, sizeof error);
     if (!sim->node) sim_fail("%s does not start as a new cluster: %s", sim->name, error);

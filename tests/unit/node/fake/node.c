@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/primitive/group/heartbeats.h"
+#include "coordd/config/config_node.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/calls.h"
 #include "tests/unit/node/fake/node.h"
@@ -32,8 +33,9 @@ FAKE(bool, authorize_is_ready, const struct node *node)
 
 void fake_node_open(struct node *node, uint64_t id)
 {
-    *node = (struct node){.identity.node = id,
-                          .settings = {.heartbeat_ms = FAKE_HEARTBEAT_MS, .election_ms = FAKE_ELECTION_MS}};
+    *node = (struct node){.identity.node = id, .settings = config_node_defaults()};
+    node->settings.heartbeat_ms = FAKE_HEARTBEAT_MS;
+    node->settings.election_ms = FAKE_ELECTION_MS;
     node->now_ms = node->saved_ms = fake.clock.now_ms;
     node->pending = pending_new();
     node->leases = lease_clock_new(FAKE_HEARTBEAT_MS);
@@ -109,10 +111,11 @@ struct node *fake_node_start(const char *directory, uint64_t election_ms)
 {
     enum { TURNS_MAX = 200 };
     char error[256] = "";
-    struct node_settings settings = {.data_dir = directory,
-                                     .heartbeat_ms = FAKE_HEARTBEAT_MS,
-                                     .election_ms = election_ms,
-                                     .mailbox = mailbox_new()};
+    struct node_settings settings = config_node_defaults();
+    settings.data_dir = directory;
+    settings.heartbeat_ms = FAKE_HEARTBEAT_MS;
+    settings.election_ms = election_ms;
+    settings.mailbox = mailbox_new();
     struct node *node = node_open(&settings, error, sizeof error);
     if (!node) fail_msg("%s", error);
     for (int i = 0; i < TURNS_MAX && !mailbox_view(settings.mailbox).ready; i++) node_turn(node);
