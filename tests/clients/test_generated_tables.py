@@ -13,7 +13,7 @@ def check(*options):
 
 def test_the_generated_files_are_current():
     done = check()
-    assert done.returncode == 0, f"{done.stdout}{done.stderr}\nRun: api/clients/generator/generate.py build/coordd"
+    assert done.returncode == 0, f"{done.stdout}{done.stderr}\nRun: ninja -C build regenerate"
 
 
 def test_a_stale_file_is_reported_and_left_alone(tmp_path):

@@ -153,7 +153,7 @@ def main(*replaced):
     examples = updated({name: example for name, example in stored().items() if name not in replaced}, recorded)
     lines = [f"{json.dumps(name)}: {json.dumps(example)}" for name, example in examples.items()]
     FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n", "utf-8")
-    print(f"wrote {len(examples)} examples to {FILE}; rebuild coordd to include them in its specification")
+    print(f"wrote {len(examples)} examples to {FILE}")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 import re
 import textwrap
 
-COMMAND = "TEST_COORDD=build/coordd /usr/bin/python3 -m tests.reference.generate"
+COMMAND = "ninja -C build regenerate"
 
 
 def described(text, entry):

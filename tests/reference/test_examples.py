@@ -3,9 +3,10 @@
 import pytest
 
 from tests.reference import examples
+from tests.reference.markup import COMMAND
 from tests.support.node import Node
 
-RECORD = "run `TEST_COORDD=build/coordd /usr/bin/python3 -m tests.reference.examples`"
+RECORD = f"run `{COMMAND}`"
 
 
 @pytest.fixture(scope="module")
