@@ -1,8 +1,6 @@
 """Something of everything that a node keeps, how it looks, and how it goes on: of data that outlive a version.
 
-    /usr/bin/python3 -m tests.released.life BINARY DIRECTORY
-
-makes DIRECTORY/{openapi.json.xz,data.tar.xz,life.json} with a released version, for the tests here.
+register.py calls `make`, which writes openapi.json.xz, data.tar.xz and life.json with the program of a release.
 """
 
 import base64
@@ -10,8 +8,8 @@ import json
 import lzma
 import os
 import re
+import signal
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
@@ -158,6 +156,12 @@ class Life:
         self.node.etcd("auth/user/add", ETCD_USER, admin)
         self.node.etcd("auth/user/grant", {"user": "ann", "role": "app"}, admin)
 
+    def crash(self):
+        """Like a kill, this leaves the last entries only in the log. It also leaves a crash record."""
+        self.facts["crashed_in"] = self.do("GET", "/version")["version"]
+        self.node.process.send_signal(signal.SIGSEGV)
+        assert self.node.wait_exit()
+
     def wait(self, asked):
         """For what others have; the clients that do."""
         waiting = [self.node.client() for _ in asked]
@@ -201,6 +205,10 @@ class Life:
             assert self.do("POST", "/v1/queues/turns/claim")["tasks"][0]["group"] == group
         if "znodes" in facts:
             self.level_8_goes_on()
+        if "crashed_in" in facts:
+            problems = self.do("GET", "/v1/cluster")["problems"]
+            (detail,) = [each["detail"] for each in problems if each["code"] == "member_crashed"]
+            assert "SIGSEGV" in detail and facts["crashed_in"] in detail
 
     def level_8_goes_on(self):
         session_id, password = self.facts["session"]
@@ -270,7 +278,7 @@ def make(binary, place):
         life.facts["looks"] = life.looks(LOOKS + LOOKS_OF_LEVEL_3 + LOOKS_OF_LEVEL_6 + leases)
         life.facts["metrics"] = life.metrics()
         life.do("POST", "/v1/leases", {"ttl": "1s", "on_expire": [{"op": "kv.put", "key": "lost", "value": 1}]})
-        node.kill9()
+        life.crash()
         life.facts["time"] = int(time.time()) + 1
         for client in waiting:
             client.close()
@@ -278,7 +286,3 @@ def make(binary, place):
                        cwd=directory, check=True)
     (place / "openapi.json.xz").write_bytes(lzma.compress(json.dumps(document).encode()))
     (place / "life.json").write_text(json.dumps(life.facts, indent=1) + "\n")
-
-
-if __name__ == "__main__":
-    make(sys.argv[1], Path(sys.argv[2]))
