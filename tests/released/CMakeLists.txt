@@ -1,6 +1,12 @@
 set(programs "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_shim>"
   "TEST_FAKE_NODE=$<TARGET_FILE:fake_node>" "TEST_SCRIPT_RUN=$<TARGET_FILE:script_run>")
-add_pytests(released quick nodes ENVIRONMENT ${programs})
+
+# These two compare today's formats with the pinned ones. The first needs every record of lib, even an unused one.
+add_executable(formats formats.c)
+target_link_libraries(formats PRIVATE $<TARGET_OBJECTS:lib> daemon)
+add_executable(replay replay.c)
+target_link_libraries(replay PRIVATE lib support)
+add_pytests(released quick nodes ENVIRONMENT ${programs} "TEST_BUILD=${CMAKE_BINARY_DIR}")
 
 # The sources and the builds of those versions: cluster.released.COMMIT. The first is of level 1, the next of level 2.
 set(level 0)

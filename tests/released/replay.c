@@ -1,5 +1,7 @@
-/* Built with the sources of a released version: does entries of its level that this version has done
- * (tests/unit/ entries_kept.h), and comes to the same rows after each. */
+/* Applies entries that another version has recorded (tests/unit/engine/entries_kept.h), and must have the same rows
+ * after each. It compiles with today's sources and with those of every release.
+ *
+ * With a second argument, it also prints "LIFE KIND" for each kind of row that a life has stored. */
 #include <stdint.h>
 
 static uint64_t kept_bytes;
@@ -36,14 +38,25 @@ static const char *apply_one(struct rows *rows, struct arena *arena, const uint6
     coord_apply(&apply, &command);
     uint64_t digest = rows_digest(rows);
 #if COORDD_LEVEL >= 6 /* The count decides where large entries stop, so it must not change either. */
-    digest += apply.bytes_moved;
+    if (apply.level >= 6) digest += apply.bytes_moved;
 #endif
     return digest == head[DIGEST] ? NULL : command.operation->name;
 }
 
+static void print_new_kinds(struct rows *rows, uint64_t life)
+{
+    static uint64_t last_life[UINT8_MAX + 1];
+    struct slice key, value;
+    for (uint8_t kind = UINT8_MAX; kind; kind--) {
+        if (last_life[kind] == life || !rows_seek(rows, slice_of(&kind, 1), &key, &value)) continue;
+        last_life[kind] = life;
+        printf("%llu %u\n", (unsigned long long)life, kind);
+    }
+}
+
 int main(int argc, char **argv)
 {
-    FILE *file = argc == 2 ? fopen(argv[1], "rb") : NULL;
+    FILE *file = argc > 1 ? fopen(argv[1], "rb") : NULL;
     struct rows *rows = NULL;
     struct arena arena = {0};
     uint64_t head[HEAD], lives = 0, entries = 0, differ = 0;
@@ -63,6 +76,7 @@ int main(int argc, char **argv)
             entries++;
             wrong = apply_one(rows, &arena, head, buffer_slice(&payload));
             differ += wrong != NULL;
+            if (argc > 2) print_new_kinds(rows, lives);
             if (wrong)
                 printf("life %llu, entry %llu: %s\n", (unsigned long long)lives,
                        (unsigned long long)head[INDEX], wrong);

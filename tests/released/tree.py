@@ -12,6 +12,11 @@ from tests.support.node import TOP
 HERE = Path(__file__).resolve().parent
 
 
+def releases() -> list[str]:
+    """Returns the commits in the order of their levels."""
+    return (HERE / "versions.txt").read_text().split()
+
+
 @contextmanager
 def patched_tree(commit: str) -> Iterator[Path]:
     """Yields a temporary directory. Without the history, it reports a skip and ends the process."""

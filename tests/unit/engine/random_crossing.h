@@ -7,6 +7,7 @@
 #include "coord/access/access.h"
 #include "coord/coord.h"
 #include "coord/primitive/cluster.h"
+#include "tests/unit/engine/entries_kept.h"
 #include "tests/unit/engine/random_requests.h"
 
 #include <stdio.h>
@@ -356,7 +357,7 @@ crossing_invalidation(struct crossing *crossing, const struct crossed_request *w
     case WITH_QUOTA:
         return crossing_quota(crossing, 1);
     default:
-        if (level < LEVEL_NEWEST)
+        if (level < LEVEL_NEWEST && !entries_file())
             crossing->propose(operation_cluster_raise,
                               &(struct level_raise_args){way ? level + 1 : LEVEL_NEWEST}, 0);
     }

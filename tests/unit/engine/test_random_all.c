@@ -667,7 +667,8 @@ static void settle(void)
 {
     world->tight = world->checks_rarely = false;
     world->bytes_moved = 0;
-    apply_command(operation_cluster_raise, &(struct level_raise_args){LEVEL_NEWEST}, 0);
+    uint64_t last = entries_file() ? entries_level() : LEVEL_NEWEST;
+    apply_command(operation_cluster_raise, &(struct level_raise_args){last}, 0);
     while (coord_has_deferred(world->replicas[0].rows))
         apply_command(operation_deferred, &(struct deferred_args){0}, 0);
 }
@@ -783,8 +784,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(replicas_agree_whatever_comes),
                                        cmocka_unit_test(operations_survive_all_surroundings),
                                        cmocka_unit_test(a_failure_keeps_only_the_steps_that_cause_it)};
-    /* Released versions cannot replay the crossed entries, which reach their known crashes. */
-    cmocka_set_test_filter(entries_file() ? "replicas_agree_whatever_comes" : getenv("TEST_CASE"));
+    cmocka_set_test_filter(getenv("TEST_CASE"));
     rows_memory_copies = true;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,6 +58,20 @@ static void copy_of(struct fixture *f, struct side *side, struct next_state *nex
     state_adopt_mark(next->state, &mark);
 }
 
+static void the_row_of_an_import_keeps_its_released_layout(void **state)
+{
+    struct fixture *f = *state;
+    struct next_state next;
+    struct slice value;
+    make_rows(&f->from, 300, 100);
+    assert_true(next_state_begin(&next, f->from.directory, f->from.contents.found.identity.cluster, f->error,
+                                 sizeof f->error));
+    assert_true(force_imported_cluster(&next, &f->from.contents, 0x1234, noon, f->error, sizeof f->error));
+    struct key key = key_numbered(KEY_IMPORTED, index_at(noon));
+    assert_true(rows_get(state_rows(f->from.contents.state), key_slice(&key), &value));
+    assert_true(slice_equal(value, SLICE("\0\0\0\0\0\0\x12\x34")));
+}
+
 static void a_directory_goes_on_as_another_cluster(void **state)
 {
     struct fixture *f = *state;
@@ -208,6 +222,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_was_received_becomes_a_new_cluster, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_directory_goes_on_as_another_cluster, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_row_of_an_import_keeps_its_released_layout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(until_the_switch_nothing_has_changed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_begins_behind_all_that_began_earlier, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_behind_is_not_followed, set_up, tear_down),

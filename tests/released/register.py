@@ -1,0 +1,32 @@
+"""Registers the commit that is checked out as a release, and writes its fixtures.
+
+    /usr/bin/python3 -m tests.released.register BUILD
+"""
+
+import lzma
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.released import entries, formats, life
+from tests.released.tree import HERE, releases
+from tests.support.node import TOP
+from tests.support.releases import SHIPPED_LEVEL
+
+
+def main(directory: str) -> str | int:
+    build, commit = Path(directory).resolve(), subprocess.check_output(["git", "-C", TOP, "rev-parse", "HEAD"], text=True)[:8]
+    if len(releases()) + 1 != SHIPPED_LEVEL:
+        return f"the next release must have level {len(releases()) + 1}, but this commit has level {SHIPPED_LEVEL}"
+    subprocess.run(["cmake", "--build", build], check=True)
+    life.make(build / "coordd", HERE / commit)
+    lines = formats.describe(build / "tests/released/formats", SHIPPED_LEVEL)
+    (HERE / commit / "formats.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))
+    (HERE / commit / "entries.xz").write_bytes(lzma.compress(entries.sample(build, SHIPPED_LEVEL)))
+    with open(HERE / "versions.txt", "a") as file:
+        file.write(f"{commit}\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
