@@ -6,8 +6,8 @@
  * higher one. Until then, newer nodes behave like the older ones. Afterwards, no older node can join.
  *
  * If you change what an entry does, or add an operation, an argument, a row, an event or a field, do so at
- * the level after the last released one. If yours is the first such change since that release, set
- * COORDD_LEVEL to that level. Then declare the change:
+ * COORDD_LEVEL. If that level is already released, first start the next version (.github/CONTRIBUTING.md).
+ * Then declare the change:
  *   - For a behavior, add a line to LEVEL_RULES, keep both branches in the code, and choose between them with
  *     rule_holds. Each rule names one behavior, so never reuse a rule because it has the right level. If the
  *     old branch is more than a guard, it goes into legacy/.
@@ -19,8 +19,7 @@
  *
  * The branch for an old level must stay for as long as coordd promises to open data of that level.
  *
- * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12), 4 (24bcaf0), 5 (985bbc6c),
- * 6 (68ea2961), 7 (ee5bd086) and 8 (35deba79). */
+ * tests/released/versions.txt lists the commit of each released level. */
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 
@@ -30,7 +29,7 @@ struct apply;
 struct rows;
 
 #ifndef COORDD_LEVEL /* Tests override this to build a version with one more level. */
-#define COORDD_LEVEL 9
+#define COORDD_LEVEL 10
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 
@@ -234,8 +233,7 @@ void level_begin(struct rows *rows, uint64_t level);
 bool rule_holds(const struct apply *apply, enum rule rule);
 
 /* Returns a checksum of the operations and fields that exist at `level`. Every build must compute the same
- * value as the release of that level. Nodes compare it, and tests/unit/engine/test_level.c pins the
- * released values. */
+ * value as the release of that level. Nodes compare it, and tests/released pins the released values. */
 uint64_t level_tables(uint64_t level);
 
 /* The command that raises the level; it never lowers it. The leader proposes it only when all members

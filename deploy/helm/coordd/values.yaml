@@ -1,4 +1,4 @@
-# Required: the image that you built from deploy/Dockerfile, such as registry.example.com/coordd:0.9.0.
+# Required: the image that you built from deploy/Dockerfile, such as registry.example.com/coordd:VERSION.
 image: ""
 imagePullSecrets: []
 # 1, 3, 5 or 7. Remove the members from the cluster before you reduce this.

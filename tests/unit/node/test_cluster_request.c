@@ -108,6 +108,12 @@ static void an_explicit_id_reaches_a_leader_of_the_last_release(void **state)
     assert_int_equal(args.id.size, 0);
 }
 
+static void an_explicit_id_reaches_a_leader_whose_version_has_two_digits(void **state)
+{
+    peer_info_update(*state, LEADER, &(struct wire_about){.level = 10, .version = SLICE("0.10.0")}, false);
+    an_explicit_id_reaches_a_leader_of_the_last_release(state);
+}
+
 static void a_leader_that_ignores_ids_gets_no_change_for_another_member(void **state)
 {
     struct node *node = *state;
@@ -132,6 +138,7 @@ int main(void)
         TEST(a_view_of_an_earlier_term_is_ignored),
         TEST(a_follower_that_missed_access_control_catches_up),
         TEST(an_explicit_id_reaches_a_leader_of_the_last_release),
+        TEST(an_explicit_id_reaches_a_leader_whose_version_has_two_digits),
         TEST(a_leader_that_ignores_ids_gets_no_change_for_another_member),
         TEST(an_invalid_id_changes_nothing),
     };
