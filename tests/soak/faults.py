@@ -49,11 +49,18 @@ def kill_leader(cluster, load, name):
     cluster.launch(name)
 
 
-def kill_all(cluster, load):
-    cluster.kill9("n1", "n2")
-    diagnosed(cluster, load, "no_leader", None)
-    cluster.kill9("n3")
-    cluster.launch()
+def lose_the_majority(cluster, load, grants, zookeeper):
+    """This is the only fault that may cost a healthy client its grants."""
+    zookeeper.check()  # The outage must not hide an earlier loss.
+    grants.release()
+    with load.without_majority():
+        cluster.kill9("n1", "n2")
+        diagnosed(cluster, load, "no_leader", None)
+        cluster.kill9("n3")
+        cluster.launch()
+        recovered(cluster, load)
+        zookeeper.remember_sessions()
+    grants.take()
 
 
 def damage_disk(cluster, load, name, draw):

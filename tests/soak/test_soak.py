@@ -106,7 +106,7 @@ def start_workloads(cluster, load, clients, kubernetes):
     load.add("kubernetes", 3, workloads.use_kubernetes(kubernetes, load.written))
     for client, producer in zip(clients, clients[1:] + clients[:1]):
         load.add(f"keys {client.driver.name}", 0.5, workloads.write_keys(client, load.written))
-        load.add(f"lock {client.driver.name}", 0.5, workloads.contend(client, load.holds))
+        load.add(f"lock {client.driver.name}", 0.5, workloads.contend(client, load))
         load.add(f"tasks {client.driver.name}", 1.5, workloads.run_tasks(cluster, producer, client))
 
 
@@ -121,21 +121,12 @@ def upgrade_and_set_limits(cluster, load, zookeeper):
     faults.diagnosed(cluster, load, "quota_full", "/quotas/team")
 
 
-def lose_the_majority(cluster, load, grants, zookeeper):
-    """This is the only fault that may cost a healthy client its grants."""
-    grants.release()
-    faults.kill_all(cluster, load)
-    faults.recovered(cluster, load)
-    grants.take()
-    zookeeper.remember_sessions()
-
-
 @pytest.mark.expects("storage_full", "outcome_unknown")
 def test_everything_together(cluster, clients, fleet, zookeeper, kubernetes, celery, dns, tmp_path, request):
     print(f"\n{DURATION_S / 60:g} minutes, seed {SEED}")
     grants = workloads.Grants(clients)
     steps = [(upgrade_and_set_limits, zookeeper), *((faults.kill_leader, name) for name in cluster.nodes),
-             (lose_the_majority, grants, zookeeper), (faults.slow_link, SLOW),
+             (faults.lose_the_majority, grants, zookeeper), (faults.slow_link, SLOW),
              (faults.damage_disk, DAMAGED, random.Random(SEED)),
              *((faults.fill_disk, FILLED, leader, random.Random(SEED)) for leader in (FILLED, SLOW)),
              (faults.restore_elsewhere, tmp_path / "restored")]

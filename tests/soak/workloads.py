@@ -4,9 +4,11 @@ Each workload is a generator that yields the outcome of each round, which is "ok
 """
 
 import collections
+import contextlib
 import http.client
 import importlib
 import itertools
+import math
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +20,8 @@ from tests.support.node import until
 GRANT_TTL_S = 15  # The libraries' default.
 QUOTA_BYTES = 100_000
 GROUP_SIZE = 10
+# A fault or a busy machine can cause these. A lost grant is not among them.
+OUTCOMES = "ok", "unavailable", "unknown", "held", "storage_full"
 Hold = collections.namedtuple("Hold", "token start end count")
 
 
@@ -27,6 +31,7 @@ class Load:
     def __init__(self):
         self.threads, self.ending, self.began = ThreadPoolExecutor(64), threading.Event(), time.monotonic()
         self.futures, self.counts, self.written, self.holds = [], {}, {}, []
+        self.outage = None  # The start and the end of the time without a majority.
 
     def log(self, text):
         print(f"{time.monotonic() - self.began:5.0f} s  {text}", flush=True)
@@ -37,10 +42,25 @@ class Load:
         def run():
             for outcome in rounds:
                 counts[outcome] += 1
+                if outcome != "ok":
+                    self.log(f"{name}: {outcome}")
                 if self.ending.wait(pause_s):
                     return
 
         self.futures.append(self.threads.submit(run))
+
+    @contextlib.contextmanager
+    def without_majority(self):
+        self.outage = time.monotonic(), math.inf
+        yield
+        self.outage = self.outage[0], time.monotonic()
+        self.log("the outage has ended")
+
+    def lost(self, what, since):
+        """A client has just noticed the loss of something that it had from `since` on. Only the outage excuses that."""
+        text = f"{what} was lost between {since - self.began:.1f} s and {time.monotonic() - self.began:.1f} s"
+        self.log(text)
+        assert self.outage and since <= self.outage[1], f"{text}, while a majority was running"
 
     def raise_failures(self):
         for future in self.futures:
@@ -69,11 +89,11 @@ class Load:
             self.raise_failures()
 
 
-def outcome_of(command):
-    """Returns "ok", or an error that a fault or a busy machine can cause."""
+def outcome_of(command, *others):
+    """Returns one of OUTCOMES or of `others`."""
     end = command.end()
     outcome = "ok" if end["event"] == "done" else end["code"] if end["kind"] == "refused" else end["kind"]
-    assert outcome in ("ok", "unavailable", "unknown", "held", "lost", "storage_full"), command
+    assert outcome in OUTCOMES + others, command
     return outcome
 
 
@@ -104,25 +124,28 @@ def run_tasks(cluster, producer, consumer):
         yield outcome
 
 
-def increment(client, lock, holds):
-    """The client certainly held the lock from the arrival of its grant until it was sent a check that succeeded."""
+def increment(client, lock, load):
+    """The client believed that it held the lock from the arrival of its grant until it was sent a check that succeeded."""
     grant, count = lock.next("granted"), None
-    if (outcome := outcome_of(read := client.send("get", key="app/count"))) == "ok":
+    if (outcome := outcome_of(read := client.send("get", key="app/count"), "lost")) == "ok":
         value = int(read.result()["value"]) + 1
-        if (outcome := outcome_of(client.send("put", key="app/count", value=str(value), fence=lock.id))) == "ok":
+        if (outcome := outcome_of(client.send("put", key="app/count", value=str(value), fence=lock.id), "lost")) == "ok":
             count = value
     time.sleep(0.3)  # This is the work, during which the other clients queue up.
-    checked = time.monotonic()
-    holds.append(Hold(grant["token"], grant["at"], checked if outcome_of(lock.tell("check")) == "ok" else None, count))
-    outcome_of(lock.finish())
-    return outcome
+    checked, verdict = time.monotonic(), outcome_of(lock.tell("check"), "lost")
+    load.holds.append(Hold(grant["token"], grant["at"], checked if verdict == "ok" else grant["at"], count))
+    return "lost" if "lost" in (verdict, outcome_of(lock.finish(), "lost")) or lock.seen("lost") else outcome
 
 
-def contend(client, holds):
+def contend(client, load):
     while True:
-        lock = client.send("lock", name="app-lock", ttl=15, wait=30)
+        sent, lock = time.monotonic(), client.send("lock", name="app-lock", ttl=GRANT_TTL_S, wait=30)
         until(lambda: lock.seen("granted", "error"), "the wait for the lock ends", 300, pause_s=0.1)
-        yield increment(client, lock, holds) if lock.seen("granted") else outcome_of(lock)
+        grants = lock.seen("granted")
+        outcome = increment(client, lock, load) if grants else outcome_of(lock, "lost")
+        if outcome == "lost":
+            load.lost(f"the lock of {client.driver.name}", grants[0]["at"] if grants else sent)
+        yield outcome
 
 
 class Grants:
@@ -250,7 +273,7 @@ def check_writes(cluster, written, holds):
 
 def check_holds(holds):
     assert len({hold.token for hold in holds}) == len(holds), "two grants have the same fencing token"
-    for first, second in itertools.pairwise(sorted(hold for hold in holds if hold.end)):
+    for first, second in itertools.pairwise(sorted(holds)):
         assert first.end < second.start, f"the lock had two holders, or its token decreased: {first}, {second}"
     for first, second in itertools.pairwise(sorted(hold for hold in holds if hold.count)):
         assert first.count < second.count, f"an increment was lost: {first}, {second}"

@@ -27,7 +27,7 @@ class ZooKeeperClients(contextlib.ExitStack):
             client.start(timeout=300)
             client.retry(client.ensure_path, COUNT)
             self.clients.append(client)
-            load.add(f"zookeeper {number}", 0.5, self.contend(client))
+            load.add(f"zookeeper {number}", 0.5, self.contend(client, load, f"zookeeper {number}"))
         self.remember_sessions()
 
     def increment(self, client, path):
@@ -43,15 +43,19 @@ class ZooKeeperClients(contextlib.ExitStack):
                 raise result
         self.holds.append(Hold(token, start, end, count))
 
-    def contend(self, client):
+    def contend(self, client, load, name):
         errors, lock = importlib.import_module("kazoo.exceptions"), client.Lock(LOCK)
         while True:
             outcome = "ok"
             assert lock.acquire(timeout=300)
+            acquired = time.monotonic()
             try:
                 self.increment(client, f"{LOCK}/{lock.node}")
-            except (errors.ConnectionLoss, errors.SessionExpiredError, errors.NoNodeError) as error:
-                outcome = type(error).__name__
+            except errors.ConnectionLoss:
+                outcome = "unknown"
+            except (errors.SessionExpiredError, errors.NoNodeError) as error:
+                outcome = "lost"
+                load.lost(f"the lock of {name} ({type(error).__name__})", acquired)
             finally:
                 lock.release()
             yield outcome
