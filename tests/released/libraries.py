@@ -46,7 +46,7 @@ def main(commit, extent, *arguments):
     with patched_tree(commit) as tree:
         tests = [path.relative_to(tree) for path in sorted(tree.glob("tests/clients/test_*.py"))
                  if path.stem.removeprefix("test_") not in OTHER_TESTS]
-        if not (needed := [case for cases in select(extent, tests, tree).values() for case in cases]):
+        if not (needed := [case for cases in select(extent, tests, commit, tree).values() for case in cases]):
             return 0
         replace_libraries(tree)
         share_downloads(tree)

@@ -49,7 +49,7 @@ def main(commit: str, extent: str, pattern: str, *arguments: str) -> str | int:
         tests = sorted(path.relative_to(tree) for path in tree.glob(f"tests/{pattern}"))
         if not tests:
             return f"no file of {commit} matches tests/{pattern}"
-        if not (needed := select(extent, tests, tree)):
+        if not (needed := select(extent, tests, commit, tree)):
             return 0
         for folder in {Path("tests/support"), *(test.parent for test in tests)}:
             for path in (tree / folder).glob("*.py"):

@@ -1,10 +1,12 @@
-"""CI omits a test of the last release only if today's tests repeat it."""
+"""A test of a release is omitted only if the next release, or else today's tests, repeat it."""
 
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
-from tests.released.differing import PROGRAMS, differing
+from tests.released import tree
+from tests.released.differing import PROGRAMS, differing, select
 from tests.support.node import TOP
 
 SOURCE = '''"""A docstring."""
@@ -25,10 +27,10 @@ PAGE = "Some prose.\n```sh\nfirst 0.8.0\n```\n"
 
 
 def names(tmp_path, test, old, new):
-    for tree, files in ("old", old), ("new", new):
+    for folder, files in ("old", old), ("new", new):
         for name, text in files.items():
-            (tmp_path / tree / name).parent.mkdir(parents=True, exist_ok=True)
-            (tmp_path / tree / name).write_text(text)
+            (tmp_path / folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / folder / name).write_text(text)
     return "".join(name[-1] for name, differs in differing(Path(test), tmp_path / "old", tmp_path / "new").items() if differs)
 
 
@@ -54,6 +56,15 @@ def test_a_function_differs_unless_its_examples_are_known_to_be_unchanged(tmp_pa
     test = f"tests/api/test_{file}.py"
     files = {test: SOURCE.replace("5", "TOP / 'README.md'")}
     assert names(tmp_path, test, files | {"README.md": PAGE}, files | {"README.md": page}) == expected
+
+
+def test_a_release_is_compared_with_the_next_one_and_the_last_with_today(tmp_path, monkeypatch):
+    test = Path("tests/api/test_x.py")
+    names(tmp_path, test, {test: SOURCE}, {test: SOURCE.replace("[1, 2]", "[1]")})
+    monkeypatch.setattr(tree, "releases", lambda: ["old", "new"])
+    monkeypatch.setattr(tree, "patched_tree", lambda commit: nullcontext(tmp_path / commit))
+    assert select("differing", [test], "old", tmp_path / "old") == {test: [f"{test}::test_b"]}
+    assert select("differing", [test], "new", tmp_path / "new") == {test: [f"{test}::test_a", f"{test}::test_b"]}
 
 
 def test_the_table_names_existing_files():

@@ -4,7 +4,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 from tests.support.node import TOP
@@ -32,3 +32,9 @@ def patched_tree(commit: str) -> Iterator[Path]:
             subprocess.run(["patch", "--quiet", "--batch", "--fuzz=0", "--no-backup-if-mismatch", "-p1", "-d", tree, "-i", patch],
                            check=True)
         yield Path(tree)
+
+
+def successor_tree(commit: str) -> AbstractContextManager[Path]:
+    """Yields the files of the next release, or today's after the last one."""
+    later = releases()[releases().index(commit) + 1:]
+    return patched_tree(later[0]) if later else nullcontext(TOP)
