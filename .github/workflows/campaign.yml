@@ -32,9 +32,31 @@ jobs:
           fetch-depth: 0 # The upgrade tests build released commits.
           persist-credentials: false
       - uses: ./.github/actions/toolchains
+      - name: Restore the fuzzing corpus
+        if: matrix.group == 'fuzz'
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cache/coordd-tests/fuzz
+          key: fuzz-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: fuzz-
       - name: Run the parts
+        env:
+          TEST_FUZZ_SECONDS: 600
         timeout-minutes: 330 # This leaves time to keep the results of the finished parts.
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && bash tests/run.sh campaign ${{ matrix.group }}
+      - name: Keep the fuzzing corpus for the next night, also after a failure
+        if: always() && matrix.group == 'fuzz'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cache/coordd-tests/fuzz
+          key: fuzz-${{ github.run_id }}-${{ github.run_attempt }}
+      - name: Offer the fuzzing corpus for download
+        if: always() && matrix.group == 'fuzz'
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-corpus
+          path: ~/.cache/coordd-tests/fuzz
+          overwrite: true
       - name: Keep the results
         if: always()
         uses: actions/upload-artifact@v4
