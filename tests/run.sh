@@ -110,9 +110,10 @@ idle() (
 )
 
 # together FOREGROUND BACKGROUND runs two functions, the second at idle priority.
-# They run as a pipeline because, unlike a background job, it receives Ctrl-C.
+# It fails if either does. They run as a pipeline because, unlike a background job, it receives Ctrl-C.
 together() {
     { idle "$2" >&3 | "$1"; } 3>&1
+    [ "${PIPESTATUS[*]}" = "0 0" ]
 }
 
 nodes() {

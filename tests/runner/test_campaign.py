@@ -22,7 +22,7 @@ def tests(project):
 
 
 def finished(output):
-    return dict(re.findall(r"^  (\w+-\d+) +(ok|FAILED)$", output, re.M))
+    return dict(re.findall(r"^  (\w+-\d+) +(ok|FAILED) +\d+ min$", output, re.M))
 
 
 def test_the_groups_of_the_workflow_together_run_every_test_once(project):
@@ -43,6 +43,23 @@ def test_an_interrupted_run_loses_only_the_current_part(project, signal):
     status, output = project.run(f"{CAMPAIGN} seeds")
     assert (status, project.ran) == (0, [f"build sim.{number}" for number in range(3, 11)])
     assert "10 passed, 0 failed\nThe campaign is incomplete" in output and re.search(r"deploy-1 +not run", output)
+
+
+def test_computations_run_at_idle_priority_beside_the_other_parts(project):
+    """Each of the two tests ends only after the other has begun."""
+    for own, other in ("sim.1", "soak.1"), ("soak.1", "sim.1"):
+        project.append(f"build/{own}.sh", f"chrt -p $$ >build/{own}.began\n"
+                       f"timeout 120 sh -c 'until [ -e build/{other}.began ]; do sleep 0.05; done'")
+    status, output = project.run(f"chrt --other 0 {CAMPAIGN} seeds-1 soak")
+    assert (status, finished(output)) == (0, {"seeds-1": "ok", "soak-1": "ok"}), output
+    assert ["SCHED_IDLE" in (project.top / f"build/{name}.began").read_text() for name in ("sim.1", "soak.1")] == [True, False]
+
+
+def test_the_report_adds_up_the_minutes_of_both_sides(project):
+    assert project.run(f"{CAMPAIGN} seeds-1 seeds-2 soak")[0] == 0
+    output = project.run(f"for file in build/reports/campaign/*/*.seconds; do echo 0 >$file; done\n"
+                         f"for file in build/reports/campaign/*/s*.seconds; do echo 600 >$file; done; {CAMPAIGN} --report")[1]
+    assert "took 20 minutes, beside 10 for the other parts" in output, output
 
 
 def test_all_seeds_together_must_reach_every_mark(project):
