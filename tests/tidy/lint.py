@@ -8,6 +8,7 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -110,6 +111,13 @@ def system_version():
     return digest([subprocess.check_output(command) for command in commands])
 
 
+def run_on_unit(top, call, unit):
+    """Analyzes one build of a file. In a second build within the same process, the analyzer no longer recognizes va_start."""
+    with tempfile.TemporaryDirectory() as directory:
+        Path(directory, "compile_commands.json").write_text(json.dumps([unit]), encoding="utf-8")
+        return run(top, [*call, "-p", directory, unit["file"]])
+
+
 def clang_tidy(top, build):
     """`build` has compile_commands.json; a file that it does not build is looked at with the tree's include paths.
 
@@ -122,13 +130,17 @@ def clang_tidy(top, build):
     ignored = exempt()
 
     def analyze(name):
-        commands = [unit["command"] for unit in units if unit["file"].endswith(f"/{name}")]
+        builds = [unit for unit in units if unit["file"].endswith(f"/{name}")]
         # The path analyzer takes four fifths of the time. Tests are spared it, because they run under the sanitizers.
         call = [*tidy, "--checks=-clang-analyzer-*"] if name.startswith("tests/") or name in ignored else tidy
-        call = [*call, "-p", str(build), name] if commands else [*call, name, "--", *flags]
+        commands = [unit["command"] for unit in builds] or flags
         texts = [Path(top, each).read_bytes() for each in (".clang-tidy", name, *sorted(headers_of(top, [name])))]
         passed = CACHE / "clang-tidy" / digest(system_version(), " ".join(call + commands).replace(str(top), ""), texts)
-        lines = [] if passed.exists() else run(top, call)
+        if passed.exists():
+            return []
+        lines = [line for unit in builds for line in run_on_unit(top, call, unit)]
+        if not builds:
+            lines = run(top, [*call, name, "--", *flags])
         if not lines:
             passed.parent.mkdir(parents=True, exist_ok=True)
             passed.touch()

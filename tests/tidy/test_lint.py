@@ -1,5 +1,6 @@
 """Each linter on the new files of the tree, and on a sample that it must complain of."""
 
+import json
 import os
 from pathlib import Path
 
@@ -73,6 +74,16 @@ def test_a_file_that_has_passed_is_analyzed_again_after_an_indirect_header_chang
     assert not complaints_about(files, lint.clang_tidy, tmp_path)
     for _ in range(2):
         assert complaints_about({"lib/y.h": HEADER}, lint.clang_tidy, tmp_path)
+
+
+@pytest.mark.parametrize("second_flag, count", [("-DSTARTED", 0), ("", 1)])
+def test_each_build_of_a_file_is_analyzed_separately(tmp_path, second_flag, count):
+    source = ("#include <stdarg.h>\n#include <stdio.h>\nvoid y(const char *format, ...)\n{\n    va_list list;\n"
+              "#ifdef STARTED\n    va_start(list, format);\n#endif\n    vprintf(format, list);\n    va_end(list);\n}\n")
+    units = [{"directory": str(tmp_path), "file": f"{tmp_path}/lib/y.c", "command": f"cc {flag} -o {output} -c lib/y.c"}
+             for flag, output in (("-DSTARTED", "1.o"), (second_flag, "2.o"))]
+    complaints = complaints_about({"lib/y.c": source, "compile_commands.json": json.dumps(units)}, lint.clang_tidy, tmp_path)
+    assert ["uninitialized va_list" in line for line in complaints] == [True] * count, complaints
 
 
 @pytest.mark.parametrize("changed, reported", [("deploy/y.sh\ndeleted.sh\n", ["shellcheck deploy/y.sh"]), ("\n", [])])
