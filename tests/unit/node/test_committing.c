@@ -151,6 +151,7 @@ static void a_node_stays_blocked_until_the_changes_behind_a_failure_are_committe
 static void a_log_that_cannot_grow_is_trimmed_up_to_the_last_commit(void **state)
 {
     struct node *node = *state;
+    node->settings.log_keep_bytes = 0;
     fake.state.committed = 7;
     committing_tick(node);
     assert_int_equal(fake.log.trimmed, 0);

@@ -50,6 +50,7 @@ static int open_node(void **state)
     fake.clock.turn_ms = TURN_MS;
     directory = temporary_directory();
     node = fake_node_start(directory, FAKE_ELECTION_MS);
+    node->settings.log_keep_bytes = 0;
     return 0;
 }
 

@@ -34,6 +34,7 @@ FAKE(bool, authorize_is_ready, const struct node *node)
 void fake_node_open(struct node *node, uint64_t id)
 {
     *node = (struct node){.identity.node = id, .settings = config_node_defaults()};
+    node->settings.data_dir = NULL; /* This selects the fake disk. */
     node->settings.heartbeat_ms = FAKE_HEARTBEAT_MS;
     node->settings.election_ms = FAKE_ELECTION_MS;
     node->now_ms = node->saved_ms = fake.clock.now_ms;
