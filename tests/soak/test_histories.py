@@ -188,11 +188,11 @@ def long_grants_before_the_outage(doctored):
     faults.lose_the_majority(cluster, Load(), grants, zookeeper)
 
 
-@rule("No loss", gap="the answer of DNS")
+@rule("No loss", gap="the DNS response")
 def dns(doctored):
     grants = workloads.Grants([client(lock=granted, lead=granted, member=granted)])
     answers = iter([[], ["127.0.1.0"], []])
-    reply = SimpleNamespace(data=lambda: next(answers), text="the answer of DNS")
+    reply = SimpleNamespace(data=lambda: next(answers), text="the DNS response")
     rounds = workloads.resolve(SimpleNamespace(dig=lambda *_: reply), grants)
     grants.take()
     assert [next(rounds), next(rounds)] == ["incomplete", "ok"]
