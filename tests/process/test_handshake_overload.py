@@ -90,6 +90,7 @@ def gets_reply(connection: socket.socket) -> bool:
 def test_a_client_that_has_gone_gets_no_reply(server: Server, kind: str) -> None:
     begun = [server.connect(HELLO[:20], kind)] if kind != "peer" else []
     until(lambda: gets_reply(server.connect(HELLO, kind)), "a patient client gets a reply")
+    server.served_before_a_newcomer(begun)  # The node is now past its first step on those bytes.
     with server.stalled():
         unaccepted = server.connect(HELLO[:20], kind)
         for connection in *begun, unaccepted:
