@@ -349,6 +349,8 @@ static void reply_beside_flush(struct raft *raft, struct raft_message message)
 static void reply(struct raft *raft, const struct raft_message *to, bool reject, uint64_t index,
                   uint64_t log_term)
 {
+    /* The sender may have restarted and lead the current term, in which that number means a different round. */
+    uint64_t round = to->term == raft->hard.term ? to->round : 0;
     struct raft_message message = {.kind = RAFT_APPEND_REPLY,
                                    .from = raft->settings.self,
                                    .to = to->from,
@@ -356,7 +358,7 @@ static void reply(struct raft *raft, const struct raft_message *to, bool reject,
                                    .index = index,
                                    .log_term = log_term,
                                    .commit = reject ? to->index : 0,
-                                   .round = to->round,
+                                   .round = round,
                                    .reject = reject};
     if (raft->flushing && raft_hard_is_saved(raft))
         reply_beside_flush(raft, message);

@@ -282,6 +282,31 @@ static void rounds_need_their_own_answers(void **state)
     net_free(net);
 }
 
+/* 39: a restarted leader numbers its rounds from 1 again, so a late append of its previous process can carry the
+ * number of a round that has yet to begin. */
+static void rejection_of_an_old_term_confirms_no_round(void **state)
+{
+    (void)state;
+    struct net *net = elected(3, 4);
+    uint64_t leader = net_leader(net), peer = leader % 3 + 1, term = net_status(net, leader).term;
+    struct raft *raft = net->nodes[leader].raft;
+    uint64_t next_round = raft_read(raft) + 1;
+    net_turn(net, leader);
+    forget_messages(net);
+    receive(net, (struct raft_message){
+                     .kind = RAFT_APPEND, .from = leader, .to = peer, .term = term - 1, .round = next_round});
+    net_turn(net, peer);
+    assert_int_equal(net->queued, 1);
+    struct raft_message rejection = net->queue[0]->raft;
+    assert_true(rejection.reject && rejection.term == term);
+
+    assert_int_equal(raft_read(raft), next_round);
+    net_turn(net, leader);
+    receive(net, rejection);
+    assert_true(raft_round_confirmed(raft) < next_round);
+    net_free(net);
+}
+
 /* 40: a round ends with its term, even when the same node leads again. */
 static void rounds_end_with_the_term(void **state)
 {
@@ -425,6 +450,7 @@ int main(void)
         cmocka_unit_test(lost_appends_go_again_with_the_heartbeat),
         cmocka_unit_test(commits_are_told_at_once),
         cmocka_unit_test(rounds_need_their_own_answers),
+        cmocka_unit_test(rejection_of_an_old_term_confirms_no_round),
         cmocka_unit_test(rounds_end_with_the_term),
         cmocka_unit_test(old_entries_come_from_the_disk),
         cmocka_unit_test(payloads_are_not_kept_for_ever),
