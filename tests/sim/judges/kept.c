@@ -141,6 +141,8 @@ static bool is_forsaken(const struct asked *asked)
     uint64_t waits_ms = asked->sent_ms + asked->wait_ms, session_ms = asked->heard_ms + SESSION_MS;
     const struct sim_node *sim = ledger_lease_over(asked->session) ? NULL : ledger_node(asked->session);
     if (sim && behind_ms[sim->number] > asked->heard_ms) session_ms = behind_ms[sim->number] + SESSION_MS;
+    /* A renewal that was sent in time can wait on a slow link. Its entry then restores the session's full TTL. */
+    if (sim) session_ms = larger(session_ms, kept_touched_ms(asked->session) + SESSION_MS);
     return is_late(waits_ms > session_ms ? waits_ms : session_ms);
 }
 
