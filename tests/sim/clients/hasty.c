@@ -62,8 +62,11 @@ static void count_leaderless_time(const struct sim_node *sim, bool changed)
         leaderless_ms[++tick] = total_ms;
         quorumless_ms[tick] = quorumless_ms[tick - 1] + (lacked_quorum ? TICK_MS : 0);
     }
-    /* A scheme can cut off the only follower, and a leader without a quorum can expire nothing. */
-    bool has_quorum = sim && sim->node->now_ms <= sim->node->status.heard_ms + 2 * (uint64_t)HEARTBEAT_MS;
+    /* A leader without a quorum can expire nothing. A scheme can cut off a follower, and the other one may
+     * respond to heartbeats while its entries wait on a slow link. */
+    uint64_t prompt_ms = 2 * (uint64_t)HEARTBEAT_MS;
+    bool has_quorum = sim && sim->node->now_ms <= sim->node->status.heard_ms + prompt_ms &&
+                      kept_majority_trip_ms(sim) <= prompt_ms;
     lacked_quorum = sim && !has_quorum;
     worked =
         has_quorum && sim->busy_until_ms < world.now_ms + HEARTBEAT_MS && !raft_transferring(sim->node->raft);

@@ -56,8 +56,7 @@ static bool any_stands_still(void)
     return any;
 }
 
-/* Returns the round trip in which the simulated links let a leader reach a majority. */
-static uint64_t majority_trip_ms(const struct sim_node *leader)
+uint64_t kept_majority_trip_ms(const struct sim_node *leader)
 {
     const struct raft_config *config = raft_config_in_force(leader->node->raft);
     uint64_t sorted[NODES_MAX] = {0};
@@ -86,7 +85,7 @@ static void note_round_trips(void)
     static uint64_t noted_ms;
     if (world.now_ms > noted_ms + LATE_MS + expiry_trips_ms) expiry_trips_ms = 0;
     for (size_t n = 1; n <= world.node_count; n++) {
-        uint64_t trips_ms = leads(&nodes[n]) ? EXPIRY_ROUND_TRIPS * majority_trip_ms(&nodes[n]) : 0;
+        uint64_t trips_ms = leads(&nodes[n]) ? EXPIRY_ROUND_TRIPS * kept_majority_trip_ms(&nodes[n]) : 0;
         if (trips_ms < expiry_trips_ms) continue;
         expiry_trips_ms = trips_ms;
         noted_ms = world.now_ms;

@@ -7,6 +7,8 @@
 void kept_renewal(const struct call *call); /* it was sent, or came to its end */
 /* When the leader may hear what was sent until now, also if its sender is gone. */
 uint64_t kept_heard_ms(void);
+/* Returns the round trip in which the simulated links let a leader reach a majority. */
+uint64_t kept_majority_trip_ms(const struct sim_node *leader);
 void kept_entry(const struct apply *apply);
 void kept_look(void); /* now and then */
 
