@@ -104,13 +104,15 @@ static void end_pass(void)
 
 static uint64_t deadline_ms(void)
 {
-    return earliest_ms(&http_thread.backup_pauses, earliest_ms(&http_thread.delayed_errors, UINT64_MAX));
+    uint64_t at_ms = earliest_ms(&http_thread.keepalives, UINT64_MAX);
+    return earliest_ms(&http_thread.backup_pauses, earliest_ms(&http_thread.delayed_errors, at_ms));
 }
 
 static void on_alarm(struct loop *loop)
 {
     file_expire(loop);
     refuse_send_delayed(loop, loop_now_ms(loop));
+    keepalives_send_due(loop, loop_now_ms(loop));
 }
 
 static void drain(struct loop *loop)
@@ -126,6 +128,7 @@ static void close_thread(void)
     free(http_thread.context.queue);
     heap_free(&http_thread.backup_pauses);
     heap_free(&http_thread.delayed_errors);
+    heap_free(&http_thread.keepalives);
 }
 
 const struct front_end http_front_end = {

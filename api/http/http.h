@@ -39,6 +39,7 @@ extern __thread struct http_thread {
     struct connection *served;  /* the connection that h2o is handling; NULL once h2o has closed it */
     struct heap backup_pauses;  /* backups that pause before their next piece */
     struct heap delayed_errors; /* delayed error responses */
+    struct heap keepalives;     /* waiting requests, by the time of their next keepalive */
     size_t freed_bytes;         /* bytes of aborted large requests that were freed in this pass */
     size_t metrics_bytes;       /* bytes of metrics that were generated in this pass */
     size_t manual_bytes;        /* bytes of the manual that were unpacked in this pass */
@@ -50,6 +51,14 @@ extern __thread struct http_thread {
     size_t leader_size, term_size;
     struct reply reply; /* the response between encode_response and send_response */
 } http_thread;
+
+/* The keepalives of a waiting request; see http_keepalive.c. */
+struct keepalive {
+    struct timer timer;
+    uint64_t interval_ms;    /* 0 until the outer response has started */
+    bool writing;            /* h2o takes no further bytes until it has written the last keepalive. */
+    h2o_iovec_t response[2]; /* the head and the body of the real response, once it is known */
+};
 
 /* The current request of a connection. */
 struct request {
@@ -64,8 +73,10 @@ struct request {
     bool guest_waits;          /* The guest may serve it until the client disconnects. */
     bool polled;               /* h2o polls the socket to detect a disconnect. */
     bool watched;              /* The socket is in http_thread.hangup_epoll. */
-    h2o_generator_t generator; /* of a stream, set when its head is sent */
+    h2o_generator_t generator; /* of a stream or of keepalives, set when the head is sent */
     struct slice warning;      /* for the head of a stream; stored in the pool of `req` */
+    struct slice echo;         /* Coord-Echo */
+    struct keepalive keepalive;
 };
 
 /* Another front end that carries its own API over HTTP/1.1. It limits and counts the messages in a body by
@@ -191,6 +202,15 @@ void send_stream_chunks(struct exchange *exchange, struct chunk *const *chunks, 
 bool wants_error_event(const h2o_req_t *req, enum outcome outcome);
 /* Appends that event to loop->scratch. It gives the reason and tells the client to reconnect. */
 struct reply reply_with_error_event(struct loop *loop, enum outcome outcome, struct slice detail);
+
+/* --- http_keepalive.c --- */
+
+/* Sends keepalives while the request waits, until request_release. */
+void keepalive_schedule(struct request *request);
+void keepalives_send_due(struct loop *loop, uint64_t now_ms);
+/* Ends a response that has started with keepalives. The head of the real response is in request->req->res, and
+ * `body` must live as long as the request. The connection may be closed when this returns. */
+void keepalive_finish(struct request *request, h2o_iovec_t body);
 
 /* --- http_file.c --- */
 

@@ -63,6 +63,23 @@ static void read_mcp_header(const h2o_header_t *header, struct slice *value)
     *value = value->data ? SLICE(",") : slice_of_iovec(header->value);
 }
 
+static void read_echo(struct slice value, struct request_head *head)
+{
+    size_t visible = 0;
+    while (visible < value.size && value.data[visible] > ' ' && value.data[visible] <= '~') visible++;
+    if (visible && visible == value.size && visible <= 64 && !head->echo.size)
+        head->echo = value;
+    else
+        head->invalid = "send Coord-Echo only once, with 1 to 64 visible ASCII characters";
+}
+
+static void read_keepalive(struct slice value, struct request_head *head)
+{
+    head->keepalive = slice_is(value, "true");
+    if (!head->keepalive && !slice_is(value, "false"))
+        head->invalid = "Coord-Keepalive must be true or false";
+}
+
 static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct request_head *head)
 {
     const h2o_iovec_t *name = header->name;
@@ -76,6 +93,10 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
         head->conditions.partial = true;
     else if (name->len >= sizeof "if-match" - 1 && read_condition(header, head))
         return;
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("coord-echo")))
+        read_echo(slice_of_iovec(header->value), head);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("coord-keepalive")))
+        read_keepalive(slice_of_iovec(header->value), head);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("last-event-id")))
         head->last_event_id = slice_of_iovec(header->value);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("traceparent")))

@@ -44,6 +44,7 @@ static void watch_hangup(struct request *request, int operation)
 void request_release(struct request *request)
 {
     stop_polling(request);
+    heap_remove(&http_thread.keepalives, &request->keepalive.timer);
     if (request->watched) epoll_ctl(http_thread.hangup_epoll, EPOLL_CTL_DEL, descriptor_of(request), NULL);
     request->watched = false;
     request->connection->in_flight = false;

@@ -6,6 +6,7 @@
 #include "api/http/route_advice.h"
 #include "base/check.h"
 #include "coord/access/metrics_access.h"
+#include "coord/primitive/backup.h"
 
 static void begin_request(struct connection *connection, h2o_req_t *req)
 {
@@ -184,6 +185,20 @@ static bool choose_form(struct request *request, struct slice accept, const stru
     return false;
 }
 
+/* The response to HEAD has no body for keepalives, and a backup is sent as a file. */
+static void submit(struct request *request, const struct request_head *head, const struct route *route,
+                   struct call *call)
+{
+    if (route->operation->kind == OPERATION_STREAM) {
+        request_submit_stream(request, route, call);
+        return;
+    }
+    if (head->keepalive && call_may_wait(call) && !slice_is(head->method, "HEAD") &&
+        route->operation != operation_backup)
+        keepalive_schedule(request);
+    request_submit(request, route, call);
+}
+
 static void serve_operation(struct request *request, const struct request_head *head, struct slice path,
                             struct slice query)
 {
@@ -209,10 +224,7 @@ static void serve_operation(struct request *request, const struct request_head *
         if (choose_form(request, head->accept, call->request.operation, &problem) &&
             read_arguments(req, head, &match, query, call, &problem) &&
             call_prepare(&request->exchange, call, &info, &problem)) {
-            if (call->request.operation->kind == OPERATION_STREAM)
-                request_submit_stream(request, match.route, call);
-            else
-                request_submit(request, match.route, call);
+            submit(request, head, match.route, call);
             return;
         }
     } else if (admitted) {
@@ -262,6 +274,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     const struct origin_check *hosts = guest ? guest->origin_check : http_thread.shared->origin_check;
     struct problem problem = {0};
     begin_request(connection, req);
+    request->echo = head.echo;
     connection_set_optional(connection, page && page->open && head.lowest_priority);
     if (connection->client.certificate_expired) req->http1_is_persistent = 0;
     /* The console and the manual contain no data, so links from other sites may open them. */

@@ -39,6 +39,8 @@ enum header {
     HEADER_SESSION,
     HEADER_RECONNECT,
     HEADER_RENEWAL_BATCH,
+    HEADER_ECHO,
+    HEADER_KEEPALIVE,
     HEADER_COUNT
 };
 enum { HEADERS_MOSTLY = 16 /* the pool has room for so many, and asks malloc for more */ };
@@ -79,6 +81,8 @@ static const struct {
     [HEADER_SESSION] = {{H2O_STRLIT("mcp-session-id")}, "Mcp-Session-Id"},
     [HEADER_RECONNECT] = {{H2O_STRLIT("coord-reconnect-ms")}, "Coord-Reconnect-Ms"},
     [HEADER_RENEWAL_BATCH] = {{H2O_STRLIT("coord-renewal-batch")}, "Coord-Renewal-Batch"},
+    [HEADER_ECHO] = {{H2O_STRLIT("coord-echo")}, "Coord-Echo"},
+    [HEADER_KEEPALIVE] = {{H2O_STRLIT("coord-keepalive-ms")}, "Coord-Keepalive-Ms"},
 };
 
 /* Values need to live only until h2o_send has written the head. */
@@ -172,6 +176,7 @@ static void add_facts(struct header_writer *writer, const struct reply *reply)
     if (reply->status == 401) add_challenge(writer);
     if (reply->request.size)
         add_text(writer, HEADER_REQUEST_ID, (const char *)reply->request.data, reply->request.size);
+    if (reply->keepalive_ms) add_number(writer, HEADER_KEEPALIVE, "", reply->keepalive_ms, 10);
     if (reply->live) add_text(writer, HEADER_BUFFERING, H2O_STRLIT("no")); /* nginx would wait for more */
 }
 
@@ -229,6 +234,8 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
     if (reply->type) add_text(writer, HEADER_CONTENT_TYPE, reply->type, strlen(reply->type));
     add_common(writer, loop, reply->revalidate);
     add_facts(writer, reply);
+    struct slice echo = http_of(connection_of(req))->request.echo;
+    if (echo.size) add_text(writer, HEADER_ECHO, (const char *)echo.data, echo.size);
     if (reply->renewal) add_number(writer, HEADER_RENEWAL_BATCH, "", RENEWAL_BATCH_ITEMS_MAX, 10);
     uint64_t reconnect_ms = reply->status < 400 || reply->status == 503 ? crowd_reconnect_ms(loop->api) : 0;
     if (reconnect_ms) add_lasting_number(writer, HEADER_RECONNECT, reconnect_ms);
@@ -262,18 +269,21 @@ void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, st
 {
     static h2o_generator_t generator;
     struct connection *connection = connection_of(req);
+    struct request *request = &http_of(connection)->request;
     struct header_writer writer = {.req = req};
+    h2o_iovec_t kept = {0};
     write_head(&writer, loop, reply, body.size);
-    h2o_start_response(req, &generator);
-    bool head_only = h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"));
-    if (!body.size || head_only) {
-        flight_send(connection, req, NULL, 0, H2O_SEND_STATE_FINAL);
-    } else {
-        h2o_iovec_t kept = keep_body(loop, req, body);
+    if (body.size && !h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"))) {
+        kept = keep_body(loop, req, body);
         flight_add(connection, body.size);
-        flight_send(connection, req, &kept, 1, H2O_SEND_STATE_FINAL);
-        exchange_count_sent(&http_of(connection)->request.exchange, body.size);
     }
+    if (request->keepalive.interval_ms) {
+        keepalive_finish(request, kept);
+    } else {
+        h2o_start_response(req, &generator);
+        flight_send(connection, req, &kept, kept.len ? 1 : 0, H2O_SEND_STATE_FINAL);
+    }
+    if (kept.len) exchange_count_sent(&request->exchange, kept.len);
     send_acknowledge_quickly(connection);
 }
 
@@ -336,6 +346,7 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
     struct loop *loop = connection->loop;
     struct problem problem = {.outcome = OUTCOME_BAD_REQUEST};
     http_of(connection)->still_sending = true;
+    http_of(connection)->request.echo = (struct slice){0}; /* It is that of the previous request. */
     if (flight_is_malformed(connection)) {
         problem.detail = SLICE("the chunked body is malformed: each chunk needs a hexadecimal size, and each "
                                "line must end with CRLF");

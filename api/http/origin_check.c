@@ -171,7 +171,7 @@ static const char *unclear_head(const struct request_head *head)
         return "the request has more than one Content-Length or Transfer-Encoding header; send only one";
     if (head->codings && head->version < HEAD_VERSION_1_1)
         return "Transfer-Encoding requires HTTP/1.1; use Content-Length with HTTP/1.0";
-    return NULL;
+    return head->invalid;
 }
 
 bool origin_check_admits(const struct origin_check *gate, const struct request_head *head, bool open,

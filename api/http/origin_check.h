@@ -22,6 +22,8 @@ struct request_head {
     struct mcp_headers mcp;
     struct slice last_event_id;
     struct slice cluster; /* Coord-Cluster */
+    struct slice echo;    /* Coord-Echo */
+    const char *invalid;  /* why the value of a header is invalid, or NULL */
     struct slice authorization, trace /* traceparent */, reason /* Coord-Reason */;
     size_t header_bytes;              /* the size of all header names and values */
     int version;                      /* 0x101 is HTTP/1.1. */
@@ -29,6 +31,7 @@ struct request_head {
     unsigned hosts, lengths, codings; /* the number of Host, Content-Length and Transfer-Encoding headers */
     bool close, keep;                 /* the options in the Connection header */
     bool lowest_priority;             /* The Priority header is "u=7". */
+    bool keepalive;                   /* Coord-Keepalive is "true". */
 };
 
 struct origin_check;
