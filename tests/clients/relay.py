@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 PASS, LOSE, HANG = "pass", "lose the response", "accept the request and do nothing"
 WITHHOLD = "execute the request and keep the response back"
+BUFFER = "forward a chunked response only when it is complete"
 recent_ports = collections.deque(maxlen=1000)
 
 
@@ -124,6 +125,10 @@ class Relay:
                 if isinstance(latest["action"], float):
                     time.sleep(latest["action"])
                     latest["action"] = PASS
+                if latest["action"] == BUFFER:
+                    latest["buffered"] = data = latest.get("buffered", b"") + data
+                    if data.endswith(b"\r\n0\r\n\r\n") or b"chunked" not in data.partition(b"\r\n\r\n")[0]:
+                        latest.update(action=PASS, buffered=b"")
                 if latest["action"] == PASS:
                     client.sendall(data)
         shut(client)

@@ -1,0 +1,105 @@
+"""Responses that a library must not take at face value: another request's, and those that follow keepalives."""
+
+import json
+import time
+
+import pytest
+
+from tests.clients.driver import LONG, eventually
+from tests.clients.relay import BUFFER, PASS, Relay, first, response, success
+
+
+def chunk(data):
+    return f"{len(data):x}\r\n".encode() + data + b"\r\n"
+
+
+def after_keepalives(message):
+    head = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nContent-Type: message/http\r\nCoord-Keepalive-Ms: 3000\r\n"
+    pieces = [b"\n", b"\n", message[:20], message[20:]]
+    return head + b"Transfer-Encoding: chunked\r\n\r\n" + b"".join(map(chunk, filter(None, pieces))) + chunk(b"")
+
+
+def grant(name):
+    return success({"name": name, "token": 987654321, "lease": "L1", "expires_in_ms": LONG * 1000, "waited_ms": 0})
+
+
+def with_echo(message, echo):
+    return message.replace(b"\r\n", f"\r\nCoord-Echo: {echo}\r\n".encode(), 1)
+
+
+def waits(relay):
+    return [each for each in relay.matching("/acquire") if each.headers.get("coord-keepalive") == "true"]
+
+
+def test_the_response_to_another_request_is_rejected(everyone):
+    def a_value(t):
+        t.api("PUT", "kv/{}", "mine")
+        relay = t.relay(first(with_echo(success({"key": "other", "value": "other", "revision": 1}), "other"), "/kv/"))
+        assert t.client([relay.url]).do("get", key=t.name)["value"] == "mine"
+        assert len({each.headers["coord-echo"] for each in relay.matching("/kv/")}) == 2 <= len(relay.connections)
+
+    def a_grant(t):
+        relay = t.relay(first(with_echo(grant(t.name), "other"), "/acquire"))
+        assert t.client([relay.url]).hold(name=t.name, ttl=LONG).token == t.holders()[0]["token"]
+
+    everyone(a_value, a_grant)
+
+
+@pytest.mark.parametrize("inner", [b"", grant("a")[:-1], grant("a")[:30], b"nonsense\r\n\r\n", with_echo(grant("a"), "other"),
+                                   response(503, "no_leader", retryable=True)],
+                         ids=["missing", "truncated", "headless", "malformed", "foreign", "unavailable"])
+def test_keepalives_without_a_usable_response_are_retried(everyone, inner):
+    @everyone
+    def _(t):
+        relay = t.relay(first(after_keepalives(inner), "/acquire"))
+        assert t.client([relay.url]).hold(name=t.name, ttl=LONG).token == t.holders()[0]["token"]
+        assert len(waits(relay)) == 2, t.name
+
+
+def test_an_error_after_keepalives_is_an_error(everyone):
+    @everyone
+    def _(t):
+        relay = t.relay(first(after_keepalives(response(423, "lock_held")), "/acquire"))
+        t.client([relay.url]).send("lock", name=t.name, wait=60).error("held")
+
+
+@pytest.mark.timing
+def test_a_long_wait(everyone):
+    def begin(t, rule):
+        token = t.api("POST", "locks/{}/acquire?ttl=1h")["token"]
+        relay = t.stack.enter_context(Relay(t.cluster.ports["n1"], rule))
+        client = t.client([relay.url])
+        client.do("get", key=t.name)
+        waiter = client.send("lock", name=t.name, ttl=LONG)
+        eventually(lambda: t.api("GET", "locks/{}")["waiters"], f"{t.name} waits")
+        return token, relay, waiter
+
+    def needs_no_other_request(t):
+        token, relay, waiter = begin(t, lambda _: PASS)
+        before = len(relay.requests)
+        time.sleep(13)
+        assert len(relay.requests) == before, (t.name, relay.requests[before:])
+        t.api("POST", f"locks/{{}}/release?token={token}")
+        assert waiter.next("granted")["token"] == t.holders()[0]["token"] and len(waits(relay)) == 1
+
+    def is_not_repeated_forever_behind_a_proxy_that_buffers(t):
+        token, relay, waiter = begin(t, lambda request: BUFFER if "/acquire" in request.target else PASS)
+        eventually(lambda: relay.matching("/livez") or len(waits(relay)) > 3, f"{t.name} probes instead")
+        t.api("POST", f"locks/{{}}/release?token={token}")
+        assert waiter.next("granted")["token"] == t.holders()[0]["token"] and len(waits(relay)) <= 3, t.name
+
+    everyone(needs_no_other_request, is_not_repeated_forever_behind_a_proxy_that_buffers)
+
+
+def test_a_warning_is_logged_once(everyone):
+    @everyone
+    def _(t):
+        text = f"a warning for {t.name}"
+        body = json.dumps({"key": t.name, "revision": 1, "warning": text})
+        relay = t.relay(lambda _: (f"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Warning: {text}\r\n"
+                                   f"Content-Length: {len(body)}\r\n\r\n{body}").encode())
+        client = t.client([relay.url])
+        for _ in range(3):
+            client.do("put", key=t.name, value="1")
+        eventually(lambda: text in t.driver.log.read_text(), f"{t.name} logs the warning")
+        assert t.driver.log.read_text().count(text) == 1
