@@ -10,6 +10,7 @@ from tests.proxies.conftest import need, site
 from tests.proxies.proxy import Proxy
 from tests.support.cluster import free_ports
 from tests.support.crowd import crowded
+from tests.support.keepalives import ASK, begin, finish
 from tests.support.node import Client, read_answer, until
 from tests.support.stream import Stream
 
@@ -103,6 +104,22 @@ def test_a_batch_of_renewals_keeps_its_headers(proxy, node):
     with crowded(node):
         _, headers, body = ask(proxy, "POST", "/v1/batch", {"requests": [{"op": "lease.renew", "id": lease}]})
     assert body["responses"][0]["status"] == 200 and headers["Coord-Renewal-Batch"] and headers["Coord-Reconnect-Ms"]
+
+
+def test_no_proxy_holds_back_the_keepalives_of_a_wait(node, tmp_path):
+    with contextlib.ExitStack() as stack:
+        clients = {}
+        for name, plain in PLAIN.items():
+            need(name)
+            for lock, text in (f"{name}-plain", plain.replace("NODE", str(node.port))), (name, site(name, *[node.port] * 3)):
+                clients[lock] = stack.enter_context(Client(stack.enter_context(Proxy(name, tmp_path / lock, text)).port))
+                node.request("POST", f"/v1/locks/{lock}/acquire?ttl=10m")
+                clients[lock].send("POST", f"/v1/locks/{lock}/acquire?wait=10m", headers=ASK)
+        for lock, outer in {lock: begin(client) for lock, client in clients.items()}.items():
+            assert outer.read(1) == b"\n", lock
+            node.request("POST", f"/v1/locks/{lock}/break")
+            status, _, grant = finish(outer)
+            assert (status, grant["name"]) == (201, lock)
 
 
 @pytest.mark.campaign
