@@ -44,10 +44,11 @@ class Network:
 
     def forget(self, address: str, ports: Container[int]) -> None:
         """Permanently drops the packets of the open connections to these ports, as a firewall does. New ones work."""
-        remote = socket.inet_aton(address)[::-1].hex().upper()
+        local = socket.inet_aton(address)[::-1].hex().upper()
+        # These are the server's sockets. Those of a JVM are IPv6 sockets, even for an IPv4 address.
         rows = [line.split() for line in Path("/proc/thread-self/net/tcp").read_text().splitlines()[1:]]
-        found = {f"{address} . {int(row[1][-4:], 16)}" for row in rows
-                 if row[3] == "01" and row[2][:8] == remote and int(row[2][-4:], 16) in ports}
+        found = {f"{address} . {int(row[2][-4:], 16)}" for row in rows
+                 if row[3] == "01" and row[1][:8] == local and int(row[1][-4:], 16) in ports}
         assert found, f"no connection to {address} is open"
         self._run(f"add element ip faults forgotten {{ {', '.join(found)} }}")
 
