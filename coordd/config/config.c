@@ -4,6 +4,7 @@
 #include "coord/codec/time_text.h"
 #include "coordd/config/config_check.h"
 #include "coordd/config/config_file.h"
+#include "coordd/config/config_hint.h"
 #include "coordd/config/config_table.h"
 #include "coordd/config/suspend_list.h"
 
@@ -124,21 +125,6 @@ static const struct config_row *find(const char *name, size_t size)
     return NULL;
 }
 
-/* " (did you mean data-dir?)", or "". */
-static const char *nearest(const char *name, char text[64])
-{
-    size_t least = 4;
-    text[0] = 0;
-    for (size_t i = 0; i < config_row_count; i++) {
-        size_t size = strlen(config_rows[i].name), distance = check_distance(name, config_rows[i].name);
-        if (strncmp(name, config_rows[i].name, size) == 0) distance = 1; /* data-directory */
-        if (distance >= least || 2 * distance >= size) continue;
-        least = distance;
-        snprintf(text, 64, " (did you mean %s?)", config_rows[i].name);
-    }
-    return text;
-}
-
 static bool give(struct reading *reading, const struct config_row *row, const char *value)
 {
     if (reading->given[row - config_rows]) return true; /* an earlier source has said it */
@@ -187,7 +173,7 @@ static bool read_flags(struct reading *reading, int argc, char *const *argv)
             find(flag + 2, equals ? (size_t)(equals - flag - 2) : strlen(flag + 2));
         if (!row)
             return REFUSE(reading, "unknown flag '%s'%s; see coordd serve --help", flag,
-                          nearest(flag + 2, (char[64]){0}));
+                          config_hint(flag + 2, (char[64]){0}));
         bool more = reading->given[row - config_rows];
         if (more && row->kind != CONFIG_LIST) return REFUSE(reading, "--%s is given twice", row->name);
         bool bare =
@@ -249,7 +235,7 @@ static bool read_environment(struct reading *reading)
         }
         if (!row)
             return REFUSE(reading, "unknown setting %.*s in the environment%s", (int)(equals - *at), *at,
-                          nearest(name, (char[64]){0}));
+                          config_hint(name, (char[64]){0}));
         char where[64];
         snprintf(where, sizeof where, "%.*s", (int)(equals - *at), *at);
         if (!give_meant(reading, row, where, equals + 1, without_quotes(reading, equals + 1))) return false;
@@ -265,7 +251,7 @@ static bool read_line(struct reading *reading, bool *seen, const struct config_l
     const struct config_row *row = find(key, strlen(key));
     if (!row || strcmp(key, "config") == 0)
         return REFUSE(reading, "%s:%u: unknown setting '%s'%s", path, line->number, key,
-                      row ? "" : nearest(key, (char[64]){0}));
+                      row ? "" : config_hint(key, (char[64]){0}));
     if (seen[row - config_rows])
         return REFUSE(reading, "%s:%u: '%s' is given twice", path, line->number, key);
     seen[row - config_rows] = true;

@@ -10,7 +10,7 @@ list(TRANSFORM kept_sources PREPEND ${CMAKE_SOURCE_DIR}/storage/)
 list(TRANSFORM kept_sources APPEND .c)
 list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/offline/survivor.c ${CMAKE_SOURCE_DIR}/coordd/offline/supported_level.c
   ${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c)
-foreach(source config config_check config_file config_node config_table suspend_list) # For the default settings.
+foreach(source config config_check config_file config_hint config_node config_table suspend_list) # For the default settings.
   list(APPEND node_sources ${CMAKE_SOURCE_DIR}/coordd/config/${source}.c)
 endforeach()
 file(GLOB figure_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/api/metrics/*_metrics.c)
