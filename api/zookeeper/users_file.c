@@ -1,15 +1,15 @@
 /* See users_file.h. */
 #include "api/zookeeper/users_file.h"
 
+#include "base/lines.h"
+
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
+
+enum { LINE_MAX_BYTES = 1 << 20 };
 
 static bool take_line(struct slice line, struct slice user, struct buffer *password)
 {
-    struct slice byte_order_mark = SLICE("\xef\xbb\xbf");
-    if (slice_starts_with(line, byte_order_mark)) line = slice_skip(line, byte_order_mark.size);
-    while (line.size && (line.data[line.size - 1] == '\n' || line.data[line.size - 1] == '\r')) line.size--;
     if (!line.size || line.data[0] == '#') return true;
     if (memchr(line.data, 0, line.size)) return false;
     struct slice name = slice_take_until(&line, ':');
@@ -21,18 +21,23 @@ bool zk_users_file_find(const char *path, struct slice user, struct buffer *pass
                         size_t error_size)
 {
     FILE *file = fopen(path, "re");
-    char *line = NULL;
-    size_t capacity = 0, number = 0;
-    bool valid = true;
-    for (ssize_t size; file && valid && (size = getline(&line, &capacity, file)) >= 0; number++)
-        valid = take_line(slice_of(line, (size_t)size), user, password);
-    bool readable = file && !ferror(file);
+    struct lines lines = {.max = LINE_MAX_BYTES};
+    uint8_t chunk[4096];
+    bool readable = file, valid = true;
+    while (readable && valid && !lines.ended && !*lines.error) {
+        lines_add(&lines, slice_of(chunk, fread(chunk, 1, sizeof chunk, file)));
+        readable = !ferror(file);
+        while (readable && valid && lines_next(&lines)) valid = take_line(lines.text, user, password);
+    }
     if (!readable)
         snprintf(error, error_size, "cannot read --zookeeper-users-file %s: %s", path, strerror(errno));
+    else if (*lines.error)
+        snprintf(error, error_size, "line %llu of --zookeeper-users-file %s: %s", lines.number, path,
+                 lines.error);
     else if (!valid)
-        snprintf(error, error_size, "line %zu of --zookeeper-users-file %s must be NAME:PASSWORD", number,
-                 path);
+        snprintf(error, error_size, "line %llu of --zookeeper-users-file %s must be NAME:PASSWORD",
+                 lines.number, path);
     if (file) fclose(file);
-    free(line);
-    return readable && valid;
+    lines_free(&lines);
+    return readable && valid && !*lines.error;
 }

@@ -1,8 +1,7 @@
 #include "coordd/config/config_file.h"
 
 #include "base/failure.h"
-#include "base/json.h"
-#include "base/buffer.h"
+#include "base/lines.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -106,29 +105,23 @@ static bool parse_line(struct parser *parser, struct slice line)
     return true;
 }
 
-static struct slice next_line(struct slice *text, uint8_t end)
+/* A machine crash can leave zero bytes at the end of a file. In UTF-16, one of them can belong to the text. */
+static struct slice without_padding(struct slice text)
 {
-    size_t size = 0;
-    while (size < text->size && text->data[size] != end) size++;
-    struct slice line = slice_of(text->data, size);
-    *text = slice_skip(*text, size + (size < text->size));
-    if (line.size && line.data[line.size - 1] == '\r') line.size--;
-    return line;
+    size_t size = text.size;
+    while (size && !text.data[size - 1]) size--;
+    bool splits_unit = size % 2 && size < text.size && slice_starts_with(text, SLICE("\xff\xfe"));
+    return slice_of(text.data, size + splits_unit);
 }
 
 static bool parse_lines(struct parser *parser, struct slice text)
 {
-    if (slice_starts_with(text, SLICE("\xff\xfe")) || slice_starts_with(text, SLICE("\xfe\xff")))
-        return FAILURE(parser->error, parser->error_size, "--config %s is UTF-16: save it as UTF-8",
-                       parser->path);
-    text = utf8_skip_bom(text);
-    /* A machine crash can leave zero bytes at the end of a file. */
-    while (text.size && !text.data[text.size - 1]) text.size--;
-    /* Lines end with LF or CRLF. A lone CR ends a line only in a file that has no LF. */
-    uint8_t end = text.size && memchr(text.data, '\n', text.size) ? '\n' : '\r';
-    for (parser->number = 1; text.size; parser->number++)
-        if (!parse_line(parser, next_line(&text, end))) return false;
-    return true;
+    struct lines lines = {.max = FILE_MAX_BYTES, .input = without_padding(text), .ended = true};
+    bool good = true;
+    for (parser->number = 1; good && lines_next(&lines); parser->number++)
+        good = parse_line(parser, lines.text);
+    lines_free(&lines);
+    return *lines.error ? parse_error(parser, "%s", lines.error) : good;
 }
 
 static bool load(const char *path, struct buffer *text)

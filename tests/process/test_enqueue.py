@@ -103,6 +103,34 @@ def test_lines_stop_at_a_bad_line(node, enqueue, bad):
     assert "line 1006 is" in error and "added 1005 tasks; resume at line 1006" in error
 
 
+@pytest.mark.parametrize(("encoding", "end"), [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")])
+def test_lines_as_windows_and_spreadsheets_save_them(client, enqueue, encoding, end):
+    assert enqueue(f"ann{end}zoë{end}".encode(encoding), "--lines") == (0, "1\n2\n", "")
+    assert enqueue(f'[1]{end} {end}"é"{end}{end}'.encode(encoding), "--lines", "--json") == (0, "3\n4\n", "")
+    assert [task["payload"] for task in tasks(client)] == ["ann", "zoë", [1], "é"]
+
+
+def test_a_blank_line_of_text_becomes_a_task_with_a_warning(enqueue):
+    code, out, error = enqueue(b"a\r\n\r\n", "--lines")
+    assert (code, out) == (0, "1\n2\n") and "blank lines became tasks, first at line 2" in error
+
+
+def test_the_line_to_resume_at_counts_blank_lines(enqueue):
+    code, _, error = enqueue(b"1\n\n2\n{\n", "--lines", "--json")
+    assert code == 2 and "line 4 is not valid JSON" in error and "added 2 tasks; resume at line 4" in error
+
+
+def test_a_json_file_can_be_utf16_but_a_value_stays_as_it_is(node, client, enqueue, tmp_path):
+    content = '{\r\n"payload": "é"}\r\n'.encode("utf-16")
+    assert enqueue(content, "--json")[0] == 0
+    assert ended(client("call", "queue.enqueue", "q", "@input"))[0] == 0
+    assert [task["payload"] for task in tasks(client)] == [{"payload": "é"}, "é"]
+    assert ended(client("call", "kv.put", "k", "@input"))[0] == 0
+    with (tmp_path / "output").open("wb") as output:
+        assert ended(client("get", "k", stdout=output))[0] == 0
+    assert (tmp_path / "output").read_bytes() == content
+
+
 def test_lines_fill_a_short_queue(node, enqueue):
     node.request("PUT", "/v1/queues/q?max_len=37")
     code, _, error = enqueue(b"a\n" * 2000, "--lines")

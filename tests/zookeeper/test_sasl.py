@@ -178,6 +178,8 @@ def test_passwords(own_node: Start, users: Path) -> None:
         assert identity(node, username=name, password=password) is None
     users.write_text("bob:new")
     assert identity(node, username="bob", password="new") == "bob"
+    users.write_text("# users\r\nbob:wide\r\n", encoding="utf-16")
+    assert identity(node, username="bob", password="wide") == "bob"
     users.unlink()
     assert identity(node, username="bob", password="new") is None and "cannot read --zookeeper-users-file" in node.log_text()
 

@@ -1,6 +1,7 @@
 /* coordd call: invokes any API operation by its name in the operation tables of lib/coord. */
 #include "base/json_read.h"
 #include "base/json.h"
+#include "base/lines.h"
 #include "coord/codec/time_text.h"
 #include "coordd/client/commands/describe.h"
 #include "coordd/client/http/events.h"
@@ -139,9 +140,9 @@ static bool takes_raw_value(const struct operation *operation)
 static bool read_body(struct call *call, const char *file)
 {
     if (!cli_input(call->args, file, BODY_MAX, &call->body)) return false;
-    struct slice body = buffer_slice(&call->body);
-    body = utf8_skip_bom(body);
-    if (takes_raw_value(call->operation) || text_trim(body).size) return true;
+    if (takes_raw_value(call->operation)) return true;
+    lines_convert(&call->body);
+    if (text_trim(utf8_skip_bom(buffer_slice(&call->body))).size) return true;
     cli_message(call->args, "%s is empty; to use the default of every argument, leave out @%s",
                 strcmp(file, "-") ? file : "standard input", file);
     return false;

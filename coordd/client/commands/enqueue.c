@@ -1,6 +1,7 @@
 /* coordd enqueue: adds a task to a queue, and optionally waits for its result. */
 #include "base/json_read.h"
 #include "base/json.h"
+#include "base/lines.h"
 #include "coord/primitive/queue/queue.h"
 #include "coordd/client/commands/enqueue_lines.h"
 #include "coordd/client/commands/task_body.h"
@@ -22,7 +23,8 @@ static const struct usage usage = {
     .text = "Adds a task to a queue, and prints its ID. Without PAYLOAD, or with -, it reads standard input. "
             "The command of coordd work receives the same text. For more task settings, use coordd queue "
             "enqueue.\n\n"
-            "With --lines, each line becomes a task, even an empty one. The payload excludes the LF or CRLF. "
+            "With --lines, each line becomes a task, even an empty one; only --json skips blank lines. The "
+            "input can be UTF-8 or UTF-16, and the payload excludes the byte order mark and the line end. "
             "The command stops at the first line that fails, and reports how many tasks it has added.\n\n"
             "With --wait, the exit code is 1 if the task is dead, cancelled or expired. It is 124 if the "
             "task has "
@@ -78,6 +80,7 @@ static bool read_task(const struct cli_args *args, struct buffer *body)
     struct buffer input = {0};
     if (isatty(STDIN_FILENO)) cli_message(args, "reading the payload from the terminal; end it with Ctrl-D");
     bool valid = cli_input(args, "-", QUEUE_PAYLOAD_MAX, &input);
+    if (valid && cli_option(args, "json")) lines_convert(&input);
     if (valid && !input.size)
         cli_message(args, "standard input is empty; for an empty payload, pass '' as PAYLOAD");
     valid = valid && input.size && task_body_add(body, args, buffer_slice(&input), 0);

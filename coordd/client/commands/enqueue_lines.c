@@ -1,5 +1,7 @@
 #include "coordd/client/commands/enqueue_lines.h"
 
+#include "base/lines.h"
+#include "coord/codec/time_text.h"
 #include "coord/primitive/queue/queue.h"
 #include "coordd/client/commands/task_body.h"
 #include "coordd/client/signals.h"
@@ -20,10 +22,13 @@ enum {
 struct upload {
     struct client *client;
     const struct cli_args *args;
-    struct buffer line;                 /* the part of the current line that has been read */
+    struct lines lines;
     struct buffer batch;                /* tasks as JSON, each followed by a comma */
     size_t offsets[QUEUE_MANY_MAX + 1]; /* where each task starts in the batch, and where the last one ends */
+    size_t numbers[QUEUE_MANY_MAX];     /* the line of each task in the batch */
     size_t count;                       /* tasks in the batch */
+    size_t last_line;                   /* of the last task that was added */
+    size_t first_blank;                 /* the first blank line that became a task, or 0 */
     size_t added;
     size_t uncertain; /* tasks of a request whose outcome is unknown */
     uint64_t cancel_ms;
@@ -102,6 +107,7 @@ static int send_batch(struct upload *upload)
         if (send_tasks(upload, first, count, &response)) {
             first += count;
             upload->added += count;
+            upload->last_line = upload->numbers[first - 1];
             code = print_ids(upload, &response);
         } else if (count > 1 && !is_uncertain(upload, &response) &&
                    (response.status == 400 || response.status == 413 || response_is_rejection(&response))) {
@@ -125,37 +131,35 @@ static int stop_at_bad_input(struct upload *upload)
     return code == EXIT_DONE ? EXIT_USAGE : code;
 }
 
-static int end_line(struct upload *upload)
+static int add_line(struct upload *upload)
 {
-    struct slice line = buffer_slice(&upload->line);
-    if (line.size && line.data[line.size - 1] == '\r') line.size--;
-    if (!task_body_add(&upload->batch, upload->args, line, upload->added + upload->count + 1))
+    const struct lines *lines = &upload->lines;
+    bool is_blank = !text_trim(lines->text).size;
+    if (is_blank && cli_option(upload->args, "json")) return EXIT_DONE;
+    if (is_blank && !upload->first_blank) upload->first_blank = lines->number;
+    if (!task_body_add(&upload->batch, upload->args, lines->text, lines->number))
         return stop_at_bad_input(upload);
     buffer_add_byte(&upload->batch, ',');
+    upload->numbers[upload->count] = lines->number;
     upload->offsets[++upload->count] = upload->batch.size;
-    upload->line.size = 0;
     return upload->count == QUEUE_MANY_MAX || upload->batch.size >= BATCH_BYTES ? send_batch(upload)
                                                                                 : EXIT_DONE;
 }
 
-static int add_input(struct upload *upload, struct slice input)
+static int add_lines(struct upload *upload)
 {
     int code = EXIT_DONE;
-    while (input.size && code == EXIT_DONE && !received_signal) {
-        size_t available = input.size;
-        struct slice part = slice_take_until(&input, '\n');
-        buffer_add_slice(&upload->line, part);
-        bool too_long = upload->line.size > QUEUE_PAYLOAD_MAX + strlen("\r"); /* end_line rejects it */
-        if (part.size < available || too_long) code = end_line(upload);
-    }
-    return code;
+    while (code == EXIT_DONE && !received_signal && lines_next(&upload->lines)) code = add_line(upload);
+    if (!*upload->lines.error) return code;
+    cli_message(upload->args, "line %llu is invalid: %s", upload->lines.number, upload->lines.error);
+    return stop_at_bad_input(upload);
 }
 
 static int read_input(struct upload *upload, int input)
 {
     uint8_t chunk[READ_BYTES];
     int code = EXIT_DONE;
-    while (code == EXIT_DONE && !received_signal) {
+    while (code == EXIT_DONE && !received_signal && !upload->lines.ended) {
         /* The lines of a slow producer do not wait for a full batch. */
         if (poll(&(struct pollfd){.fd = input, .events = POLLIN}, 1, upload->count ? 0 : SIGNAL_CHECK_MS) <=
             0) {
@@ -163,15 +167,14 @@ static int read_input(struct upload *upload, int input)
             continue;
         }
         ssize_t size = read(input, chunk, sizeof chunk);
-        if (size == 0) break;
-        if (size > 0) {
-            code = add_input(upload, slice_of(chunk, (size_t)size));
+        if (size >= 0) {
+            lines_add(&upload->lines, slice_of(chunk, (size_t)size));
+            code = add_lines(upload);
         } else if (errno != EINTR && errno != EAGAIN) {
             cli_message(upload->args, "cannot read standard input: %s", strerror(errno));
             code = stop_at_bad_input(upload);
         }
     }
-    if (code == EXIT_DONE && upload->line.size && !received_signal) code = end_line(upload);
     return code == EXIT_DONE ? send_batch(upload) : code;
 }
 
@@ -180,12 +183,13 @@ static void report_progress(const struct upload *upload)
     size_t added = upload->added;
     const char *plural = added == 1 ? "" : "s";
     if (upload->uncertain)
-        cli_message(
-            upload->args,
-            "added %zu task%s; the next %zu may also have been added, so check the queue before you resume",
-            added, plural, upload->uncertain);
+        cli_message(upload->args,
+                    "added %zu task%s; the next %zu may also have been added, so check the queue before you "
+                    "resume at line %zu",
+                    added, plural, upload->uncertain, upload->last_line + 1);
     else
-        cli_message(upload->args, "added %zu task%s; resume at line %zu", added, plural, added + 1);
+        cli_message(upload->args, "added %zu task%s; resume at line %zu", added, plural,
+                    upload->last_line + 1);
 }
 
 int enqueue_lines(struct client *client, const struct cli_args *args)
@@ -193,13 +197,17 @@ int enqueue_lines(struct client *client, const struct cli_args *args)
     const char *file = NULL;
     int input = cli_open(args, &file);
     if (input < 0) return EXIT_USAGE;
-    struct upload upload = {.client = client, .args = args};
+    struct upload upload = {.client = client, .args = args, .lines = {.max = QUEUE_PAYLOAD_MAX}};
     catch_signals();
     client_set_poll_hook(client, NULL, cancel_after_signal, &upload);
     int code = read_input(&upload, input);
     client_set_poll_hook(client, NULL, NULL, NULL);
+    if (upload.first_blank && upload.first_blank <= upload.last_line)
+        cli_message(args,
+                    "blank lines became tasks, first at line %zu; to skip them, filter the input with grep",
+                    upload.first_blank);
     if (code != EXIT_DONE || received_signal) report_progress(&upload);
-    buffer_free(&upload.line);
+    lines_free(&upload.lines);
     buffer_free(&upload.batch);
     close(input);
     if (received_signal) signals_exit(received_signal);

@@ -110,7 +110,7 @@ static bool open_input(const struct cli_args *args, struct input *input)
 
 static bool check_input(const struct cli_args *args, const struct input *input)
 {
-    struct key_file file = {.lines = lines_open(input->file, input->offset)};
+    struct key_file file = key_file_open(input->file, input->offset);
     for (struct key_line line; key_file_next(&file, &line);) continue;
     if (*file.error)
         cli_message(args, "%s, line %llu: %s; nothing was imported", input->name,
@@ -297,7 +297,7 @@ static int write_input(struct cli_args *args, const struct input *input, uint64_
     struct import import = {.args = args, .client = cli_client(args), .default_ttl_ms = ttl_ms};
     if (!import.client) return EXIT_NO_RESPONSE;
     import.fence = cli_fence(args, &fence);
-    struct key_file file = {.lines = lines_open(input->file, input->offset)};
+    struct key_file file = key_file_open(input->file, input->offset);
     bool sent = true;
     int code = EXIT_USAGE;
     for (struct key_line line; sent && key_file_next(&file, &line);)

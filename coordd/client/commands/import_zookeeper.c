@@ -2,6 +2,7 @@
  * cluster keeps its znodes closed: a program that found an empty tree would initialize it. */
 #include "base/base64.h"
 #include "base/json_field.h"
+#include "base/lines.h"
 #include "coord/primitive/znode/znode_acl.h"
 #include "coord/primitive/znode/znode_tree.h"
 #include "coordd/client/cli_args.h"
@@ -332,9 +333,9 @@ static bool read_credentials(struct import *import, const char *file, struct buf
     struct buffer content = {0};
     bool good = cli_input(&import->args, file, CREDENTIALS_MAX, &content);
     if (!good) import->status = EXIT_USAGE;
-    for (struct slice rest = utf8_skip_bom(buffer_slice(&content)); good && rest.size;) {
-        struct slice line = slice_take_until(&rest, '\n');
-        if (line.size && line.data[line.size - 1] == '\r') line.size--;
+    struct lines reader = {.max = CREDENTIALS_MAX, .input = buffer_slice(&content), .ended = true};
+    while (good && lines_next(&reader)) {
+        struct slice line = reader.text;
         if (!line.size) continue;
         if (!memchr(line.data, ':', line.size) || !utf8_valid(line)) {
             cli_message(&import->args, "each line of --source-auth-file %s must be USER:PASSWORD in UTF-8",
@@ -345,8 +346,13 @@ static bool read_credentials(struct import *import, const char *file, struct buf
         buffer_add_slice(lines, line);
         buffer_add_text(lines, "\n");
     }
+    if (*reader.error) {
+        cli_message(&import->args, "--source-auth-file %s, line %llu: %s", file, reader.number, reader.error);
+        import->status = EXIT_USAGE;
+    }
+    lines_free(&reader);
     buffer_free(&content);
-    return good;
+    return good && !import->status;
 }
 
 static bool usage_error(struct import *import, const char *message)

@@ -6,6 +6,7 @@
 #include "coord/codec/time_text.h"
 #include "coord/primitive/kv/kv_records.h"
 
+#include <errno.h>
 #include <stdarg.h>
 
 enum { LINE_BYTES_MAX = 6 * (KV_KEY_MAX + KV_VALUE_MAX) + 4096 }; /* An escaped byte takes up to six. */
@@ -120,10 +121,29 @@ static bool end_export(struct key_file *file, struct slice json)
                                        (unsigned long long)count, file->keys);
 }
 
+struct key_file key_file_open(FILE *source, long offset)
+{
+    struct key_file file = {.source = source, .lines = {.max = LINE_BYTES_MAX, .structured = true}};
+    if (fseek(source, offset, SEEK_SET)) fail(&file, "%s", strerror(errno));
+    return file;
+}
+
+static bool next_line(struct key_file *file)
+{
+    uint8_t chunk[64 << 10];
+    while (!*file->error && !lines_next(&file->lines)) {
+        if (*file->lines.error) return fail(file, "%s", file->lines.error);
+        if (file->lines.ended) return false;
+        lines_add(&file->lines, slice_of(chunk, fread(chunk, 1, sizeof chunk, file->source)));
+        if (ferror(file->source)) return fail(file, "%s", strerror(errno));
+    }
+    return !*file->error;
+}
+
 bool key_file_next(struct key_file *file, struct key_line *line)
 {
-    while (lines_next(&file->lines, LINE_BYTES_MAX)) {
-        struct slice text = text_trim(utf8_skip_bom(buffer_slice(&file->lines.text))), fields[FIELDS] = {0};
+    while (next_line(file)) {
+        struct slice text = text_trim(file->lines.text), fields[FIELDS] = {0};
         if (!text.size) continue;
         file->has_content = true;
         arena_reset(&file->arena);
@@ -134,7 +154,7 @@ bool key_file_next(struct key_file *file, struct key_line *line)
                                       : end_export(file, fields[LAST_LINE])))
             return false;
     }
-    if (file->lines.error) return fail(file, "%s", file->lines.error);
+    if (*file->error) return false;
     if (!file->has_content) return fail(file, "the input is empty, as it is after a failed export");
     check_ended(file);
     return false;
@@ -142,6 +162,6 @@ bool key_file_next(struct key_file *file, struct key_line *line)
 
 void key_file_free(struct key_file *file)
 {
-    buffer_free(&file->lines.text);
+    lines_free(&file->lines);
     arena_free(&file->arena);
 }

@@ -10,7 +10,9 @@
 #define COORDD_CLIENT_KEY_FILE_H
 
 #include "base/arena.h"
-#include "coordd/client/commands/lines.h"
+#include "base/lines.h"
+
+#include <stdio.h>
 
 enum { KEY_FILE_FORMAT = 1 };
 
@@ -21,8 +23,8 @@ struct key_line {
     uint64_t expires_in_ms;            /* 0 if the time is unknown */
 };
 
-/* The caller sets `lines` and zeroes the rest. */
 struct key_file {
+    FILE *source;
     struct lines lines;
     struct arena arena;
     bool has_content, in_export;
@@ -30,6 +32,8 @@ struct key_file {
     char error[320];         /* what is wrong at the current line, or "" */
 };
 
+/* Starts at the byte `offset` of a file that supports seeking. */
+struct key_file key_file_open(FILE *source, long offset);
 /* Reads the next key, which is valid until the next call. Returns false at the end of the file, or after
  * setting `error`. */
 bool key_file_next(struct key_file *file, struct key_line *line);

@@ -23,7 +23,9 @@ static bool add_payload(struct json *json, struct slice payload, bool is_json, c
         return true;
     }
     if (!utf8_valid(payload))
-        return FAILURE(error, error_size, "is not UTF-8 text; encode binary data, for example with base64");
+        return FAILURE(
+            error, error_size,
+            "is not UTF-8 text; save the file as UTF-8, or encode binary data, for example with base64");
     size_t start = json->out->size;
     json_text(json, payload);
     if (json->out->size - start <= QUEUE_PAYLOAD_MAX) return true;

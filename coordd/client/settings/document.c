@@ -1,12 +1,12 @@
 #include "coordd/client/settings/document.h"
 
-#include "base/check.h"
 #include "base/json.h"
-#include "coordd/client/commands/lines.h"
+#include "base/lines.h"
 #include "coordd/client/settings/memory_guard.h"
 #include "coordd/process/limits.h"
 
 #include <stdarg.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 bool document_report(const struct document *document, size_t line, const char *format, ...)
@@ -67,19 +67,16 @@ static bool is_json(struct slice text)
 /* Converts the content to UTF-8 with LF line endings. */
 static bool decode(const struct document *document, const struct buffer *content, struct buffer *text)
 {
-    if (!content->size) return true;
-    FILE *file = fmemopen(content->data, content->size, "r");
-    CHECK(file);
-    struct lines lines = lines_open(file, 0);
-    while (!lines.error && lines_next(&lines, DOCUMENT_MAX)) {
-        if (!utf8_valid(buffer_slice(&lines.text)))
-            lines.error = "the line is not UTF-8 text; save the file as UTF-8";
-        buffer_add_slice(text, buffer_slice(&lines.text));
-        if (!feof(file)) buffer_add_byte(text, '\n');
+    struct lines lines = {
+        .max = DOCUMENT_MAX, .structured = true, .input = buffer_slice(content), .ended = true};
+    const char *error = lines.error;
+    while (!*error && lines_next(&lines)) {
+        if (!utf8_valid(lines.text)) error = "the line is not UTF-8 text; save the file as UTF-8";
+        buffer_add_slice(text, lines.text);
+        if (lines.terminated) buffer_add_byte(text, '\n');
     }
-    fclose(file);
-    buffer_free(&lines.text);
-    return !lines.error || document_report(document, larger(lines.number, 1), "%s", lines.error);
+    lines_free(&lines);
+    return !*error || document_report(document, lines.number, "%s", error);
 }
 
 /* Rejects an oversized regular file without reading it. Decoding needs at least twice the size of a file. */
@@ -103,7 +100,7 @@ bool document_read(const struct document *document, struct slice *text)
     struct buffer content = {0}, decoded = {0};
     bool read = read_content(document, &content) && decode(document, &content, &decoded);
     buffer_free(&content);
-    *text = arena_copy(document->arena, utf8_skip_bom(buffer_slice(&decoded)));
+    *text = arena_copy(document->arena, buffer_slice(&decoded));
     buffer_free(&decoded);
     return read;
 }

@@ -89,6 +89,11 @@ static void lines_are_read_as_people_save_them(void **state)
         if (config.warnings.first) fail_msg("%s: %s", lines[i].text, first_warning());
     }
     assert_true(reads_bytes("name = n\n\0\0\0", 12));
+    assert_true(reads_bytes("\0\0\0\0", 4));
+    assert_true(reads_bytes("\xff\xfen\0a\0m\0e\0=\0x\0\0\0\0", 17));
+    assert_string_equal(config.name, "x");
+    assert_true(reads_bytes("\xfe\xff\0n\0a\0m\0e\0=\0y\0\r\0\n", 18));
+    assert_string_equal(config.name, "y");
     assert_true(reads("") && reads("\n") && reads("# nothing\r\n") && reads("\xef\xbb\xbf"));
     assert_string_equal(config.data_dir, "coordd-data");
 }
@@ -105,10 +110,8 @@ static void what_is_wrong_is_refused_with_its_line(void **state)
     assert_refused("colour = red\n", "settings:1: unknown setting 'colour'");
     assert_null(strstr(error, "mean"));
     assert_refused("name = a\nname = a\n", "settings:2: 'name' is given twice");
-    assert_false(reads_bytes("\xff\xfen\0=\0a\0", 8));
-    assert_non_null(strstr(error, "settings is UTF-16: save it as UTF-8"));
-    assert_false(reads_bytes("\xfe\xff\0n\0=\0a", 8));
-    assert_non_null(strstr(error, "settings is UTF-16: save it as UTF-8"));
+    assert_false(reads_bytes("\xff\xfe#\0\n\0n", 7));
+    assert_non_null(strstr(error, "settings:2: the file ends within a UTF-16 character"));
     assert_false(reads_bytes("n\0=\0a\0", 6));
     assert_non_null(strstr(error, "settings:1: the line contains a NUL byte; save the file as UTF-8"));
 }
@@ -195,6 +198,23 @@ static void a_misspelt_variable_is_refused_by_name(void **state)
         if (!strstr(error, wrong[i][0]) || !strstr(error, wrong[i][2])) fail_msg("%s", error);
         unsetenv(wrong[i][0]);
     }
+}
+
+static void a_hint_names_the_setting_with_the_same_purpose(void **state)
+{
+    (void)state;
+    static char *const hints[][2] = {{"--listen-client-urls", "mean etcd-listen?"},
+                                     {"--listen-client-urls=http://127.0.0.1:2379", "mean etcd-listen?"},
+                                     {"--listen-peer-urls", "mean peer-listen?"},
+                                     {"--listen-metrics-urls", "mean listen?"},
+                                     {"--advertise-client-urls", "mean etcd-advertise?"},
+                                     {"--initial-cluster-state=existing", "mean join?"},
+                                     {"--initial-cluster-token", "token'; see"},
+                                     {"--datadir=/var/lib/coordd", "mean data-dir?"}};
+    for (size_t i = 0; i < sizeof hints / sizeof *hints; i++)
+        if (reads_flags(1, (char *[]){hints[i][0], NULL}) || !strstr(error, hints[i][1]))
+            fail_msg("%s", error);
+    assert_refused("clientPort=2181\n", "mean zookeeper-listen?");
 }
 
 static bool takes(char *flag, char *value)
@@ -333,6 +353,7 @@ int main(void)
         cmocka_unit_test(quotes_that_enclose_nothing_are_taken_with_a_warning),
         cmocka_unit_test(what_a_service_tells_is_left_alone),
         cmocka_unit_test(a_misspelt_variable_is_refused_by_name),
+        cmocka_unit_test(a_hint_names_the_setting_with_the_same_purpose),
         cmocka_unit_test(hosts_are_taken_as_meant),
         cmocka_unit_test(ports_are_in_range),
         cmocka_unit_test(a_duration_that_may_mean_seconds_gets_a_warning),
