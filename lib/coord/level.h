@@ -59,6 +59,7 @@ enum {
     TXN_ALLOWANCE_LEVEL = 8,      /* A transaction can carry its own limit (budget.h). */
     SASL_CALLER_LEVEL = 9,        /* An entry can have a CALLER_SASL. */
     WAIT_MOVE_LEVEL = 9,          /* A numbered retry takes over the wait of an earlier attempt. */
+    CRON_YEAR_LEVEL = 10,         /* A cron pattern can have a year, or a step of 60 or 24 (cron_level). */
 };
 
 /* X(NAME, first level, behavior from that level on). The descriptions are only documentation. */
@@ -218,7 +219,8 @@ enum {
     X(LARGE_MULTIS, 9, "the data that a multi of znodes deletes or replaces has a separate limit")           \
     X(BLOCKED_RUN_LAST, 9, "blocked requests run again only after the entry's operation has returned")       \
     X(LEASES_PINNED, 9, "an implicit lease that a request names lives until its operation returns")          \
-    X(ORPHANS_REMOVED, 9, "parties and claims on a lease that ended during their request are removed")
+    X(ORPHANS_REMOVED, 9, "parties and claims on a lease that ended during their request are removed")       \
+    X(WORKER_STATES, 10, "workers are listed with their states, and record when their claims end empty")
 
 enum rule {
 #define X(name, since, about) RULE_##name,

@@ -405,7 +405,10 @@ static const struct operation operations[] = {
      .result = &worker_list_record,
      .apply = queue_list_workers,
      .object = "/queues/{queue}/tasks/*",
-     .about = "Lists the workers of a queue with their statistics.",
+     .about = "Lists the workers of a queue with their states and statistics.",
+     .description =
+         "The list has the workers that gave a name in their claims. A worker that has never had a "
+         "task from the queue is listed only while its claim waits.",
      .outcomes = "ok queue_not_found"},
     {.code = 158,
      .name = "queue.pause",

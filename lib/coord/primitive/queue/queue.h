@@ -216,6 +216,8 @@ struct queue_window {
 struct worker_row {
     uint64_t claimed, attempts, done, failed, lost, released, run_ms, last_ms;
     struct recent_outcomes lately;
+    uint64_t empty_ms; /* When a claim last ended without tasks while the worker held none. */
+    uint64_t idle_ms;  /* Since when it had been waiting by then, or 0 if it had disconnected. */
 };
 
 /* The worker whose row a loaded queue updated last, so that a batch of its tasks shares the row. */

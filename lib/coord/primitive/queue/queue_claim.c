@@ -281,6 +281,7 @@ static bool await(struct queue *queue, const struct queue_waiter *waiter, uint64
     if (outcome != OUTCOME_OK && !waiter->next) {
         apply_answer(apply, outcome, NULL, NULL);
     } else if (outcome != OUTCOME_OK || !wait) {
+        worker_note_empty_claim(apply, (struct list){&queue->name, 1}, waiter, true);
         queue_waiter_answer(queue, waiter, 0, NULL, 0);
     } else {
         queue_waiter_enqueue(queue, waiter);

@@ -21,9 +21,6 @@ struct claimed {
     struct list tasks; /* struct claimed_task */
 };
 
-/* queue_worker.c */
-extern const struct object_kind queue_workers_kept; /* Each name is (queue 0 worker). */
-
 /* The outcome of a parent task, as its child's worker receives it. */
 struct task_input {
     struct slice id, result;
@@ -49,6 +46,21 @@ struct queue_waiter {
     /* A suspect task found on its lease, or 0. This saves searching a lease that may have thousands. */
     uint64_t suspect;
 };
+
+/* queue_worker.c */
+extern const struct object_kind queue_workers_kept; /* Each name is (queue 0 worker). */
+extern const struct record worker_row_record;
+/* Returns when the worker last claimed a task, or when its last attempt or empty claim ended. */
+uint64_t worker_seen_ms(const struct worker_row *row);
+/* Returns since when a worker without tasks has been waiting, if it can be expected to claim again at
+ * `at_ms`. Otherwise returns 0. */
+uint64_t worker_idle_since(const struct worker_row *row, uint64_t at_ms);
+/* The same for a worker whose claim arrived at `claim_ms`. Claims that follow each other count as one wait. */
+uint64_t worker_waiting_since(const struct worker_row *row, uint64_t claim_ms);
+/* Records in each of `queues` (struct slice) that the claim has ended without tasks. `connected` is false
+ * if its client, its node or its lease has disappeared. */
+void worker_note_empty_claim(struct apply *apply, struct list queues, const struct queue_waiter *waiter,
+                             bool connected);
 
 /* Responds to the claim with `count` tasks, which must be in the arena. If there are any, the grant may be
  * provisional (offer.h). */

@@ -180,6 +180,7 @@ void claim_any_take(struct apply *apply, const struct claim_ask *request, struct
     if (!waiter.max && !waiter.next) {
         apply_answer(apply, OUTCOME_LEASE_FULL, NULL, NULL);
     } else if (!request->wait_ms || apply->in_txn) {
+        worker_note_empty_claim(apply, request->queues, &waiter, true);
         queue_waiter_answer(&(struct queue){.apply = apply, .name = first}, &waiter, 0, NULL, 0);
     } else if (!waiter_has_session(apply, waiter_of(&waiter))) {
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);

@@ -116,11 +116,21 @@ void queue_waiter_end(struct queue *queue, const struct queue_waiter *waiter, en
         apply_answer_to(queue->apply, waiter->answer_index, outcome, NULL, NULL);
 }
 
+/* Call this before the waiter is dequeued. */
+static void note_empty(struct queue *queue, const struct queue_waiter *waiter, bool connected)
+{
+    if (!rule_holds(queue->apply, RULE_WORKER_STATES))
+        return; /* Reading the names counts toward the budget. */
+    struct list names = waiter->any ? claim_any_queues(queue->apply, waiter) : (struct list){&queue->name, 1};
+    worker_note_empty_claim(queue->apply, names, waiter, connected);
+}
+
 void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice tag)
 {
     struct queue queue;
     struct queue_waiter waiter;
     load_waiter(apply, tag, &queue, &waiter);
+    note_empty(&queue, &waiter, false);
     queue_waiter_end(&queue, &waiter, waiter.lease == lease ? OUTCOME_LEASE_OVER : OUTCOME_SESSION_OVER);
     queue_save(&queue);
 }
@@ -133,6 +143,7 @@ void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enu
     load_waiter(apply, tag, &queue, &waiter);
     CHECK(waiter.answer_index == index);
     enum outcome refusal = refusal_of(apply, &waiter);
+    note_empty(&queue, &waiter, reason == END_TIMEOUT);
     queue_waiter_dequeue(&queue, &waiter);
     if (reason == END_TIMEOUT && refusal)
         apply_answer_to(apply, index, refusal, NULL, NULL);
