@@ -12,7 +12,7 @@ def put(client, cron):
     ("0 12 * * ? 2027", "AWS"),
     ("cron(0 12 * * ? *)", "AWS"),
     ("0 12 * * * 2027", "starts with the second"),
-    ("0 15 10 ? * MON-FRI *", "year"),
+    ("0 15 10 ? * MON-FRI 2027", "year"),
 ])
 def test_a_year_field_is_named_as_the_cause(client, cron, words):
     status, _, problem = put(client, cron)
@@ -30,8 +30,20 @@ def test_a_year_field_is_named_as_the_cause(client, cron, words):
     ("0 9 1 * ?", False),
     ("0 9 * * 1-5", False),
     ("@weekly", False),
+    ("0 0 9 ? * 2-6 *", False),
 ])
 def test_weekday_numbers_in_quartz_syntax_cause_a_warning(client, cron, warns):
     status, headers, body = put(client, cron)
     assert status in (200, 201)
     assert ("Quartz" in body.get("warning", "")) == ("Coord-Warning" in headers) == warns
+
+
+def test_whole_steps_and_years_need_level_10(client, own_node):
+    old = own_node("--max-level", "9")
+    assert put(old, "@daily")[0] == 201
+    for cron in "0 */24 * * *", "*/60 * * * *", "0 15 10 ? * MON-FRI *":
+        assert put(client, cron)[2]["cron"] == cron
+        steps = [{"op": "schedule.put", "schedule": "s", "queue": "q", "cron": cron}]
+        for _, _, problem in (put(old, cron), old.request("PATCH", "/v1/schedules/dialect", {"cron": cron}),
+                              old.request("POST", "/v1/txn", {"then": steps})):
+            assert (problem["code"], problem["needs_level"]) == ("cluster_level", 10)

@@ -22,10 +22,11 @@ static const char *const month_names[] = {"january",  "february", "march",  "apr
                                           "november", "december", NULL};
 static const char *const day_names[] = {"sunday",   "monday", "tuesday",  "wednesday",
                                         "thursday", "friday", "saturday", NULL};
-enum { SECOND, MINUTE, HOUR, DAY, MONTH, WEEKDAY, PARTS };
+enum { SECOND, MINUTE, HOUR, DAY, MONTH, WEEKDAY, PARTS, YEAR = PARTS, WORDS_MAX };
 static const struct part parts[PARTS] = {
     {NULL, 0, 59}, {NULL, 0, 59}, {NULL, 0, 23}, {NULL, 1, 31}, {month_names, 1, 12}, {day_names, 0, 7},
 };
+static const struct part quartz_weekdays = {day_names, 1, 7};
 
 static bool number_of(struct slice text, unsigned *number)
 {
@@ -79,7 +80,7 @@ static bool take_range(const struct part *part, struct slice text, bool stepped,
 static bool take_in_month(const struct part *part, struct slice text, struct cron *cron)
 {
     unsigned value = 0, nth = 0;
-    bool days = part == &parts[DAY], weekdays = part == &parts[WEEKDAY];
+    bool days = part == &parts[DAY], weekdays = part->names == day_names;
     if (!text.size || !(days || weekdays)) return false;
     if (days) {
         if (text_lower(text.data[0]) != 'l') return false;
@@ -90,12 +91,12 @@ static bool take_in_month(const struct part *part, struct slice text, struct cro
     } else if (memchr(text.data, '#', text.size)) {
         struct slice day = slice_take_until(&text, '#');
         if (!value_of(part, day, cron, &value) || !number_of(text, &nth) || !nth || nth > 5) return false;
-        cron->nth[value % 7] |= (uint8_t)(1 << nth);
+        cron->nth[(value - part->lowest) % 7] |= (uint8_t)(1 << nth);
     } else {
         if (text_lower(text.data[text.size - 1]) != 'l') return false;
         text.size--;
         if (!value_of(part, text, cron, &value)) return false;
-        cron->nth[value % 7] |= 1;
+        cron->nth[(value - part->lowest) % 7] |= 1;
     }
     cron->quartz_syntax |= weekdays;
     return cron->newer = true;
@@ -107,7 +108,11 @@ static bool take_item(const struct part *part, struct slice text, struct cron *c
     if (take_in_month(part, text, cron)) return true;
     bool stepped = text.size && memchr(text.data, '/', text.size);
     struct slice range = slice_take_until(&text, '/');
-    if (stepped && (!number_of(text, &step) || !step || step > part->highest)) return false;
+    if (stepped && (!number_of(text, &step) || !step || step > values_in(part))) {
+        cron->step_too_long = slice_take_number(&text, 9) > values_in(part) && !text.size;
+        return false;
+    }
+    cron->newest |= step > part->highest;
     if (!take_range(part, range, stepped, cron, &from, &to)) return false;
     for (unsigned value = from; value <= to; value += step)
         *set |= (uint64_t)1 << ((value - part->lowest) % values_in(part) + part->lowest);
@@ -118,7 +123,7 @@ static bool take_list(const struct part *part, struct slice text, struct cron *c
 {
     *set = 0;
     if (!text.size || text.data[text.size - 1] == ',') return false;
-    if (slice_is(text, "?") && (part == &parts[DAY] || part == &parts[WEEKDAY])) {
+    if (slice_is(text, "?") && (part == &parts[DAY] || part->names == day_names)) {
         cron->newer = true;
         text = SLICE("*");
     }
@@ -140,12 +145,12 @@ static struct slice named(struct slice text)
 }
 
 /* Words between blanks; false when there are too many. */
-static bool take_words(struct slice text, struct slice words[PARTS], size_t *count)
+static bool take_words(struct slice text, struct slice words[WORDS_MAX], size_t *count)
 {
     for (*count = 0; text.size;) {
         struct slice word = slice_take_until(&text, ' ');
         if (!word.size) continue;
-        if (*count == PARTS) return false;
+        if (*count == WORDS_MAX) return false;
         words[(*count)++] = word;
     }
     return true;
@@ -192,27 +197,28 @@ static const char *const field_errors[PARTS][2] = {
 };
 
 /* AWS requires "?" as the day or the weekday, which are its third and fifth fields. */
-static bool is_from_aws(const struct slice words[PARTS], size_t count)
+static bool is_from_aws(const struct slice words[WORDS_MAX], size_t count)
 {
     return count == PARTS && (slice_is(words[2], "?") || slice_is(words[4], "?"));
 }
 
 bool cron_parse(struct slice text, struct cron *cron, const char **why)
 {
-    struct slice words[PARTS] = {{0}};
+    struct slice words[WORDS_MAX] = {{0}};
     size_t count;
     uint64_t *sets[PARTS] = {&cron->seconds, &cron->minutes, &cron->hours,
                              &cron->days,    &cron->months,  &cron->weekdays};
     *cron = (struct cron){0};
-    *why =
-        "must have 5 fields (minute hour day month weekday) or 6 fields (with the second first), or be "
-        "@hourly, @daily, @weekly, @monthly or @yearly; a command or a field for the year is not supported";
+    *why = "must have 5 fields (minute hour day month weekday) or 6 fields (with the second first), or be "
+           "@hourly, @daily, @weekly, @monthly or @yearly; a seventh field for the year must be *, and a "
+           "command is not supported";
     bool fits = take_words(named(text), words, &count) && count >= PARTS - 1;
     bool has_variable = count && memchr(words[0].data, '=', words[0].size);
-    bool has_command = count == PARTS && strchr("/.~$", words[WEEKDAY].data[0]);
+    bool has_command = count >= PARTS && strchr("/.~$", words[WEEKDAY].data[0]);
     if (has_command) *why = "ends with a command; keep only the 5 time fields of a crontab line";
     if (has_variable) *why = "begins with a variable such as CRON_TZ; remove it, and set time_zone instead";
-    if (!fits || has_variable || has_command) return false;
+    bool has_year = count == WORDS_MAX;
+    if (!fits || has_variable || has_command || (has_year && !slice_is(words[YEAR], "*"))) return false;
     *why = "looks like an AWS pattern, whose sixth field is the year, but in coordd a pattern with 6 fields "
            "starts with the second; remove the year, and write weekdays as names (mon-fri), because AWS "
            "numbers them differently";
@@ -222,8 +228,24 @@ bool cron_parse(struct slice text, struct cron *cron, const char **why)
         words[SECOND] = SLICE("0");
     }
     for (size_t i = 0; i < PARTS; i++) {
+        const struct part *part = has_year && i == WEEKDAY ? &quartz_weekdays : &parts[i];
+        if (take_list(part, words[i], cron, sets[i])) continue;
         *why = field_errors[i][count == PARTS];
-        if (!take_list(&parts[i], words[i], cron, sets[i])) return false;
+        if (part == &quartz_weekdays)
+            *why = "weekdays must be sun to sat, or 1 (Sunday) to 7 in a pattern with a year";
+        if (cron->step_too_long)
+            *why = "has a step that exceeds the range of its field; for such an interval, use every instead "
+                   "of cron";
+        return false;
+    }
+    if (has_year) {
+        *why = "has a year and weekday numbers, but lacks the ? of a Quartz pattern, so it is unclear "
+               "whether 1 is "
+               "Sunday or Monday; write weekdays as names, such as mon-fri";
+        if (cron->weekday_numbers && !slice_is(words[DAY], "?")) return false;
+        cron->weekdays >>= quartz_weekdays.lowest;
+        cron->weekday_numbers = false; /* They were read as in Quartz, so they need no warning. */
+        cron->newest = true;
     }
     cron->quartz_syntax |= slice_is(words[DAY], "?");
     cron->any_day = strchr("*?", words[DAY].data[0]);
@@ -245,7 +267,9 @@ uint64_t cron_level(struct slice text)
 {
     struct cron cron;
     const char *why;
-    return cron_parse(text, &cron, &why) && cron.newer ? CRON_SYNTAX_LEVEL : 0;
+    if (!cron_parse(text, &cron, &why)) return 0;
+    if (cron.newest) return CRON_YEAR_LEVEL;
+    return cron.newer ? CRON_SYNTAX_LEVEL : 0;
 }
 
 /* --- the next firing --- */

@@ -7,9 +7,12 @@
  * - In DAY: "L" for the last day of the month, or "L-2" for two days before it.
  * - In WEEKDAY: "mon#1" for the first Monday of the month, or "friL" for the last Friday.
  *
- * Weekdays are 0 to 7, where both 0 and 7 are Sunday. In DAY and WEEKDAY, "?" means "*". A date must match
- * both DAY and WEEKDAY, unless both are restricted (start with neither "*" nor "?"); then either one
- * suffices.
+ * A step is at most the number of values in its field. After six fields, a "*" for the year may follow. Such
+ * a pattern is in Quartz's dialect, whose weekdays are 1 (Sunday) to 7.
+ *
+ * Otherwise, weekdays are 0 to 7, where both 0 and 7 are Sunday. In DAY and WEEKDAY, "?" means "*". A date
+ * must match both DAY and WEEKDAY, unless both are restricted (start with neither "*" nor "?"); then either
+ * one suffices.
  *
  * When the UTC offset changes, a pattern that matches all hours follows elapsed time. It fires whenever
  * the local clock matches, so it fires in both passes through a repeated hour and not at all in a skipped
@@ -25,7 +28,8 @@ struct cron {
     bool any_day, any_weekday;                                /* the field is not restricted */
     uint32_t from_last; /* bit n: the day n days before the last day of the month */
     uint8_t nth[7];     /* per weekday; bit n: its nth occurrence in the month, bit 0: its last */
-    bool newer;         /* the pattern uses syntax that requires a higher level (cron_level) */
+    bool newer, newest; /* the pattern requires CRON_SYNTAX_LEVEL, or CRON_YEAR_LEVEL */
+    bool step_too_long; /* why the pattern is invalid */
     bool quartz_syntax, weekday_numbers; /* for cron_warning */
 };
 
@@ -37,7 +41,8 @@ const char *cron_warning(struct slice text);
 /* Returns true if the pattern matches all 24 hours. */
 bool cron_is_hourly(const struct cron *cron);
 /* Returns the cluster feature level (level.h) that the pattern requires, or 0 if any level supports it.
- * Lower levels lack "?", "L", "#", full names, and ranges that wrap around. */
+ * CRON_SYNTAX_LEVEL adds "?", "L", "#", full names, and ranges that wrap around. CRON_YEAR_LEVEL adds the
+ * year, and steps of 60 seconds, 60 minutes or 24 hours. */
 uint64_t cron_level(struct slice text);
 /* Returns the first firing time after `after_s`; both are Unix times in seconds. Returns INT64_MAX if
  * there is none, which cannot happen for a pattern that cron_parse accepted. */

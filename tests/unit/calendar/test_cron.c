@@ -100,6 +100,35 @@ static void what_is_newer_needs_a_level(void **state)
         assert_int_equal(cron_level(slice_text(first[i])), 0);
 }
 
+static void whole_steps_and_years_need_level_10(void **state)
+{
+    (void)state;
+    static const char *const same[][2] = {{"0 */24 * * *", "0 0 * * *"},
+                                          {"*/60 * * * *", "0 * * * *"},
+                                          {"*/60 5/60 3-23/24 * * *", "5 3 * * *"},
+                                          {"0 0/5 * 1/1 * ? *", "*/5 * * * *"},
+                                          {"0 15 10 ? * MON-FRI *", "15 10 * * 1-5"},
+                                          {"0 15 10 * * SAT,SUN *", "15 10 * * 6,0"},
+                                          {"0 0 9 ? * 2-6 *", "0 9 * * mon-fri"},
+                                          {"0 0 9 ? * 7-2 *", "0 9 * * sat,sun,mon"},
+                                          {"0 0 9 ? * 2/2 *", "0 9 * * mon,wed,fri"},
+                                          {"0 0 9 ? * 6L *", "0 9 * * friL"},
+                                          {"0 0 9 ? * 1#2,7#1,MON#3 *", "0 9 * * sun#2,sat#1,mon#3"}};
+    struct zone zone = zone_named("Europe/Berlin");
+    for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
+        struct cron cron = parsed(same[i][0]), expected = parsed(same[i][1]);
+        assert_int_equal(cron_level(slice_text(same[i][0])), 10);
+        assert_true(cron_level(slice_text(same[i][1])) < 10);
+        assert_null(cron_warning(slice_text(same[i][0])));
+        for (int64_t at = 1800000000, k = 0; k < 400; k++) {
+            int64_t next = cron_next(&expected, &zone, at);
+            if (cron_next(&cron, &zone, at) != next) fail_msg("%s after %lld", same[i][0], (long long)at);
+            at = next;
+        }
+    }
+    assert_int_equal(cron_level(SLICE("*/59 */59 */23 */31 */12 */7")), 0);
+}
+
 static void refuses(void **state)
 {
     (void)state;
@@ -108,7 +137,12 @@ static void refuses(void **state)
     } bad[] = {
         {"", "must have 5 fields"},
         {"* * * *", "must have 5 fields"},
-        {"* * * * * * *", "must have 5 fields"},
+        {"* * * * * * * *", "must have 5 fields"},
+        {"0 0 9 * * ? 2027", "must have 5 fields"},
+        {"0 0 9 * * 1-5 *", "has a year and weekday numbers"},
+        {"0 0 9 ? * 0 *", "weekdays must be sun to sat"},
+        {"0 0 9 30 2 ? *", "names a day that never occurs"},
+        {"0 9 * * * /bin/ls *", "ends with a command"},
         {"@reboot", "must have 5 fields"},
         {"@daily *", "must have 5 fields"},
         {"60 * * * *", "minutes"},
@@ -116,7 +150,10 @@ static void refuses(void **state)
         {"1- * * * *", "minutes"},
         {"1-2-3 * * * *", "minutes"},
         {"*/0 * * * *", "minutes"},
-        {"*/60 * * * *", "minutes"},
+        {"*/61 * * * *", "has a step that exceeds"},
+        {"*/120 * * * *", "has a step that exceeds"},
+        {"0 */25 * * *", "has a step that exceeds"},
+        {"0 0 */32 * *", "has a step that exceeds"},
         {"*/ * * * *", "minutes"},
         {"/5 * * * *", "minutes"},
         {"*/2/3 * * * *", "minutes"},
@@ -186,6 +223,7 @@ int main(void)
         cmocka_unit_test(depends_on_no_beginning),
         cmocka_unit_test(reads_fields),
         cmocka_unit_test(what_is_newer_needs_a_level),
+        cmocka_unit_test(whole_steps_and_years_need_level_10),
         cmocka_unit_test(refuses),
         cmocka_unit_test(fires_far_away_and_long_ago),
     };

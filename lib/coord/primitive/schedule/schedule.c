@@ -15,7 +15,8 @@ static const struct field config_fields[] = {
           .about = "Queue in which the schedule creates its tasks."),
     FIELD(3, CRON, schedule_config, cron, "cron",
           .about = "Cron pattern: five fields (minute, hour, day, month, weekday), six fields with the "
-                   "second first, or a name such as `@hourly`. Specify either this or `every`."),
+                   "second first, Quartz's seven fields with `*` as the year, or a name such as `@hourly`. "
+                   "Specify either this or `every`."),
     FIELD(4, DURATION, schedule_config, every_ms, "every", .shown = "every_ms", .min = SCHEDULE_EVERY_MIN_MS,
           .max = SCHEDULE_DURATION_MAX_MS,
           .about = "Interval between runs, counted from `start` or from the creation of the schedule. "
@@ -84,7 +85,8 @@ static const char *nonsense(const struct apply *apply, const struct schedule_con
     const char *why;
     if (!config->cron.size == !config->every_ms)
         return DETAIL(apply, OLD_CRON_OR_EVERY, "specify exactly one of cron and every");
-    if (config->cron.size && !cron_parse(config->cron, &cron, &why))
+    if (config->cron.size &&
+        (!cron_parse(config->cron, &cron, &why) || (cron.newest && apply->level < CRON_YEAR_LEVEL)))
         return DETAIL(apply, OLD_BAD_CRON,
                       "cron is not a valid pattern; use five fields, such as 30 2 * * *");
     if (!zone_of(config->time_zone, &zone))
