@@ -83,6 +83,9 @@ export async function aQueueNamesItsCauseAndItsSlowWorker(t) {
   await complete(slow);
   await see(page, firstRow("Workers"), "tortoise");
   await t.screenshot(page, "queue");
+  await click(page, "Working");
+  await see(page, firstRow("Workers"), "hare", "working");
+  await click(page, "All");
   for (const worker of ["tortoise", "hare", "tortoise"]) {
     await click(page, "Average run");
     await see(page, firstRow("Workers"), worker);

@@ -9,7 +9,7 @@ export async function theOverviewAnswersWithoutAClick(t) {
   await see(page, ".banner", "is the leader in term");
   await see(page, `${panel("Needs attention")} tr`, "payments", "open");
   await t.until(async () => page.locator(`${panel("Nodes")} tr`, { hasText: await t.cluster("wait_leader") }).getByText("leader", { exact: true }).count());
-  await see(page, `${panel("Nodes")} tr`, "n2", "yes");
+  await see(page, `${panel("Nodes")} tr`, "n2", "peer 127.", "yes");
   await see(page, `${panel("Latest events")} tr`, "admin");
   await see(page, `${panel("Needs attention")} tr`, "mail", "2 dead tasks");
   await see(page, `${panel("Needs attention")} tr`, "web", "1 failed member");

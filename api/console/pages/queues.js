@@ -201,18 +201,19 @@ function plots(queue, seenAt, minutes) {
 
 /** @type {(queueName: string) => Content} */
 const workersPanel = (queueName) =>
-  panel("Workers", loaded(read(at`queues/${queueName}/workers`, { limit: PAGE_SIZE }), ({ workers, cursor }) => [
+  panel("Workers", loaded(read(at`queues/${queueName}/workers`, { limit: PAGE_SIZE, state: route().query.workers }), ({ workers, cursor }) => [
     table(workers.toSorted((/** @type {Json} */ a, /** @type {Json} */ b) => averageRun(b) - averageRun(a)), (worker) => worker.worker, [
       ["Worker", 0, (worker) => name(worker.worker)],
-      ["Last seen", 130, (worker) => time(worker.last)],
+      ["State", 90, ({ state }) => badge(state, state === "gone" ? "warn" : "")],
+      ["Since", 130, (worker) => time(worker.since ?? worker.last)],
       ["Average run", 120, (worker) => duration(averageRun(worker) || null), "number", averageRun],
       ["Running", 90, (worker) => count(worker.claimed), "number"],
       ["Done", 100, (worker) => count(worker.done), "number", (worker) => worker.done],
       ["Failed", 90, (worker) => count(worker.failed, "bad"), "number", (worker) => worker.failed],
       ["Lost", 90, (worker) => count(worker.lost, "bad"), "number"],
-    ], "No named worker has claimed a task from this queue."),
+    ], "No named worker was found."),
     cursor && note(`These are the first ${PAGE_SIZE} workers.`),
-  ]));
+  ]), tabs("workers", route().query.workers ?? "", { "": "All", working: "Working", waiting: "Waiting", gone: "Gone" }));
 
 /** @type {(queueName?: string, part?: string, id?: string) => Content} */
 export function queues(queueName, part, id) {

@@ -1,5 +1,6 @@
 /* coordd top: shows nodes, queues, locks, elections and groups on one screen. */
 #include "base/units.h"
+#include "coord/codec/time_text.h"
 #include "coordd/client/http/events.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/commands/lists.h"
@@ -13,14 +14,28 @@
 static const struct usage usage = {
     .name = "top",
     .operands = "",
-    .text = "Shows the problems, the nodes, and the busiest clients, queues, locks, elections and groups, "
-            "and refreshes the screen until "
-            "you press Ctrl-C. If standard output is not a terminal, it prints the complete lists once.",
+    .text =
+        "Shows the problems, the nodes, and the busiest clients, queues, workers, locks, elections and "
+        "groups, "
+        "and refreshes the screen until "
+        "you press Ctrl-C. The screen lists the workers of the 20 busiest queues, starting with those that "
+        "have held a task longest. If standard output is not a terminal, it prints the complete lists once.",
     .options = {{"every", "DURATION", "Time between refreshes, at least 100ms (default: 2s)", true}}};
 
-enum { LISTS = 4, INTERVAL_MIN_MS = 100 };
-static const struct list *const lists[LISTS] = {&listed_queues, &listed_locks, &listed_elections,
-                                                &listed_groups};
+static const struct list listed_workers = {.title = "workers",
+                                           .order = "rank",
+                                           .columns =
+                                               (const struct column[]){{"WORKER", "worker", COLUMN_EXCERPT},
+                                                                       {"QUEUE", "queue", COLUMN_TEXT},
+                                                                       {"STATE", "state", COLUMN_TEXT},
+                                                                       {"SINCE", "since", COLUMN_TEXT},
+                                                                       {"TASKS", "claimed", COLUMN_NUMBER},
+                                                                       {0}}};
+
+enum { QUEUES, WORKERS, LISTS = 5 };
+enum { INTERVAL_MIN_MS = 100, SCREEN_QUEUES = 20 /* A screen shows the workers of this many queues. */ };
+static const struct list *const lists[LISTS] = {
+    [QUEUES] = &listed_queues, [WORKERS] = &listed_workers, &listed_locks, &listed_elections, &listed_groups};
 
 /* Moves the `count` rows with the largest list->order values to the front, in descending order. */
 static void sort(const struct list *list, json_t *rows, size_t count)
@@ -61,6 +76,62 @@ static int report(FILE *out, const struct cli_args *args, const char *title, con
         fprintf(out, "%s\n", target_text(&line));
     buffer_free(&line);
     return cli_exit_code(args, response);
+}
+
+/* Workers that may be stuck come first, then those that wait, and then those that were seen most recently. */
+static json_int_t worker_rank(const json_t *worker)
+{
+    const char *state = json_string_value(json_object_get(worker, "state"));
+    const char *since = json_string_value(json_object_get(worker, "since"));
+    uint64_t since_ms;
+    if (!state || !since || !time_from_text(slice_text(since), &since_ms)) return 0;
+    if (strcmp(state, "working") == 0) return INT64_MAX - (json_int_t)since_ms;
+    return strcmp(state, "waiting") == 0 ? INT64_MAX / 2 : (json_int_t)since_ms;
+}
+
+static bool add_workers(struct client *client, json_t *queue, json_t *rows, struct response *page)
+{
+    struct buffer target = {0};
+    const char *cursor = "";
+    bool done;
+    do {
+        target.size = 0;
+        target_add(&target, "/v1/queues/%s/workers?limit=1000", json_string_value(queue));
+        if (*cursor) target_add(&target, "&cursor=%s", cursor);
+        done = client_send(client, &(struct request){.target = target_text(&target)}, page);
+        const json_t *workers = json_object_get(page->json, "workers");
+        for (size_t i = 0; i < json_array_size(workers); i++) {
+            json_t *worker = json_array_get(workers, i);
+            json_object_set(worker, "queue", queue);
+            json_object_set_new(worker, "rank", json_integer(worker_rank(worker)));
+            json_array_append(rows, worker);
+        }
+        cursor = response_string(page, "cursor");
+    } while (done && *cursor);
+    buffer_free(&target);
+    return done || page->status == 404; /* The queue was deleted in the meantime. */
+}
+
+/* Returns the workers of the `max_queues` busiest queues, or of all if that is 0. Returns NULL on failure. */
+static json_t *fetch_workers(struct client *client, json_t *queues, size_t max_queues,
+                             struct response *response)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(queues); i++) {
+        json_t *queue = json_array_get(queues, i);
+        json_int_t load = json_integer_value(table_value(queue, "ready")) +
+                          json_integer_value(table_value(queue, "claimed")) +
+                          json_integer_value(table_value(queue, "waiting_claims"));
+        json_object_set_new(queue, "load", json_integer(load));
+    }
+    sort(&(struct list){.order = "load"}, queues, max_queues);
+    for (size_t i = 0; i < json_array_size(queues) && (!max_queues || i < max_queues); i++) {
+        json_t *name = json_object_get(json_array_get(queues, i), "queue");
+        if (!json_is_string(name) || add_workers(client, name, rows, response)) continue;
+        json_decref(rows);
+        return NULL;
+    }
+    return rows;
 }
 
 /* Prints nothing if the node is too old to know its clients, or if the caller may not see them. */
@@ -117,9 +188,12 @@ static int write_all(FILE *out, const struct cli_args *args, struct client *clie
     size_t head = write_head(out, client, response) + 1;
     if (!has_leader) return EXIT_NO_RESPONSE; /* The lists would only time out. */
     for (size_t i = 0; i < LISTS; i++) {
-        /* After one list has timed out, the others would too. */
-        rows[i] =
-            code == EXIT_NO_RESPONSE ? NULL : events_current_objects(client, lists[i]->prefix, response);
+        if (code == EXIT_NO_RESPONSE) /* After one list has timed out, the others would too. */
+            rows[i] = NULL;
+        else if (i == WORKERS)
+            rows[i] = fetch_workers(client, rows[QUEUES], lines ? SCREEN_QUEUES : 0, response);
+        else
+            rows[i] = events_current_objects(client, lists[i]->prefix, response);
         if (!rows[i]) code = report(out, args, lists[i]->title, response);
         head += !rows[i];
         list_remove_unused(lists[i], rows[i]);
