@@ -49,7 +49,7 @@ const transfer = (member) =>
 /** @type {(cluster: Json) => Content} */
 const nodes = (cluster) =>
   table(cluster.members, (member) => member.name, [
-    ["Node", 160, (member) => [name(member.name), h("div.muted", {}, `peer ${member.peer}`)], "wrap"],
+    ["Node", 190, (member) => [name(member.name), h("div.muted", {}, `peer ${member.peer}`)], "wrap"],
     ["Role", 90, (member) => badge(member.role)],
     ["Health", 0, memberHealth, "wrap"],
     ["Data", 85, (member) => size(member.data_bytes), "number"],

@@ -129,6 +129,15 @@ static void whole_steps_and_years_need_level_10(void **state)
     assert_int_equal(cron_level(SLICE("*/59 */59 */23 */31 */12 */7")), 0);
 }
 
+static void check_error(const char *text, const char *expected)
+{
+    struct cron cron;
+    const char *why = "";
+    bool good = cron_parse(slice_text(text), &cron, &why);
+    if (good != !expected || (expected && strncmp(why, expected, strlen(expected)) != 0))
+        fail_msg("\"%s\": %s, %s", text, good ? "taken" : "refused", why);
+}
+
 static void refuses(void **state)
 {
     (void)state;
@@ -196,13 +205,7 @@ static void refuses(void **state)
         {"0 0 29 2 *", NULL},
         {"0 0 30 2 1", NULL},
     };
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        struct cron cron;
-        const char *why = "";
-        bool good = cron_parse(slice_text(bad[i].text), &cron, &why);
-        if (good != !bad[i].why || (bad[i].why && strncmp(why, bad[i].why, strlen(bad[i].why)) != 0))
-            fail_msg("\"%s\": %s, %s", bad[i].text, good ? "taken" : "refused", why);
-    }
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) check_error(bad[i].text, bad[i].why);
 }
 
 static void fires_far_away_and_long_ago(void **state)
