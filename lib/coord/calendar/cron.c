@@ -240,8 +240,7 @@ bool cron_parse(struct slice text, struct cron *cron, const char **why)
     }
     if (has_year) {
         *why = "has a year and weekday numbers, but lacks the ? of a Quartz pattern, so it is unclear "
-               "whether 1 is "
-               "Sunday or Monday; write weekdays as names, such as mon-fri";
+               "whether 1 is Sunday or Monday; write weekdays as names, such as mon-fri";
         if (cron->weekday_numbers && !slice_is(words[DAY], "?")) return false;
         cron->weekdays >>= quartz_weekdays.lowest;
         cron->weekday_numbers = false; /* They were read as in Quartz, so they need no warning. */

@@ -404,6 +404,7 @@ static const struct operation operations[] = {
      .args = &worker_list_args_record,
      .result = &worker_list_record,
      .apply = queue_list_workers,
+     .touches = queue_workers_touches,
      .object = "/queues/{queue}/tasks/*",
      .about = "Lists the workers of a queue with their states and statistics.",
      .description =

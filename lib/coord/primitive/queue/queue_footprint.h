@@ -8,5 +8,6 @@
 void queue_touches_tasks(struct footprint *footprint, const void *arguments);
 void queue_claim_touches(struct footprint *footprint, const void *arguments);
 void queue_next_touches(struct footprint *footprint, const void *arguments);
+void queue_workers_touches(struct footprint *footprint, const void *arguments);
 
 #endif

@@ -4,6 +4,7 @@
 #include "coord/budget.h"
 #include "coord/object/page.h"
 #include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_footprint.h"
 #include "coord/primitive/queue/queue_operations.h"
 #include "coord/thresholds.h"
 
@@ -123,20 +124,29 @@ static void set_state(struct worker_view *view, enum worker_state state, uint64_
     view->since_ms = since_ms;
 }
 
+static bool is_in_range(const struct roster *roster, const struct page_args *range, struct slice name)
+{
+    return slice_compare(name, range->cursor) > 0 && slice_starts_with(name, range->prefix) &&
+           (!roster->end.size || slice_compare(name, roster->end) <= 0);
+}
+
 /* Claims are stored in order of arrival, so the first one of each worker is its oldest. */
 static void add_waiting(struct queue *queue, const struct page_args *range, struct roster *roster)
 {
+    struct apply *apply = queue->apply;
     struct queue_waiter claim;
-    for (struct slice place = {0}; queue_waiter_next(queue, &place, &claim);) {
-        budget_spend(queue->apply, 1);
-        if (slice_compare(claim.worker, range->cursor) <= 0 ||
-            !slice_starts_with(claim.worker, range->prefix) ||
-            (roster->end.size && slice_compare(claim.worker, roster->end) > 0))
-            continue;
+    uint8_t position[sizeof claim.arrived];
+    struct slice place = {0};
+    for (struct arena mark = *apply->arena; queue_waiter_next(queue, &place, &claim); mark = *apply->arena) {
+        budget_spend(apply, 1);
+        place = slice_of(memcpy(position, place.data, sizeof position), sizeof position);
         size_t at;
         struct worker_view *view = find(roster, claim.worker, &at);
-        if (!view) view = insert(queue->apply, roster, claim.worker, at);
-        if (!view->state && !view->row.claimed)
+        if (!view && is_in_range(roster, range, claim.worker))
+            view = insert(apply, roster, claim.worker, at);
+        else
+            arena_rewind(apply->arena, mark);
+        if (view && !view->state && !view->row.claimed)
             set_state(view, WORKER_WAITING, worker_waiting_since(&view->row, claim.since_ms));
     }
 }
@@ -149,10 +159,12 @@ static void find_oldest_tasks(struct queue *queue, const struct roster *roster)
     size_t missing = 0, at;
     for (size_t i = 0; i < roster->count; i++) missing += roster->workers[i]->row.claimed > 0;
     task_scan_begin(&scan, queue->apply, queue->name, TASK_CLAIMED, (struct slice){0});
+    const struct arena mark = *queue->apply->arena;
     while (missing && scan.looked < thresholds.page_tasks && !budget_moved_over(queue->apply, MOVED_STOP) &&
            task_scan_next(&scan, &task)) {
         budget_spend(queue->apply, 1);
         struct worker_view *view = find(roster, task.worker, &at);
+        arena_rewind(queue->apply->arena, mark);
         if (!view || view->state) continue;
         set_state(view, WORKER_WORKING, task.claimed_ms);
         missing--;
@@ -208,6 +220,24 @@ static void find_in_other_queues(struct apply *apply, const struct roster *roste
     }
 }
 
+/* --- the operation --- */
+
+static bool shares_workers(const struct queue *queue)
+{
+    return queue->row.had_claim_any || queue->row.served_any;
+}
+
+void queue_workers_touches(struct footprint *footprint, const void *arguments)
+{
+    const struct worker_args *args = arguments;
+    struct queue queue;
+    footprint->rows += BUDGET_PAGE + (args->state ? thresholds.page_names : 0);
+    if (!footprint->reading || !args->queue.size || args->queue.size > UINT8_MAX) return;
+    queue_load(&queue, footprint->reading, args->queue);
+    footprint->rows += queue_waiting(&queue) + lesser(queue.row.counts[TASK_CLAIMED], thresholds.page_tasks) +
+                       (shares_workers(&queue) ? QUEUE_WORKERS_MAX : 0);
+}
+
 void queue_list_workers(struct apply *apply, const void *arguments)
 {
     const struct worker_args *args = arguments;
@@ -218,8 +248,7 @@ void queue_list_workers(struct apply *apply, const void *arguments)
         add_waiting(&queue, &args->page, &roster);
         find_oldest_tasks(&queue, &roster);
         bool any_gone = settle_others(&roster, apply->time_ms);
-        if (any_gone && (queue.row.had_claim_any || queue.row.served_any))
-            find_in_other_queues(apply, &roster);
+        if (any_gone && shares_workers(&queue)) find_in_other_queues(apply, &roster);
     }
     struct worker_view *views = arena_alloc(apply->arena, args->page.limit * sizeof *views);
     struct page *page = arena_alloc(apply->arena, sizeof *page);
