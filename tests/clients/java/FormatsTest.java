@@ -97,6 +97,21 @@ class FormatsTest {
     }
 
     @Test
+    void theResponseAfterKeepalivesIsCompleteOrFails() throws IOException {
+        String head = "HTTP/1.1 200 OK|Coord-Keepalive-Ms: 3000||\n\n";
+        String inner = "HTTP/1.1 423 Locked|Coord-Node: n1|Content-Length: 3||abc";
+        Response real = response(head + inner).unwrap();
+        assertEquals(List.of(423, "abc", false), List.of(real.status, real.readBody(), real.reusable));
+        for (int length = 0; length < inner.length(); length++) {
+            String part = inner.substring(0, length);
+            assertThrows(IOException.class, () -> response(head + part).unwrap(), part);
+        }
+        for (String malformed : List.of(inner + "d", "HTTP/1.1 200 OK||abc", "HTTP/1.1 200 OK|Transfer-Encoding: chunked||")) {
+            assertThrows(IOException.class, () -> response(head + malformed).unwrap(), malformed);
+        }
+    }
+
+    @Test
     void endpointsAreParsed() {
         Map.of("coordd_1:7400/", "coordd_1 7400 ", "http://[::1]/a/b/", "::1 80 /a/b").forEach((address, expected) -> {
             Host host = new Host(address, null);

@@ -263,7 +263,7 @@ final class Driver {
     }
 
     private Client connect() {
-        ClientBuilder builder = Client.builder().timeout(duration("timeout")).middleware(new Middleware() {
+        ClientBuilder builder = Client.builder().middleware(new Middleware() {
             @Override
             public Object handle(Task<Json> task, Callable<Object> next) throws Exception {
                 HEADERS.set(task.headers());
@@ -271,6 +271,7 @@ final class Driver {
             }
         });
         builder = has("urls") ? builder.endpoints(command.get("urls").as(String[].class)) : builder;
+        builder = has("timeout") ? builder.timeout(duration("timeout")) : builder;
         builder = has("token") ? builder.token(text("token")) : builder;
         builder = has("token_file") ? builder.tokenFile(Path.of(text("token_file"))) : builder;
         builder = has("spread") ? builder.spread(flag("spread")) : builder;

@@ -6,6 +6,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.StringJoiner;
+import java.util.concurrent.Executor;
 
 /** Repeats one request until a node decides it, it is cancelled, or the nodes have failed for too long. */
 final class Attempts {
@@ -29,6 +30,8 @@ final class Attempts {
     private long wait;
     private int number = 1;
     private Exchange exchange;
+    /** When an attempt last failed as if a firewall had forgotten all connections. */
+    private long forgottenAt = -Clock.NEVER;
     /** The lane that counts this request as sent singly, or null. */
     private Lane directLane;
 
@@ -142,6 +145,7 @@ final class Attempts {
         }
         exchange = transport.router.begin(wait > 0 ? Purpose.WAIT : Purpose.CALL);
         exchange.slackMax = giveUp - sent - limit;
+        exchange.trustedSince = forgottenAt;
         Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait ? request.doubtfulWaits : Set.of());
         earlier.remove(wait);
         Outcome outcome = exchange(wait, limit);
@@ -166,6 +170,9 @@ final class Attempts {
     }
 
     private Reply decide(Outcome outcome) {
+        // The application's logger may block, which must not delay a renewal.
+        Executor logger = request.priority == Request.Priority.RENEWING ? transport.threads : Runnable::run;
+        Warnings.PROCESS.report(request, exchange.response, outcome.body(), logger);
         if (request.priority != Request.Priority.RENEWING) {
             transport.lastDecision = Clock.now();
         } else if (!outcome.refused()) {
@@ -185,8 +192,9 @@ final class Attempts {
         // The client's own decision to leave a node does not use up the caller's patience.
         boolean free = setbacks.put(exchange.node, outcome) == null && (exchange.abandoned || outcome == Router.FOREIGN);
         long pause = transport.failOver(exchange, outcome, number);
+        forgottenAt = exchange.forgotten ? Clock.now() : forgottenAt;
         // The Retry-After of an unavailable node does not delay a request's first attempt at another node.
-        if (outcome.status() != 429 && !outcome.doubtful() && !setbacks.containsKey(transport.router.choose(exchange.purpose))) {
+        if (!outcome.stays() && !outcome.doubtful() && !setbacks.containsKey(transport.router.choose(exchange.purpose))) {
             pause = transport.backoff(number);
         }
         if (outcome.doubtful() && request.key != null) {
@@ -195,7 +203,7 @@ final class Attempts {
         long lasted = Clock.now() - sent;
         noteEndOfWait(outcome, lasted);
         long left = Math.min(waitEnd, Math.min(giveUp, keyEnd)) - Clock.now();
-        if (outcome.status() == 409 && outcome.doubtful() && request.canShortenWait && sent - began >= Clock.SECOND) {
+        if (outcome.stillWaits() && request.canShortenWait && sent - began >= Clock.SECOND) {
             pause = Math.max(pause, transport.searchPause(left));
         }
         pause += Transport.stagger(lasted, left - pause);
@@ -210,7 +218,7 @@ final class Attempts {
             transport.crowd.claimInterrupted(wait, lasted);
         }
         long connecting = outcome.doubtful() || exchange.nodeResponded() ? 0 : transport.crowd.slack();
-        if (lasted > limit + connecting + Node.PROBE_INTERVAL && sent < waitEnd && request.canShortenWait) {
+        if ((exchange.silent || lasted > limit + connecting + Node.PROBE_INTERVAL) && sent < waitEnd && request.canShortenWait) {
             giveUp = Clock.now() + patience; // The request was waiting normally until now.
         }
     }

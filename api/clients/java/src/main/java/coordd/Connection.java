@@ -4,10 +4,13 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.Socket;
+import java.net.SocketOption;
 import java.net.StandardProtocolFamily;
+import java.net.StandardSocketOptions;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
+import java.util.Map;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 
@@ -20,16 +23,26 @@ final class Connection {
     private static final long FRESH_LIMIT = 50 * Clock.SECOND;
     private static final long UNUSED_LIMIT = 10 * Clock.SECOND;
     private static final long JUST_USED = 5 * Clock.MILLISECOND;
+    /** These options are found by name, because a runtime may lack them or their module. */
+    private static final Map<String, Integer> TCP_KEEPALIVES =
+            Map.of("TCP_KEEPIDLE", 5, "TCP_KEEPINTERVAL", 1, "TCP_KEEPCOUNT", 5);
 
     private final SocketChannel channel;
+    private final boolean tcp;
     private InputStream input;
     private OutputStream output;
     private long lastUse = Clock.now();
     private boolean used;
+    private volatile boolean hasTcpKeepalives;
+    /** The remaining fields describe the latest request. */
+    private volatile long lastActivity;
+    private volatile long keepaliveInterval;
+    private boolean received;
 
     Connection(Host host) throws IOException {
+        tcp = host.socket == null;
         try {
-            channel = host.socket == null ? SocketChannel.open() : SocketChannel.open(StandardProtocolFamily.UNIX);
+            channel = tcp ? SocketChannel.open() : SocketChannel.open(StandardProtocolFamily.UNIX);
         } catch (IOException e) { // The process has no free descriptor.
             host.transport.router.suspendSpare();
             throw e;
@@ -39,7 +52,7 @@ final class Connection {
     void connect(Node node, Signal stop) throws IOException {
         Host host = node.host;
         channel.connect(host.resolve(node, stop));
-        if (host.socket != null) {
+        if (!tcp) {
             input = new BufferedInput(Channels.newInputStream(channel));
             output = Channels.newOutputStream(channel);
             return;
@@ -62,19 +75,93 @@ final class Connection {
         socket.startHandshake();
     }
 
-    /** Returns when the head of the response has arrived. */
-    Response send(byte[] request) throws IOException {
+    /** Forgets the previous request. A {@link WaitMonitor} may then watch the next one. */
+    void begin() {
+        lastActivity = Clock.now();
+        keepaliveInterval = 0;
+        received = false;
+    }
+
+    /** Returns when the head of the real response has arrived, which may follow keepalives. */
+    Response send(Exchange exchange, byte[] request) throws IOException {
         boolean written = true;
         try {
             output.write(request);
         } catch (IOException e) { // The node may have rejected the request early, and its response explains why.
             written = false;
         }
-        Response response = new Response(input);
+        Response response = verified(exchange, new Response(input));
+        if (response.keepaliveInterval > 0) {
+            keepaliveInterval = response.keepaliveInterval;
+            response = verified(exchange, response.unwrap());
+        }
         response.reusable &= written;
         lastUse = Clock.now();
         used = true;
         return response;
+    }
+
+    private static Response verified(Exchange exchange, Response response) throws IOException {
+        Node node = exchange.node;
+        if (response.echo != null && !response.echo.equals(exchange.echo)) {
+            String problem = "the response belongs to a different request";
+            node.host.transport.threads.execute(() -> Log.warn("closing a connection to " + node.label() + ": " + problem));
+            throw new IOException(problem);
+        }
+        if (response.fromNode) {
+            node.keepalives.responded(response.echo != null);
+        }
+        return response;
+    }
+
+    /** Returns whether it has delivered a response. */
+    boolean isUsed() {
+        return used;
+    }
+
+    long idleSince() {
+        return lastUse;
+    }
+
+    /** Returns when the request began, or when it last received a byte. */
+    long lastActivity() {
+        return lastActivity;
+    }
+
+    /** Returns 0 unless a head has announced keepalives. */
+    long keepaliveInterval() {
+        return keepaliveInterval;
+    }
+
+    boolean hasReceived() {
+        return received;
+    }
+
+    /** Any thread may call this while another one reads. */
+    boolean hasUnreadBytes() {
+        try {
+            return tcp && channel.socket().getInputStream().available() > 0;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    @SuppressWarnings("unchecked") // All three options are integers.
+    void enableTcpKeepalives() {
+        if (!tcp || hasTcpKeepalives) {
+            return;
+        }
+        hasTcpKeepalives = true;
+        try {
+            channel.setOption(StandardSocketOptions.SO_KEEPALIVE, true);
+            for (SocketOption<?> option : channel.supportedOptions()) {
+                if (TCP_KEEPALIVES.containsKey(option.name())) {
+                    channel.setOption((SocketOption<Integer>) option, TCP_KEEPALIVES.get(option.name()));
+                }
+            }
+        } catch (IOException ignored) {
+            // If the connection is broken, the request reports that.
+        }
     }
 
     /** A request on a connection that the node has closed would needlessly have an unknown outcome. */
@@ -107,7 +194,7 @@ final class Connection {
     }
 
     /** Unlike BufferedInputStream, this class takes no lock for each byte of a header. */
-    private static final class BufferedInput extends InputStream {
+    private final class BufferedInput extends InputStream {
         private final InputStream source;
         private final byte[] buffer = new byte[16384];
         private int start;
@@ -121,6 +208,8 @@ final class Connection {
             if (start == end) {
                 end = source.read(buffer);
                 start = 0;
+                lastActivity = Clock.now();
+                received = true;
             }
             return start < end;
         }

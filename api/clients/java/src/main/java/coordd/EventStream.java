@@ -41,6 +41,7 @@ final class EventStream {
         if (!stop.cancelled()) {
             transport.router.report(exchange, false);
         }
+        Warnings.PROCESS.report(request, exchange.response, failure == null ? Json.NULL : failure.body(), transport.threads);
         if (failure != null) {
             return transport.router.misdirected(exchange, failure) ? Router.FOREIGN : failure;
         }
@@ -50,23 +51,34 @@ final class EventStream {
 
     /** Returns null if the stream has begun. */
     private Outcome open(Signal ended, Exchange exchange, Request request) {
-        Runnable cancelTimeout = transport.threads.after(Transport.RESPONSE_LIMIT + transport.crowd.slack(), ended::fire);
+        Runnable cancelTimeout = endIfSilent(Transport.RESPONSE_LIMIT, ended, exchange.node);
+        Runnable endLookups = exchange.node.host.lookUpWhileSlow(ended);
         try {
             Connection connection = connect(ended, exchange.node);
-            Response response = connection.send(request.encode(exchange, 0, transport.countWait(ended)));
+            Response response = connection.send(exchange, request.encode(exchange, 0, false, transport.countWait(ended)));
             exchange.response = response;
             return response.status == 200 && response.fromNode ? null : Outcome.read(response, request.route);
         } catch (IOException e) {
             return ended.fired() ? Outcome.failed("timed out", false) : Outcome.failed(e, false);
         } finally {
             cancelTimeout.run();
+            endLookups.run();
         }
+    }
+
+    /** Returns the means to cancel the timer. */
+    private Runnable endIfSilent(long limit, Signal ended, Node node) {
+        long since = Clock.now();
+        return transport.threads.after(limit + transport.crowd.slack(), () -> {
+            node.closeIdleSince(since);
+            ended.fire();
+        });
     }
 
     /** In a crowd, a stream saves a handshake by taking a connection from the pool. */
     private Connection connect(Signal ended, Node node) throws IOException {
         boolean pooled = transport.crowd.window > 0;
-        Connection connection = pooled ? node.ordinary.connect(ended, node.ordinary) : new Connection(node.host);
+        Connection connection = pooled ? node.ordinary.connect(ended, node.ordinary, idle -> true) : new Connection(node.host);
         ended.listen(connection::close);
         if (!pooled) {
             connection.connect(node, ended);
@@ -77,7 +89,7 @@ final class EventStream {
     private void readLines(Signal ended, Exchange exchange, Pin pin) throws Exception {
         Response response = exchange.response;
         ByteArrayOutputStream line = new ByteArrayOutputStream();
-        for (byte[] piece = nextPiece(ended, response); piece != null; piece = nextPiece(ended, response)) {
+        for (byte[] piece = nextPiece(ended, exchange); piece != null; piece = nextPiece(ended, exchange)) {
             exchange.node.lastResponse = Clock.now();
             transport.router.tick();
             if (transport.router.foreign(exchange.node)) {
@@ -100,10 +112,10 @@ final class EventStream {
     }
 
     /** The timer runs only during a read, so a slow consumer does not look like a silent node. */
-    private byte[] nextPiece(Signal ended, Response response) {
-        Runnable cancelTimeout = transport.threads.after(silenceLimit + transport.crowd.slack(), ended::fire);
+    private byte[] nextPiece(Signal ended, Exchange exchange) {
+        Runnable cancelTimeout = endIfSilent(silenceLimit, ended, exchange.node);
         try {
-            return response.nextPiece();
+            return exchange.response.nextPiece();
         } catch (IOException e) {
             return null;
         } finally {

@@ -87,6 +87,10 @@ final class Hedge {
         if (further == null) {
             nextAt = Clock.now() + interval;
         } else {
+            // A firewall may have forgotten all idle connections, so only the spare connection gets a chance.
+            if (latest != first || further.node == first.node) {
+                further.trustedSince = first.sent;
+            }
             start(further);
         }
     }

@@ -20,6 +20,13 @@ final class Host {
     // java.net.URI rejects the underscores that the names of containers often have.
     private static final Pattern URL =
             Pattern.compile("(?:(https?)://)?(([\\w.-]+|\\[[\\w:.%]+])(?::(\\d{1,5}))?)(/[!-~&&[^?#]]*?)??/*");
+    private static final Pattern ADDRESS = Pattern.compile("[\\d.]+|.*:.*");
+    /** An attempt without a response is slow after this time. */
+    private static final long SLOW = 500 * Clock.MILLISECOND;
+    /** By default, the JVM caches the addresses of a name for 30 s, during which they must not replace newer ones. */
+    private static final long MOVE_PERIOD = 60 * Clock.SECOND;
+    /** There is at most one lookup each second, so a spelling has left the JVM's cache before it is used again. */
+    private static final int SPELLINGS = 63;
 
     final String address;
     final String authority;
@@ -32,8 +39,12 @@ final class Host {
     /** Until a lookup has succeeded, there is one node without an address. */
     volatile List<Node> nodes;
 
+    private final boolean named;
     private Signal lookedUp;
     private long nextLookup;
+    /** Until this time, lookups bypass the JVM's cache. */
+    private long mayMoveUntil;
+    private int spelling;
 
     Host(String address, Transport transport) {
         boolean unix = address.startsWith("unix:") && address.length() > 5;
@@ -53,6 +64,7 @@ final class Host {
         port = Integer.parseInt(Objects.requireNonNullElse(url.group(4), secure ? "443" : "80"));
         prefix = Objects.requireNonNullElse(url.group(5), "");
         socket = unix ? UnixDomainSocketAddress.of(address.substring(5)) : null;
+        named = !unix && !ADDRESS.matcher(name).matches();
         nextLookup = unix ? Clock.NEVER : 0;
         nodes = List.of(new Node(this, null));
         if (secure) {
@@ -60,19 +72,63 @@ final class Host {
         }
     }
 
+    /** Records a slow or failed attempt, whose cause may be that the name has a new address. */
+    synchronized void suspectMove() {
+        if (named && nodes.get(0).ip != null) {
+            mayMoveUntil = Clock.now() + MOVE_PERIOD;
+        }
+        refresh();
+    }
+
+    /** Looks the name up for as long as an attempt is slow. Returns the means to stop that before the attempt has ended. */
+    Runnable lookUpWhileSlow(Signal ended) {
+        if (!named) {
+            return () -> {};
+        }
+        Signal answered = Signal.childOf(ended);
+        lookUpAfterDelay(answered);
+        return answered::fire;
+    }
+
+    private void lookUpAfterDelay(Signal answered) {
+        answered.listen(transport.threads.after(SLOW, () -> {
+            lookUpAfterDelay(answered);
+            suspectMove();
+        }));
+    }
+
     /** Starts a lookup unless there is a recent one, and returns the signal of its end. */
-    synchronized Signal refresh() {
+    private synchronized Signal refresh() {
         if (Clock.now() >= nextLookup) {
-            transport.threads.execute(() -> update(lookUp()));
+            boolean uncached = Clock.now() < mayMoveUntil;
+            transport.threads.execute(() -> update(uncached ? lookUpUncached() : lookUp(name)));
             lookedUp = new Signal();
             nextLookup = Clock.NEVER;
         }
         return lookedUp;
     }
 
-    private List<InetAddress> lookUp() {
+    /**
+     * Only a setting for the whole JVM disables its cache. That cache distinguishes upper and lower case and DNS does not, so
+     * a different spelling reaches the resolver. The usual addresses stay, because some systems match the hosts file exactly.
+     */
+    private List<InetAddress> lookUpUncached() {
+        spelling = spelling % SPELLINGS + 1;
+        char[] letters = name.toCharArray();
+        for (int at = 0, bits = spelling; at < letters.length; at++) {
+            if (Character.isLetter(letters[at])) {
+                letters[at] ^= (char) ((bits & 1) * ('a' - 'A'));
+                bits >>= 1;
+            }
+        }
+        List<InetAddress> found = new ArrayList<>(lookUp(new String(letters)));
+        found.addAll(lookUp(name));
+        return found;
+    }
+
+    private List<InetAddress> lookUp(String spelled) {
         try {
-            InetAddress[] found = InetAddress.getAllByName(name);
+            InetAddress[] found = InetAddress.getAllByName(spelled);
             List<InetAddress> ordered = transport.inOrderOfUse(List.of(found));
             ordered.sort(Comparator.comparing(ip -> ip.getClass() != found[0].getClass())); // The preferred family stays first.
             return ordered;

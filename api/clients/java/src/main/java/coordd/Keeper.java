@@ -48,7 +48,7 @@ final class Keeper {
     private Runnable cancelTick = () -> {};
 
     static { // The timer needs these classes, and cannot load them from a directory when the process has no free descriptor.
-        List.of(Round.class, Tenure.Loss.class, Log.class).forEach(Class::getName);
+        List.of(Round.class, Tenure.Loss.class, Log.class, Pauses.class).forEach(Class::getName);
     }
 
     Keeper(Transport transport) {

@@ -132,7 +132,11 @@ final class Lane {
             transport.failOver(exchange, whole, 1);
         }
         for (int i = 0; i < groups.size(); i++) {
-            if (!groups.get(i).distribute(whole.setback() == null ? outcomeOf(parts.get(i)) : whole)) {
+            Outcome outcome = whole.setback() == null ? outcomeOf(parts.get(i)) : whole;
+            if (outcome != null && groups.get(i).items().size() > 1) { // The result of each task lacks the group's warning.
+                Warnings.PROCESS.report("queue.enqueue", outcome.body().text("warning"), transport.threads);
+            }
+            if (!groups.get(i).distribute(outcome)) {
                 ungroupedUntil = Clock.now() + GROUP_PAUSE;
             }
         }

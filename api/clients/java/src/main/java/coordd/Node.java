@@ -9,14 +9,11 @@ import java.util.concurrent.CompletableFuture;
 final class Node extends NodeState {
     static final long PROBE_INTERVAL = 3 * Clock.SECOND;
 
-    /** Renewals or bookmarks that arrive every 5 s make probes unnecessary. */
-    private static final long QUIET_LIMIT = 5500 * Clock.MILLISECOND;
-    private static final long QUIET_PROBE_LIMIT = 3500 * Clock.MILLISECOND;
-
     final Host host;
     final Pool ordinary = new Pool(this);
     /** Only renewals and probes use these connections. */
     final Pool reserved = new Pool(this);
+    final Keepalives keepalives = new Keepalives();
     volatile InetAddress ip;
     /** When a response or a part of a stream last arrived. */
     volatile long lastResponse = -Clock.NEVER;
@@ -37,17 +34,25 @@ final class Node extends NodeState {
         Pool pool = request.priority == Request.Priority.RENEWING ? reserved : ordinary;
         long slack = Math.max(0, Math.min(host.transport.crowd.slack(), exchange.slackMax));
         Signal ended = Signal.childOf(stop);
-        boolean sent = false;
+        Signal expired = new Signal();
+        expired.listen(ended::fire);
+        WaitMonitor monitor = wait > 0 ? new WaitMonitor(exchange, ended, wait, limit) : null;
+        Connection connection = null;
         try {
-            byte[] encoded = request.encode(exchange, askedWait, wait > 0 && host.transport.countWait(ended));
-            ended.listen(host.transport.threads.after(wait + limit + slack, ended::fire));
-            if (wait > PROBE_INTERVAL) {
-                probeWhenQuiet(ended, Clock.now(), limit);
+            byte[] encoded = request.encode(exchange, askedWait, wait > 0, wait > 0 && host.transport.countWait(ended));
+            ended.listen(host.transport.threads.after(wait + limit + slack, expired::fire));
+            Runnable endLookups = host.lookUpWhileSlow(ended);
+            if (monitor != null) {
+                monitor.start();
             }
-            Connection connection = pool.connect(ended, ordinary);
+            connection = pool.connect(ended, ordinary, idle -> isTrusted(idle, exchange, wait));
             Runnable keepOpen = ended.listen(connection::close);
-            sent = true;
-            Response response = connection.send(encoded);
+            connection.begin();
+            if (monitor != null) {
+                endLookups.run();
+                monitor.watch(connection);
+            }
+            Response response = connection.send(exchange, encoded);
             exchange.response = response;
             Outcome outcome = Outcome.read(response, request.route);
             if (outcome.setback() == null && !outcome.refused()) {
@@ -65,6 +70,13 @@ final class Node extends NodeState {
             }
             return outcome;
         } catch (IOException e) {
+            boolean sent = connection != null;
+            // The repetition of an earlier wait, when no wait is left, is expected to time out.
+            boolean unanswered = exchange.abandoned || expired.fired() && (wait > 0 || askedWait == 0);
+            if (sent && (connection.hasReceived() ? exchange.silent : connection.isUsed() && (unanswered || exchange.silent))) {
+                exchange.forgotten = true;
+                closeIdleSince(connection.lastActivity());
+            }
             boolean timedOut = ended.fired() && !(e instanceof UnknownHostException);
             return timedOut ? Outcome.failed("timed out", sent) : Outcome.failed(e, sent);
         } finally {
@@ -72,26 +84,13 @@ final class Node extends NodeState {
         }
     }
 
-    private void probeWhenQuiet(Signal ended, long sent, long limit) {
-        boolean hurried = limit < Transport.RESPONSE_LIMIT;
-        long quiet = (hurried ? PROBE_INTERVAL : QUIET_LIMIT) + host.transport.crowd.slack();
-        long delay = Math.max(sent, lastResponse) + quiet - Clock.now();
-        Runnable again = () -> probeWhenQuiet(ended, sent, limit);
-        if (delay > 0) {
-            ended.listen(host.transport.threads.after(delay, again));
-        } else if (!ended.fired()) {
-            responds(hurried ? limit : QUIET_PROBE_LIMIT).thenAccept(alive -> {
-                if (alive) {
-                    again.run();
-                } else {
-                    ended.fire();
-                }
-            });
-        }
+    private boolean isTrusted(Connection idle, Exchange exchange, long wait) {
+        long time = Clock.now();
+        return idle.idleSince() >= exchange.trustedSince && (wait == 0 || keepalives.reuses(time - idle.idleSince(), time));
     }
 
-    /** All requests that wait at this node share one probe. */
-    private synchronized CompletableFuture<Boolean> responds(long limit) {
+    /** All waits at this node that have no keepalives share one probe. */
+    synchronized CompletableFuture<Boolean> responds(long limit) {
         if (probe == null || probe.isDone()) {
             probe = CompletableFuture.supplyAsync(() -> probeForWaits(limit), host.transport.threads);
         }
@@ -108,7 +107,12 @@ final class Node extends NodeState {
     }
 
     void closeIdle() {
-        ordinary.closeIdle();
-        reserved.closeIdle();
+        closeIdleSince(Clock.NEVER);
+    }
+
+    /** A firewall that has forgotten one connection has probably forgotten all that were idle at that time. */
+    void closeIdleSince(long time) {
+        ordinary.closeIdleSince(time);
+        reserved.closeIdleSince(time);
     }
 }

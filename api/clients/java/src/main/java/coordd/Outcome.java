@@ -40,13 +40,11 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
         int status = response.status;
         if (!response.fromNode && status == 413) { // The proxy may reset the connection before its body has arrived.
             response.reusable = false;
-            String detail = "the request exceeds the size limit of a proxy";
-            return of(status, Json.of(Map.of("code", "body_too_large", "detail", detail)), 0);
+            return foreign(status, "", 0);
         }
         String text = response.readBody();
         if (!response.fromNode && !(route.name().equals(ClaimPlan.CLAIM_ANY) && NOT_FORWARDED.contains(status))) {
-            String cause = "status " + status + " without a Coord-Node header: " + Json.of(excerpt(text));
-            return new Outcome(status, Json.NULL, cause, true, response.retryAfter);
+            return foreign(status, text, response.retryAfter);
         } else if (route.returnsText() && status < 300) {
             return of(status, Json.of(text), 0);
         }
@@ -55,6 +53,16 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
         } catch (IllegalArgumentException e) {
             return status < 300 ? NOT_JSON : of(status, Json.of(Map.of("detail", excerpt(text))), response.retryAfter);
         }
+    }
+
+    /** Returns the outcome of a response without a Coord-Node header. */
+    static Outcome foreign(int status, String text, long retryAfter) {
+        if (status == 413) {
+            String detail = "the request exceeds the size limit of a proxy";
+            return of(status, Json.of(Map.of("code", "body_too_large", "detail", detail)), 0);
+        }
+        String cause = "status " + status + " without a Coord-Node header: " + Json.of(excerpt(text));
+        return new Outcome(status, Json.NULL, cause, true, retryAfter);
     }
 
     static Outcome of(int status, Json body, long retryAfter) {
@@ -78,6 +86,16 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
 
     boolean overloaded() {
         return body.text("code").equals("overloaded");
+    }
+
+    /** Returns whether the node is healthy, so that the next attempt goes there too. */
+    boolean stays() {
+        return status == 429 && !doubtful;
+    }
+
+    /** Returns whether an earlier attempt still waits, perhaps at another node. */
+    boolean stillWaits() {
+        return body.text("code").equals("duplicate_in_flight");
     }
 
     boolean refused() {

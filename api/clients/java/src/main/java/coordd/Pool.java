@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.function.Predicate;
 
 /** Idle connections to one node, and the handshakes that continue although their requests have ended. */
 final class Pool {
@@ -28,13 +29,18 @@ final class Pool {
         this.node = node;
     }
 
-    /** Returns an established connection. If the process has no free descriptor, it takes an idle one from {@code fallback}. */
-    Connection connect(Signal stop, Pool fallback) throws IOException {
+    /**
+     * Returns an established connection, and closes the latest idle one if that is not {@code trusted}.
+     * If the process has no free descriptor, it takes an idle connection from {@code fallback}.
+     */
+    Connection connect(Signal stop, Pool fallback, Predicate<Connection> trusted) throws IOException {
         Dial orphan;
         synchronized (this) {
             Connection usable = poll();
-            if (usable != null) {
+            if (usable != null && trusted.test(usable)) {
                 return usable;
+            } else if (usable != null) {
+                usable.close();
             }
             orphan = orphans.poll();
         }
@@ -48,7 +54,7 @@ final class Pool {
             if (fallback == this) {
                 throw e;
             }
-            return fallback.connect(stop, fallback);
+            return fallback.connect(stop, fallback, trusted);
         }
         if (node.host.transport.crowd.window == 0) {
             return establish(stop, connection);
@@ -126,8 +132,17 @@ final class Pool {
         return !idle.isEmpty() && idle.getLast().isFresh();
     }
 
-    synchronized void closeIdle() {
-        idle.forEach(Connection::close);
-        idle.clear();
+    void closeIdle() {
+        closeIdleSince(Clock.NEVER);
+    }
+
+    synchronized void closeIdleSince(long time) {
+        idle.removeIf(connection -> {
+            boolean old = connection.idleSince() <= time;
+            if (old) {
+                connection.close();
+            }
+            return old;
+        });
     }
 }

@@ -197,7 +197,7 @@ final class Request {
         }
     }
 
-    byte[] encode(Exchange exchange, long askedWait, boolean surplus) {
+    byte[] encode(Exchange exchange, long askedWait, boolean waits, boolean surplus) {
         Host host = exchange.node.host;
         Map<String, Object> rest = new LinkedHashMap<>(arguments);
         if (canShortenWait) {
@@ -224,6 +224,8 @@ final class Request {
         header(head, "Coord-Attempt: ", key != null && !callersKey && attempt > 1 ? Long.toString(attempt) : null);
         header(head, "Coord-Fence: ", fence);
         header(head, "Coord-Cluster: ", exchange.cluster);
+        header(head, "Coord-Echo: ", exchange.nextEcho());
+        header(head, "Coord-Keepalive: ", waits ? "true" : null);
         header(head, "Priority: ", surplus || optional ? "u=7" : null);
         if (body.length > 0 || !route.reads()) {
             header(head, "Content-Type: ", route.rawBody().equals("value") ? "application/octet-stream" : "application/json");

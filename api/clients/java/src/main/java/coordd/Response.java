@@ -2,6 +2,7 @@ package coordd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
@@ -23,6 +24,11 @@ final class Response {
     long retryAfter;
     long reconnectWindow;
     boolean offersJointRenewals;
+    String warning = "";
+    /** It is null if the response has no Coord-Echo. */
+    String echo;
+    /** If this is not 0, the body consists of keepalives and then the real response. */
+    long keepaliveInterval;
 
     private final InputStream input;
     private boolean chunked;
@@ -40,7 +46,7 @@ final class Response {
             status = (int) number(start.substring(9, 12), 10);
             reusable = start.startsWith("HTTP/1.1");
             for (String line = line(); !line.isEmpty(); line = line()) {
-                header(line.toLowerCase(Locale.ROOT));
+                header(line);
             }
         }
         boolean empty = status == 204 || status == 304;
@@ -55,8 +61,9 @@ final class Response {
 
     private void header(String line) throws IOException {
         int colon = line.indexOf(':');
-        String value = line.substring(colon + 1).strip();
-        switch (line.substring(0, colon + 1)) {
+        String exact = line.substring(colon + 1).strip();
+        String value = exact.toLowerCase(Locale.ROOT);
+        switch (line.substring(0, colon + 1).toLowerCase(Locale.ROOT)) {
             case "content-length:" -> left = number(value, 10);
             case "transfer-encoding:" -> chunked = value.endsWith("chunked");
             case "connection:" -> reusable &= !value.contains("close");
@@ -70,6 +77,9 @@ final class Response {
             case "coord-reconnect-ms:" ->
                     reconnectWindow = value.matches("\\d{1,12}") ? Long.parseLong(value) * Clock.MILLISECOND : 0;
             case "coord-renewal-batch:" -> offersJointRenewals = true;
+            case "coord-warning:" -> warning = exact;
+            case "coord-echo:" -> echo = exact;
+            case "coord-keepalive-ms:" -> keepaliveInterval = Math.max(number(value, 10), 1) * Clock.MILLISECOND;
             default -> { }
         }
     }
@@ -125,11 +135,31 @@ final class Response {
         return count == piece.length ? piece : Arrays.copyOf(piece, count);
     }
 
+    /** Reads the keepalives and the real response that follows them. */
+    Response unwrap() throws IOException {
+        byte[] body = readBytes();
+        int start = 0;
+        while (start < body.length && body[start] == '\n') {
+            start++;
+        }
+        InputStream message = new ByteArrayInputStream(body, start, body.length - start);
+        Response inner = new Response(message);
+        if (inner.chunked || inner.left != message.available() || inner.keepaliveInterval > 0) {
+            throw new IOException("the response after the keepalives is incomplete or malformed");
+        }
+        inner.reusable = reusable;
+        return inner;
+    }
+
     String readBody() throws IOException {
+        return new String(readBytes(), UTF_8);
+    }
+
+    private byte[] readBytes() throws IOException {
         ByteArrayOutputStream body = new ByteArrayOutputStream();
         for (byte[] piece = nextPiece(); piece != null; piece = nextPiece()) {
             body.writeBytes(piece);
         }
-        return body.toString(UTF_8);
+        return body.toByteArray();
     }
 }

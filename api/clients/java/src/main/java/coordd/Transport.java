@@ -6,6 +6,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** The nodes of a client, and the pools that keep a burst of calls from taking all connections of a node. */
@@ -81,33 +82,23 @@ final class Transport {
         if (outcome.overloaded()) {
             router.suspendSpare();
         }
-        if (outcome.status() != 429 || outcome.doubtful()) {
-            exchange.node.host.refresh();
+        if (!outcome.stays()) {
+            exchange.node.host.suspectMove();
             router.leave(exchange);
         }
         return Math.max(outcome.pause(), backoff(failures));
     }
 
     long backoff(int failures) {
-        long longest = Math.min(10 * Clock.MILLISECOND << 2 * Math.min(failures / nodes().size(), 4), Clock.SECOND);
-        return Clock.between(longest / 2, longest);
+        return Pauses.backoff(failures, nodes().size(), ThreadLocalRandom.current().nextDouble());
     }
 
-    /**
-     * Returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose theirs
-     * together, and the pause lets their renewals reach the next node first.
-     */
     static long stagger(long lasted, long left) {
-        long pause = Clock.between(100 * Clock.MILLISECOND, 500 * Clock.MILLISECOND);
-        return lasted < Clock.SECOND ? 0 : Math.max(0, Math.min(pause, left / 4));
+        return Pauses.stagger(lasted, left, ThreadLocalRandom.current().nextDouble());
     }
 
-    /**
-     * Returns the pause of an established wait after duplicate_in_flight.
-     * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
-     */
     long searchPause(long left) {
-        return Math.min(Clock.between(3 * Clock.SECOND, 6 * Clock.SECOND) / Math.max(nodes().size(), 3), left / 4);
+        return Pauses.search(nodes().size(), left, ThreadLocalRandom.current().nextDouble());
     }
 
     Reply send(Signal stop, Request request) {
