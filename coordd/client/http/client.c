@@ -5,18 +5,14 @@
 #include "coordd/client/http/credentials.h"
 #include "coordd/client/http/router.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <time.h>
 
 enum {
-    PAUSE_MS = 100,
-    PAUSE_MAX_MS = 1000,
     FDS = 2,
     RENEWAL_INTERVALS = 3, /* An attempt to renew stays in flight for this multiple of request.attempt_ms. */
-    QUIET_WAIT_MS =
-        6000 /* A node that has a waiting request is probed after this time without any response. */
+    QUIET_WAIT_MS = 6000 /* A wait without keepalives probes its node after this time without any response. */
 };
 
 static const struct curl *curl;
@@ -24,7 +20,7 @@ static const struct curl *curl;
 /* The state of one endpoint during one client_send. */
 struct retry {
     enum failure failure; /* of the last attempt */
-    uint64_t pause_ms, due_ms;
+    uint64_t due_ms;
 };
 
 struct client {
@@ -40,6 +36,8 @@ struct client {
     struct response *response;
     bool streaming; /* request->on_data has received part of the body */
     bool rerouted;  /* The attempt has ended because the client has chosen another node or cluster. */
+    bool silent;    /* The attempt was a wait whose keepalives did not arrive. */
+    bool dials; /* A firewall may have forgotten the connections to all nodes, so attempts open new ones. */
     uint64_t retry_after_ms;
     uint64_t next_stream_ms; /* no stream is opened before this time */
     bool stream_was_lost;    /* The next stream is paced. */
@@ -217,12 +215,9 @@ static void check_cluster(struct client *client, struct exchange *exchange)
 
 /* --- attempts --- */
 
-static bool is_retryable(const struct response *response)
+static struct verdict verdict_of(const struct client *client)
 {
-    json_t *retryable = json_object_get(response->json, "retryable");
-    return response->status == 0 || response->status == 429 ||
-           (response->status >= 502 && response->status <= 504) ||
-           (response->status == 409 && json_is_true(retryable));
+    return retry_verdict(client->request, client->response);
 }
 
 static enum purpose purpose_of(const struct request *request)
@@ -243,7 +238,7 @@ static size_t index_of(const struct client *client, const struct known_node *nod
 }
 
 static struct exchange *start_attempt(struct client *client, struct known_node *node, uint64_t limit_ms,
-                                      uint64_t slack_ms)
+                                      uint64_t slack_ms, bool dials)
 {
     struct router *router = &client->router;
     struct exchange *exchange = router_add(router, node, purpose_of(client->request), client->request);
@@ -254,6 +249,7 @@ static struct exchange *start_attempt(struct client *client, struct known_node *
     exchange->key = client->key;
     exchange->limit_ms = limit_ms;
     exchange->slack_ms = slack_ms;
+    exchange->dials = dials || client->dials;
     client->node_index = index_of(client, node);
     exchange_start(exchange);
     return exchange;
@@ -274,6 +270,8 @@ static enum failure conclude(struct client *client, struct exchange *exchange)
         choice_leave(choice, exchange->attempt.node, FOR_WAIT);
     client->node_index = index_of(client, exchange->attempt.node);
     client->streaming = exchange->streaming;
+    client->silent = exchange->silent;
+    client->dials = exchange->forgotten ? !client->cancelled : client->dials && !exchange->from_node;
     client->retry_after_ms = exchange->retry_after_ms;
     response_free(client->response);
     *client->response = exchange->response;
@@ -292,7 +290,8 @@ static bool check_attempt(struct choice *choice, const struct exchange *exchange
                 (int64_t)(exchange->request.wait_ms ? crowd_slack_ms(exchange->crowd) : exchange->slack_ms);
     if (exchange->from_node) return choice_is_foreign(choice, node) && choice_abandons(choice, attempt);
     /* A frozen node keeps its connections open. A wait gives up its place only after a probe has failed. */
-    if (exchange->request.wait_ms && now - attempt.sent >= QUIET_WAIT_MS + slack &&
+    bool has_keepalives = exchange_silent_at(exchange, (uint64_t)now) != UINT64_MAX;
+    if (exchange->request.wait_ms && !has_keepalives && now - attempt.sent >= QUIET_WAIT_MS + slack &&
         now - node->heard_at >= QUIET_WAIT_MS + slack) {
         if (node->health == NODE_DOWN && choice->current->health == NODE_UP) return true;
         attempt.purpose = FOR_CALL;
@@ -313,7 +312,8 @@ static uint64_t slack_until(const struct client *client, uint64_t until_ms)
 
 static enum failure send_to_one_node(struct client *client, uint64_t until_ms)
 {
-    struct exchange *exchange = start_attempt(client, chosen_node(client), 0, slack_until(client, until_ms));
+    struct exchange *exchange =
+        start_attempt(client, chosen_node(client), 0, slack_until(client, until_ms), false);
     response_free(client->response);
     client->response->sent_ms = exchange->response.sent_ms; /* request.on_data may read it */
     bool may_retry = boot_ms() < until_ms;
@@ -367,12 +367,12 @@ static enum failure send_renewal_round(struct client *client, uint64_t until_ms)
     enum failure failure = FAILURE_TRANSIENT;
     struct crowd *crowd = client->router.crowd;
     crowd_begin_renewal(crowd, now);
-    start_attempt(client, first, limit_ms, crowd_slack_ms(crowd));
+    start_attempt(client, first, limit_ms, crowd_slack_ms(crowd), false);
     router_advance(&client->router);
     for (struct exchange *each; (each = find_renewal(client, NULL)); now = boot_ms()) {
         if (each->done || client->cancelled) {
             failure = conclude(client, each);
-            if (!is_retryable(client->response)) {
+            if (!verdict_of(client).retries) {
                 if (find_renewal(client, first))
                     choice_overtook(client->router.choice, each->attempt.node, first);
                 break;
@@ -384,12 +384,14 @@ static enum failure send_renewal_round(struct client *client, uint64_t until_ms)
             next_ms = now + interval_ms;
             struct known_node *next = now < end_ms ? next_for_renewal(client, latest) : NULL;
             if (!next) continue;
+            /* A firewall may have forgotten all idle connections, so only the spare connection gets a chance. */
+            bool dials = latest != first || next == first;
             latest = next;
-            start_attempt(client, latest, lesser(limit_ms, end_ms - now), crowd_slack_ms(crowd));
+            start_attempt(client, latest, lesser(limit_ms, end_ms - now), crowd_slack_ms(crowd), dials);
         }
     }
     for (struct exchange *each; (each = find_renewal(client, NULL));) each->detached = true;
-    crowd_end_renewal(crowd, is_retryable(client->response), boot_ms());
+    crowd_end_renewal(crowd, verdict_of(client).retries, boot_ms());
     return failure;
 }
 
@@ -405,13 +407,13 @@ static void new_idempotency_key(struct idempotency_key *key)
 }
 
 /* Sets when the current endpoint may be tried again. */
-static void back_off(struct client *client, enum failure failure)
+static void back_off(struct client *client, enum failure failure, size_t failures)
 {
     const struct request *request = client->request;
     struct retry *retry = &client->retries[client->node_index];
     retry->failure = failure;
-    retry->pause_ms = retry->pause_ms ? lesser(retry->pause_ms * 2, PAUSE_MAX_MS) : PAUSE_MS;
-    uint64_t pause_ms = client->retry_after_ms > retry->pause_ms ? client->retry_after_ms : retry->pause_ms;
+    uint64_t pause_ms = larger(client->retry_after_ms,
+                               retry_backoff_ms(failures, client_node_count(client), client_random()));
     if (request->attempt_ms && !request->on_data) pause_ms = lesser(pause_ms, request->attempt_ms);
     retry->due_ms = boot_ms() + pause_ms;
 }
@@ -450,12 +452,9 @@ static bool was_established(const struct response *response)
     return boot_ms() >= response->sent_ms + CROWD_ESTABLISHED_MS;
 }
 
-/* Returns an additional pause for a wait or stream that was established when it failed. All clients of a node
- * lose theirs together, and the pause lets their renewals reach the next node first. */
-static uint64_t stagger_ms(const struct response *response)
+static uint64_t stagger_ms(const struct response *response, uint64_t left_ms)
 {
-    enum { LEAST_MS = 100, RANGE_MS = 400 };
-    return was_established(response) ? LEAST_MS + client_random() % RANGE_MS : 0;
+    return retry_stagger_ms(boot_ms() - response->sent_ms, left_ms, client_random());
 }
 
 /* Returns how long a crowd may delay the request after `waited_ms` of its wait. A stream with a method holds a grant. */
@@ -486,7 +485,8 @@ static uint64_t pace_retry(struct client *client, uint64_t until_ms)
 {
     const struct request *request = client->request;
     const struct response *response = client->response;
-    bool overloaded = strcmp(response_string(response, "code"), "overloaded") == 0;
+    struct verdict verdict = verdict_of(client);
+    bool overloaded = verdict.full && !verdict.doubtful;
     bool is_final = response->permanent || (!request->until_ms && boot_ms() >= until_ms);
     if (is_final || !(overloaded || was_established(response))) return 0;
     return pace(client, pacing_limit_ms(request, boot_ms() - response->sent_ms));
@@ -502,7 +502,7 @@ static uint64_t pause_before_stream(struct client *client)
 }
 
 /* Moves to the next endpoint and waits until it is due. Returns false if the request should fail instead. */
-static bool prepare_retry(struct client *client, uint64_t until_ms)
+static bool prepare_retry(struct client *client, uint64_t began_ms, uint64_t until_ms)
 {
     struct response *response = client->response;
     uint64_t due_ms = move_on(client);
@@ -510,7 +510,12 @@ static bool prepare_retry(struct client *client, uint64_t until_ms)
     /* After `until_ms`, the caller itself repeats a long wait. */
     uint64_t now = boot_ms(), end_ms = response->sent_ms + client->request->wait_ms;
     if (now < until_ms) end_ms = lesser(end_ms, until_ms);
-    if (now < end_ms) client_pause(client, now + lesser(stagger_ms(response), (end_ms - now) / 4));
+    if (now < end_ms) client_pause(client, now + stagger_ms(response, end_ms - now));
+    struct verdict verdict = verdict_of(client);
+    if (now < end_ms && verdict.full && verdict.doubtful &&
+        response->sent_ms >= began_ms + CROWD_ESTABLISHED_MS)
+        due_ms =
+            larger(due_ms, now + retry_search_ms(client_node_count(client), end_ms - now, client_random()));
     if (response->permanent || client->cancelled || now >= until_ms) return false;
     /* If no endpoint can be reached, a configuration mistake is more likely than a leader election. */
     if (!client->request->until_ms && all_failed_with(client, FAILURE_UNREACHABLE)) return false;
@@ -531,17 +536,18 @@ bool client_send(struct client *client, const struct request *request, struct re
     client->key = keyed ? key : NULL;
     client->response = response;
     client->streaming = client->cancelled = false;
-    uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
+    uint64_t began_ms = boot_ms(),
+             until_ms = request->until_ms ? request->until_ms : began_ms + CLIENT_RETRY_MS;
     if (request->on_data) until_ms += pause_before_stream(client);
     memset(client->retries, 0, client->router.table->capacity * sizeof *client->retries);
-    for (size_t reroutes = 0;;) {
+    for (size_t reroutes = 0, failures = 0;;) {
         failure = request->renews ? send_renewal_round(client, until_ms) : send_to_one_node(client, until_ms);
         if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;
-        maybe_applied |= (!response->status && failure == FAILURE_TRANSIENT) ||
-                         (response->status >= 502 && response->status <= 504);
-        if (client->cancelled || client->streaming || !is_retryable(response) ||
-            (request->no_retry_on_rejection && response_is_rejection(response)))
-            break;
+        struct verdict verdict = verdict_of(client);
+        maybe_applied |= verdict.doubtful;
+        if (client->cancelled || client->streaming || !verdict.retries) break;
+        if (client->silent && !request->until_ms && boot_ms() < began_ms + request->wait_ms)
+            until_ms = boot_ms() + CLIENT_RETRY_MS; /* The request was waiting normally until now. */
         if (resumes && response->status == 409) break;
         uint64_t paused_ms = pace_retry(client, until_ms);
         if (client->cancelled) break;
@@ -549,8 +555,8 @@ bool client_send(struct client *client, const struct request *request, struct re
             until_ms += paused_ms; /* A lasting overload must end the retries. */
         was_paced |= paused_ms > 0;
         if (client->rerouted && reroutes++ < client_node_count(client)) continue;
-        back_off(client, failure);
-        if (!prepare_retry(client, until_ms)) break;
+        back_off(client, failure, ++failures);
+        if (!prepare_retry(client, began_ms, until_ms)) break;
     }
     client->key = NULL;
     response->maybe_applied = maybe_applied;
@@ -561,7 +567,7 @@ bool client_send(struct client *client, const struct request *request, struct re
         response->misdirected = misconfigured.misdirected;
     }
     if (client->streaming) {
-        client->next_stream_ms = boot_ms() + stagger_ms(response);
+        client->next_stream_ms = boot_ms() + stagger_ms(response, UINT64_MAX);
         client->stream_was_lost = was_established(response);
     }
     return response->status >= 200 && response->status < 300;

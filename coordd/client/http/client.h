@@ -76,6 +76,7 @@ struct response {
     struct buffer body;  /* followed by a NUL byte */
     struct json_t *json; /* the parsed body if it is JSON, otherwise NULL */
     uint64_t sent_ms;    /* boot_ms at which the attempt with this result was sent */
+    bool was_sent;       /* the attempt had a connection, so some of the request may have been written */
     bool complete;       /* the whole body arrived */
     bool tls_failed;     /* a node is running, but its certificate or this client's was rejected */
     bool

@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <sys/random.h>
 
@@ -44,6 +45,10 @@ static bool parse_one(struct arena *arena, struct endpoint *endpoint, const char
     endpoint->host = *host == '[' ? copy_text(arena, "", host + 1, strcspn(host + 1, "]"))
                                   : copy_text(arena, "", host, strcspn(host, ":/"));
     endpoint->tls = has_scheme(text, "https://");
+    const char *port = host + strcspn(host, *host == '[' ? "]" : ":/");
+    port += *port == ']';
+    endpoint->port = *port == ':' ? strtol(port + 1, NULL, 10) : 0;
+    if (!endpoint->port) endpoint->port = endpoint->tls ? 443 : 80;
     return *endpoint->host && (endpoint->tls || has_scheme(text, "http://"));
 }
 
@@ -115,7 +120,8 @@ const struct endpoint *endpoints_find_unencrypted(const struct endpoints *endpoi
 static struct address {
     struct address *next;
     char *endpoint;
-    char entry[400];
+    struct buffer last, looked_up; /* entries of CURLOPT_RESOLVE */
+    uint64_t looked_up_ms;
     struct buffer failed; /* addresses, each followed by a space */
 } * addresses;
 
@@ -130,19 +136,47 @@ static struct address *addresses_of(const struct endpoint *endpoint)
     return address;
 }
 
-void endpoint_remember_address(const struct endpoint *endpoint, const char *address, long port)
+static void set_entry(struct buffer *entry, const struct endpoint *endpoint, struct slice found)
 {
-    struct address *known = addresses_of(endpoint);
-    bool ipv6 = strchr(address, ':');
-    /* The plus makes the entry expire from libcurl's cache like the result of a lookup. */
-    snprintf(known->entry, sizeof known->entry, "+%s:%ld:%s%s%s", endpoint->host, port, ipv6 ? "[" : "",
-             address, ipv6 ? "]" : "");
+    entry->size = 0;
+    while (found.size) {
+        struct slice address = slice_take_until(&found, ' ');
+        if (!address.size || memchr(address.data, '%', address.size))
+            continue; /* An entry cannot have a zone. */
+        bool ipv6 = memchr(address.data, ':', address.size);
+        /* The plus makes the entry expire from libcurl's cache like the result of a lookup. */
+        if (entry->size)
+            buffer_add_byte(entry, ',');
+        else
+            buffer_printf(entry, "+%s:%ld:", endpoint->host, endpoint->port);
+        buffer_printf(entry, "%s%.*s%s", ipv6 ? "[" : "", SLICE_ARGS(address), ipv6 ? "]" : "");
+    }
+}
+
+void endpoint_remember_address(const struct endpoint *endpoint, const char *address)
+{
+    set_entry(&addresses_of(endpoint)->last, endpoint, slice_text(address));
 }
 
 const char *endpoint_last_address(const struct endpoint *endpoint)
 {
-    const struct address *known = addresses_of(endpoint);
-    return *known->entry ? known->entry : NULL;
+    struct address *known = addresses_of(endpoint);
+    return known->last.size ? target_text(&known->last) : NULL;
+}
+
+void endpoint_remember_lookup(const struct endpoint *endpoint, struct slice found, uint64_t now_ms)
+{
+    struct address *known = addresses_of(endpoint);
+    set_entry(&known->looked_up, endpoint, found);
+    known->looked_up_ms = now_ms;
+}
+
+const char *endpoint_recent_lookup(const struct endpoint *endpoint, uint64_t now_ms)
+{
+    enum { RECENT_MS = 60000 }; /* libcurl caches its older result for at most this long. */
+    struct address *known = addresses_of(endpoint);
+    return known->looked_up.size && now_ms < known->looked_up_ms + RECENT_MS ? target_text(&known->looked_up)
+                                                                             : NULL;
 }
 
 bool endpoint_has_name(const struct endpoint *endpoint)

@@ -10,6 +10,7 @@ struct endpoint {
     const char *name;   /* for messages: `text` without a user and password */
     const char *socket; /* the path of a Unix socket, or NULL */
     const char *host;   /* "" for a Unix socket */
+    long port;
     bool tls;
 };
 
@@ -30,9 +31,13 @@ void endpoints_free(struct endpoints *endpoints);
 const struct endpoint *endpoints_find_unencrypted(const struct endpoints *endpoints);
 
 /* Keeps the address at which a node responded, for the rest of this process and for its forked children. */
-void endpoint_remember_address(const struct endpoint *endpoint, const char *address, long port);
+void endpoint_remember_address(const struct endpoint *endpoint, const char *address);
 /* Returns that address as an entry of CURLOPT_RESOLVE, or NULL if there is none. */
 const char *endpoint_last_address(const struct endpoint *endpoint);
+/* Keeps the result of a lookup that has bypassed libcurl's cache. Each address is followed by a space. */
+void endpoint_remember_lookup(const struct endpoint *endpoint, struct slice found, uint64_t now_ms);
+/* Returns that result as an entry of CURLOPT_RESOLVE, or NULL if there is no recent one. */
+const char *endpoint_recent_lookup(const struct endpoint *endpoint, uint64_t now_ms);
 
 /* A name may have the addresses of several nodes. These functions keep the addresses that have failed, also
  * for the whole process, so that new connections go to the others. */

@@ -1,16 +1,19 @@
 #include "coordd/client/http/exchange.h"
 
-#include "coord/codec/time_text.h"
 #include "coordd/client/http/credentials.h"
 #include "coordd/client/wording.h"
 
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
-enum { CONNECT_MS = 5000 };
+enum {
+    CONNECT_MS = 5000,
+    UNACKNOWLEDGED_MS = 10000,
+    DISCARDS_MAX = 8 /* libcurl cannot close an HTTP/2 connection that has another request. */
+};
 
 static const struct curl *curl;
 
@@ -23,13 +26,6 @@ const struct curl *exchange_load(char *error, size_t error_size)
     return curl;
 }
 
-static long status_of(const struct exchange *exchange)
-{
-    long status = 0;
-    curl->getinfo(exchange->easy, CURLINFO_RESPONSE_CODE, &status);
-    return status;
-}
-
 static bool chooses_address(const struct exchange *exchange)
 {
     return endpoint_has_name(exchange->endpoint) && !*exchange->fixed_address;
@@ -37,69 +33,77 @@ static bool chooses_address(const struct exchange *exchange)
 
 static bool node_is_unavailable(const struct exchange *exchange)
 {
-    return status_of(exchange) == 503 || status_of(exchange) == 504;
+    return exchange->status == 503 || exchange->status == 504;
 }
 
-/* Returns true if `line` is the named header, and then skips the name. */
-static bool take_header(struct slice *line, const char *name)
-{
-    size_t size = strlen(name);
-    if (line->size < size || strncasecmp((const char *)line->data, name, size) != 0) return false;
-    *line = text_trim(slice_skip(*line, size));
-    return true;
-}
-
-static bool has_caller(const struct exchange *exchange)
+bool exchange_has_caller(const struct exchange *exchange)
 {
     return !exchange->detached && exchange->attempt.purpose != FOR_PROBE;
 }
 
-static void remember_cluster(struct exchange *exchange, struct slice id)
+/* A stream has its own idle timeout. */
+static bool asks_for_keepalives(const struct exchange *exchange)
 {
-    struct cluster *cluster = exchange->cluster;
-    if (id.size >= sizeof cluster->id) return;
-    snprintf(exchange->identity.cluster, sizeof exchange->identity.cluster, "%.*s", SLICE_ARGS(id));
-    if (!*cluster->id && !cluster->accepts_any && has_caller(exchange) && status_of(exchange) < 400)
-        snprintf(cluster->id, sizeof cluster->id, "%.*s", SLICE_ARGS(id));
+    return exchange->request.wait_ms && !exchange->request.on_data;
 }
 
-static void remember_node(struct exchange *exchange, struct slice name)
+static uint64_t attempt_ms_of(const struct request *request)
 {
-    exchange->from_node = true;
-    snprintf(exchange->identity.name, sizeof exchange->identity.name, "%.*s", SLICE_ARGS(name));
+    return request->attempt_ms ? request->attempt_ms : EXCHANGE_ATTEMPT_MS;
+}
+
+uint64_t exchange_silent_at(const struct exchange *exchange, uint64_t now_ms)
+{
+    if (exchange->done || !asks_for_keepalives(exchange)) return UINT64_MAX;
+    uint64_t silence_ms =
+        keepalives_silence_ms(exchange->keepalives, exchange->incoming.keepalive_ms,
+                              attempt_ms_of(&exchange->request), crowd_slack_ms(exchange->crowd), now_ms);
+    return silence_ms && exchange->active_ms ? exchange->active_ms + silence_ms : UINT64_MAX;
+}
+
+bool exchange_is_unanswered(const struct exchange *exchange)
+{
+    return !exchange->done && !exchange->has_received && !(exchange->request.wait_ms && exchange->active_ms);
+}
+
+static size_t note_received(struct exchange *exchange, bool accepted, size_t size)
+{
+    exchange->active_ms = boot_ms();
+    exchange->has_received = true;
+    /* After 503 or 504, the retry must reach another address. */
+    if (exchange->incoming.error || (node_is_unavailable(exchange) && chooses_address(exchange)))
+        curl->setopt(exchange->easy, CURLOPT_FORBID_REUSE, 1L);
+    return accepted ? size : 0;
 }
 
 static size_t on_header(char *data, size_t item_size, size_t size, void *context)
 {
-    struct exchange *exchange = context;
-    struct slice line = slice_of(data, size);
     (void)item_size;
-    if (node_is_unavailable(exchange) && chooses_address(exchange))
-        curl->setopt(exchange->easy, CURLOPT_FORBID_REUSE, 1L); /* the retry must reach another address */
-    if (take_header(&line, "Coord-Node:"))
-        remember_node(exchange, line);
-    else if (take_header(&line, "Coord-Cluster:"))
-        remember_cluster(exchange, line);
-    else if (take_header(&line, "Coord-Reconnect-Ms:"))
-        exchange->reconnect_ms = crowd_parse_window(line);
-    else if (take_header(&line, "Coord-Sandbox:"))
-        exchange->response.from_sandbox = true;
-    else if (take_header(&line, "Coord-Warning:"))
-        snprintf(exchange->response.warning, sizeof exchange->response.warning, "%.*s", SLICE_ARGS(line));
-    return size;
+    return note_received(context, incoming_header(context, slice_of(data, size)), size);
 }
 
 static size_t on_body(char *data, size_t item_size, size_t size, void *context)
 {
-    struct exchange *exchange = context;
     (void)item_size;
-    if (!exchange->from_node) return 0;
-    if (exchange->request.on_data && status_of(exchange) == 200) {
-        exchange->streaming = true;
-        return exchange->request.on_data(exchange->request.context, slice_of(data, size)) ? size : 0;
+    return note_received(context, incoming_body(context, slice_of(data, size)), size);
+}
+
+/* libcurl has a connection for the request. It cannot be told to close its idle connections, so the exchange takes
+ * one after another and fails before it has sent anything. */
+// NOLINTNEXTLINE(readability-non-const-parameter): the signature is that of libcurl
+static int on_connected(void *context, char *remote_address, char *local_address, int remote_port,
+                        int local_port)
+{
+    struct exchange *exchange = context;
+    (void)remote_address, (void)local_address, (void)remote_port, (void)local_port;
+    exchange->discarding = exchange->dials && !exchange->has_dialed && exchange->discards < DISCARDS_MAX;
+    if (exchange->discarding) {
+        curl->setopt(exchange->easy, CURLOPT_FORBID_REUSE, 1L);
+        return CURL_PREREQFUNC_ABORT;
     }
-    buffer_add(&exchange->response.body, data, size);
-    return size;
+    exchange->active_ms = boot_ms();
+    exchange->was_sent = true;
+    return CURL_PREREQFUNC_OK;
 }
 
 /* Does nothing if `value` is NULL. The value must not contain line breaks. */
@@ -130,11 +134,13 @@ static struct curl_slist *headers_of(const struct exchange *exchange)
     snprintf(bearer, sizeof bearer, "Bearer %s", (const char *)token->bytes);
     struct curl_slist *list =
         add_header(NULL, "Accept", request->accept ? request->accept : "application/json");
-    list = add_header(list, "Authorization", token->size && has_caller(exchange) ? bearer : NULL);
+    list = add_header(list, "Authorization", token->size && exchange_has_caller(exchange) ? bearer : NULL);
     if (exchange->key) list = add_key(list, exchange->key);
     list = add_header(list, "Priority", exchange->optional ? "u=7" : NULL);
     list = add_header(list, "Coord-Cluster", *exchange->expected_cluster ? exchange->expected_cluster : NULL);
     list = add_header(list, "Coord-Fence", request->fence);
+    list = add_header(list, "Coord-Echo", exchange->echo);
+    list = add_header(list, "Coord-Keepalive", asks_for_keepalives(exchange) ? "true" : NULL);
     list = curl->slist_append(list, "Content-Type:"); /* omit the header, because values are untyped */
     return curl->slist_append(list, "Expect:");       /* do not wait for 100 Continue */
 }
@@ -178,7 +184,13 @@ static bool repeats_wait_in_crowd(const struct exchange *exchange)
 static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpose)
 {
     struct exchange *exchange = context;
-    (void)socket, (void)purpose;
+    unsigned timeout_ms = (unsigned)(UNACKNOWLEDGED_MS + 2 * exchange->slack_ms);
+    (void)purpose;
+    /* TCP keepalives do not cover a request that was never acknowledged. A Unix socket rejects the option. */
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    if (exchange->dials) *exchange->idle = (struct idle_connections){.closed_ms = boot_ms()};
+    exchange->has_dialed = true;
+    exchange->active_ms = 0;
     exchange->resolving = false;
     restore_signals();
     credentials_reload(exchange->cluster);
@@ -235,11 +247,12 @@ static void use_credentials(struct exchange *exchange)
 static void prepare(struct exchange *exchange, const struct request *request, const char *url)
 {
     CURL *easy = exchange->easy;
-    long limit_ms = (long)(request->attempt_ms ? request->attempt_ms : EXCHANGE_ATTEMPT_MS);
-    limit_ms = (long)(larger((uint64_t)limit_ms, exchange->limit_ms) + exchange->slack_ms);
+    long limit_ms = (long)(larger(attempt_ms_of(request), exchange->limit_ms) + exchange->slack_ms);
     curl->reset(easy);
     curl->setopt(easy, CURLOPT_FORBID_REUSE, (long)exchange->closes);
-    curl->setopt(easy, CURLOPT_FRESH_CONNECT, (long)exchange->lists);
+    curl->setopt(easy, CURLOPT_FRESH_CONNECT, (long)(exchange->lists || exchange->discards == DISCARDS_MAX));
+    curl->setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
+    curl->setopt(easy, CURLOPT_PREREQDATA, exchange);
     if (exchange->lists) curl->setopt(easy, CURLOPT_HAPPY_EYEBALLS_TIMEOUT_MS, 0L);
     curl->setopt(easy, CURLOPT_URL, url);
     curl->setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
@@ -253,7 +266,7 @@ static void prepare(struct exchange *exchange, const struct request *request, co
     curl->setopt(easy, CURLOPT_DNS_SHUFFLE_ADDRESSES, (long)exchange->spread);
     curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
-    curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
+    curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 1L);
     curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS,
                  (long)lesser((uint64_t)limit_ms, CONNECT_MS + 2 * exchange->slack_ms));
     if (chooses_address(exchange)) {
@@ -316,20 +329,18 @@ static void explain_foreign_response(struct exchange *exchange, long status)
 static void note_node_response(struct exchange *exchange)
 {
     char *address = NULL;
-    long port = 0;
-    exchange->cluster->reached |= has_caller(exchange);
+    exchange->cluster->reached |= exchange_has_caller(exchange);
     curl->getinfo(exchange->easy, CURLINFO_PRIMARY_IP, &address);
-    curl->getinfo(exchange->easy, CURLINFO_PRIMARY_PORT, &port);
-    if (!exchange->endpoint->socket && address && *address && port > 0)
-        endpoint_remember_address(exchange->endpoint, address, port);
+    if (endpoint_has_name(exchange->endpoint) && address && *address)
+        endpoint_remember_address(exchange->endpoint, address);
 }
 
 /* A node sends "Retry-After: 1" with every 503 whose duration it does not know. A leader election is usually
  * much shorter, so the normal backoff applies then. */
 static uint64_t retry_after_ms(const struct exchange *exchange, long status)
 {
-    curl_off_t seconds = 0;
-    curl->getinfo(exchange->easy, CURLINFO_RETRY_AFTER, &seconds);
+    curl_off_t seconds = (curl_off_t)exchange->incoming.retry_after_s;
+    if (!exchange->incoming.keepalive_ms) curl->getinfo(exchange->easy, CURLINFO_RETRY_AFTER, &seconds);
     if (seconds <= 0 || (seconds == 1 && status == 503 && exchange->from_node)) return 0;
     return lesser((uint64_t)seconds, UINT32_MAX) * 1000;
 }
@@ -342,20 +353,32 @@ static void release_transfer(struct exchange *exchange)
     curl->slist_free_all(exchange->headers);
     curl->slist_free_all(exchange->addresses);
     exchange->headers = exchange->addresses = NULL;
+    buffer_free(&exchange->incoming.head);
 }
 
 static void set_address(struct exchange *exchange)
 {
+    const struct endpoint *endpoint = exchange->endpoint;
     const char *fixed = exchange->fixed_address;
-    if (*fixed) {
-        char entry[NODE_ADDRESS_SIZE + 8];
-        snprintf(entry, sizeof entry, strchr(fixed, ':') ? "::[%s]:" : "::%s:", fixed);
-        exchange->addresses = curl->slist_append(NULL, entry);
-        curl->setopt(exchange->easy, CURLOPT_CONNECT_TO, exchange->addresses);
-    } else if (exchange->uses_last_address) {
-        exchange->addresses = curl->slist_append(NULL, endpoint_last_address(exchange->endpoint));
-        curl->setopt(exchange->easy, CURLOPT_RESOLVE, exchange->addresses);
-    }
+    char entry[NODE_ADDRESS_SIZE + 8] = "";
+    if (*fixed) snprintf(entry, sizeof entry, strchr(fixed, ':') ? "::[%s]:" : "::%s:", fixed);
+    /* libcurl caches the addresses for each port, and this exchange never connects. Emptying the cache instead would
+     * make renewals wait for the lookup. */
+    if (exchange->uncached) snprintf(entry, sizeof entry, ":::%u", (unsigned)(1 + boot_ms() / 1000 % 256));
+    const char *known = exchange->uses_last_address ? endpoint_last_address(endpoint)
+                                                    : endpoint_recent_lookup(endpoint, boot_ms());
+    if (!*entry && !known) return;
+    exchange->addresses = curl->slist_append(NULL, *entry ? entry : known);
+    curl->setopt(exchange->easy, *entry ? CURLOPT_CONNECT_TO : CURLOPT_RESOLVE, exchange->addresses);
+}
+
+static bool distrusts_idle_connections(const struct exchange *exchange)
+{
+    uint64_t now = boot_ms();
+    if (exchange->lists) return false;
+    return exchange->idle->suspect ||
+           (asks_for_keepalives(exchange) &&
+            !keepalives_allow_reuse(exchange->keepalives, now - exchange->idle->since_ms, now));
 }
 
 void exchange_start(struct exchange *exchange)
@@ -369,7 +392,8 @@ void exchange_start(struct exchange *exchange)
                   exchange->request.target);
     prepare(exchange, &exchange->request, target_text(&url));
     buffer_free(&url);
-    if (exchange->key) exchange->key->attempts++;
+    if (exchange->key && !exchange->discarding) exchange->key->attempts++;
+    snprintf(exchange->echo, sizeof exchange->echo, "%08x%08x", client_random(), client_random());
     exchange->headers = headers_of(exchange);
     set_address(exchange);
     curl->setopt(exchange->easy, CURLOPT_UNIX_SOCKET_PATH, endpoint->socket);
@@ -378,17 +402,39 @@ void exchange_start(struct exchange *exchange)
     exchange->response.sent_ms = boot_ms();
     *exchange->error = *exchange->address = 0;
     exchange->done = exchange->from_node = exchange->avoided = exchange->resolving = false;
+    exchange->has_dialed = exchange->has_received = exchange->discarding = false;
+    exchange->dials |= distrusts_idle_connections(exchange);
+    exchange->incoming = (struct incoming){0};
+    exchange->active_ms = 0;
+    exchange->status = 0;
     curl->multi_add_handle(exchange->multi, exchange->easy);
+}
+
+/* A firewall that has forgotten one connection has probably forgotten all idle ones. */
+static void note_connection(struct exchange *exchange, CURLcode code)
+{
+    bool timed_out = code == CURLE_OPERATION_TIMEDOUT, abandoned = code == CURLE_ABORTED_BY_CALLBACK;
+    if (code == CURLE_OK && !exchange->closes) exchange->idle->since_ms = boot_ms();
+    exchange->forgotten =
+        exchange->active_ms &&
+        (exchange->has_received ? timed_out : !exchange->has_dialed && (timed_out || abandoned));
+    exchange->idle->suspect |= exchange->forgotten && exchange->idle->closed_ms <= exchange->active_ms;
 }
 
 static void finish(struct exchange *exchange, CURLcode code)
 {
     struct response *response = &exchange->response;
     release_transfer(exchange);
+    if (code == CURLE_OK) incoming_end(exchange);
+    if (exchange->incoming.error) {
+        snprintf(exchange->error, sizeof exchange->error, "%s", exchange->incoming.error);
+        code = CURLE_WEIRD_SERVER_REPLY;
+    }
+    note_connection(exchange, code);
     exchange->done = true;
     exchange->code = code;
-    exchange->status = status_of(exchange);
-    /* on_body ends a foreign response with a write error. */
+    response->was_sent = exchange->was_sent;
+    /* incoming_body ends a foreign response with a write error. */
     bool foreign = !exchange->from_node && (code == CURLE_OK || code == CURLE_WRITE_ERROR);
     response->complete = code == CURLE_OK && exchange->from_node;
     response->status = response->complete || exchange->streaming ? exchange->status : 0;
@@ -430,6 +476,15 @@ static bool can_use_last_address(const struct exchange *exchange)
  * the credentials have changed. */
 static void finish_or_repeat(struct exchange *exchange, CURLcode code)
 {
+    if (exchange->discarding) {
+        exchange->discards++;
+        release_transfer(exchange);
+        if (exchange->detached)
+            finish(exchange, code);
+        else
+            exchange_start(exchange);
+        return;
+    }
     if (exchange->was_cut) *exchange->error = 0;
     finish(exchange, exchange->was_cut ? CURLE_GOT_NOTHING : code);
     if (exchange->detached || exchange->was_cut) return;
@@ -449,8 +504,19 @@ static void finish_or_repeat(struct exchange *exchange, CURLcode code)
     exchange_start(exchange);
 }
 
+static void end_silent_wait(struct exchange *exchange, uint64_t now_ms)
+{
+    keepalives_note_silence(exchange->keepalives, exchange->incoming.keepalive_ms > 0, exchange->has_dialed,
+                            now_ms);
+    snprintf(exchange->error, sizeof exchange->error, "the connection has become silent");
+    exchange->silent = true;
+    finish_or_repeat(exchange, CURLE_OPERATION_TIMEDOUT);
+}
+
 void exchange_advance(CURLM *multi, struct exchange *list)
 {
+    /* This precedes the reading, so that a pause of the process is not taken for silence. */
+    uint64_t now_ms = boot_ms();
     int count;
     curl->multi_perform(multi, &count);
     restore_signals();
@@ -459,6 +525,8 @@ void exchange_advance(CURLM *multi, struct exchange *list)
         while (ended && ended->easy != message->easy_handle) ended = ended->next;
         if (ended) finish_or_repeat(ended, message->data.result);
     }
+    for (struct exchange *each = list; each; each = each->next)
+        if (now_ms >= exchange_silent_at(each, now_ms)) end_silent_wait(each, now_ms);
     /* A longer limit is meant for a slow node, and not for a lookup that hangs. */
     for (struct exchange *each = list; each; each = each->next)
         if (!each->done && each->limit_ms && can_use_last_address(each) &&

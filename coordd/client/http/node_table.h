@@ -8,6 +8,7 @@
 #include "base/slice.h"
 #include "coordd/client/http/choice.h"
 #include "coordd/client/http/crowd.h"
+#include "coordd/client/http/retry.h"
 
 enum { NODE_ADDRESS_SIZE = 64 };
 
@@ -15,7 +16,9 @@ struct node_entry {
     size_t endpoint;                 /* its index in endpoints.items */
     char address[NODE_ADDRESS_SIZE]; /* "" if libcurl chooses the address */
     uint64_t listed_ms;              /* when the addresses of this endpoint were last requested; 0: never */
+    uint64_t looked_up_ms;           /* likewise, but without libcurl's cache */
     bool reported;                   /* The user knows that the node is foreign. */
+    struct keepalives keepalives;
 };
 
 struct node_table {

@@ -8,6 +8,9 @@
 enum {
     PROBE_MS = 6000,
     ADDRESS_AGE_MS = 30000,
+    SLOW_MS = 500, /* After this time without a response, the name may have moved. */
+    LOOKUP_PAUSE_MS = 1000,
+    LOOKUP_CHECK_MS = 250,
     SPARE_DELAY_MS = 1000, /* A grant that is held only briefly needs no spare connection. */
     SPARE_RETRY_MS = 5000,
     SPARE_REFRESH_MS = 20000, /* libcurl does not report that a node has closed an idle connection. */
@@ -20,6 +23,7 @@ void router_open(struct router *router)
     router->table = node_table_of(list ? list : "", router->endpoints.count);
     router->choice = &router->table->choice;
     router->crowd = &router->table->crowd;
+    router->idle = memory_new(router->table->capacity * sizeof *router->idle);
 }
 
 static struct node_entry *entry_of(const struct router *router, const struct known_node *node)
@@ -43,6 +47,7 @@ static void remove_exchange(struct exchange **link)
 void router_close(struct router *router)
 {
     while (router->exchanges) remove_exchange(&router->exchanges);
+    free(router->idle);
 }
 
 struct exchange *router_add(struct router *router, struct known_node *node, enum purpose purpose,
@@ -54,6 +59,8 @@ struct exchange *router_add(struct router *router, struct known_node *node, enum
                                   .cluster = router->cluster,
                                   .crowd = router->crowd,
                                   .endpoint = router_endpoint(router, node),
+                                  .keepalives = &entry_of(router, node)->keepalives,
+                                  .idle = &router->idle[node - router->choice->nodes],
                                   .attempt = {node, purpose, (int64_t)boot_ms()},
                                   .request = *request,
                                   .spread = router->endpoints.spread};
@@ -62,20 +69,48 @@ struct exchange *router_add(struct router *router, struct known_node *node, enum
     return exchange;
 }
 
+static bool has_lookup(const struct router *router, const struct endpoint *endpoint)
+{
+    for (const struct exchange *each = router->exchanges; each; each = each->next)
+        if (each->uncached && each->endpoint == endpoint) return true;
+    return false;
+}
+
+static bool may_need_lookup(const struct exchange *exchange)
+{
+    return endpoint_has_name(exchange->endpoint) && !exchange->lists && !exchange->resolving;
+}
+
+/* Returns true if the exchange is slow or has just failed, which may mean that its name has a new address. */
+static bool suggests_move(const struct exchange *exchange, uint64_t now)
+{
+    if (!may_need_lookup(exchange)) return false;
+    if (exchange->done) return !exchange->recorded && !exchange->response.status;
+    return exchange_is_unanswered(exchange) && now >= (uint64_t)exchange->attempt.sent + SLOW_MS;
+}
+
 /* Keeps the addresses of the exchange's name current. The first list comes from libcurl's cache, because the
  * exchange has just resolved the name. */
 static void maintain_addresses(struct router *router, const struct exchange *exchange, uint64_t now)
 {
     size_t index = entry_of(router, exchange->attempt.node)->endpoint;
     struct node_entry *name = &router->table->entries[index];
-    if (exchange->lists && exchange->done)
-        node_table_set_addresses(router->table, index, buffer_slice(&exchange->response.body));
-    bool is_due = !name->listed_ms || exchange->response.sent_ms >= name->listed_ms + ADDRESS_AGE_MS;
-    if (!is_due || exchange->uses_last_address || !(*exchange->address || *exchange->fixed_address)) return;
+    if (exchange->lists && exchange->done) {
+        struct slice found = buffer_slice(&exchange->response.body);
+        node_table_set_addresses(router->table, index, found);
+        if (exchange->uncached) endpoint_remember_lookup(exchange->endpoint, found, now);
+    }
+    bool uncached = suggests_move(exchange, now) && now >= name->looked_up_ms + LOOKUP_PAUSE_MS &&
+                    !has_lookup(router, exchange->endpoint);
+    bool is_due = (!name->listed_ms || exchange->response.sent_ms >= name->listed_ms + ADDRESS_AGE_MS) &&
+                  !exchange->uses_last_address && (*exchange->address || *exchange->fixed_address);
+    if (!is_due && !uncached) return;
     name->listed_ms = now;
+    if (uncached) name->looked_up_ms = now;
     struct exchange *lookup =
         router_add(router, &router->choice->nodes[index], FOR_CALL, &(struct request){.target = "/livez"});
     lookup->lists = lookup->detached = lookup->recorded = true;
+    lookup->uncached = uncached;
     exchange_start(lookup);
 }
 
@@ -231,6 +266,11 @@ uint64_t router_idle_ms(const struct router *router)
              due_ms = node_table_count(router->table) > 1 ? (uint64_t)choice->survey_at : UINT64_MAX;
     for (struct known_node *node = choice->nodes; node < choice->end; node++)
         if (node->probing || node->health == NODE_SUSPECT) return ROUTER_CHECK_MS;
+    for (const struct exchange *each = router->exchanges; each; each = each->next) {
+        due_ms = lesser(due_ms, exchange_silent_at(each, now));
+        if (exchange_is_unanswered(each) && may_need_lookup(each))
+            due_ms = lesser(due_ms, now + LOOKUP_CHECK_MS);
+    }
     if (router->spare_due_ms) due_ms = lesser(due_ms, router->spare_due_ms);
     return larger(due_ms, now) - now;
 }

@@ -16,8 +16,9 @@ struct router {
     struct crowd *crowd;   /* likewise */
     bool surveying;        /* Reports are postponed, because the client may yet change its cluster. */
     struct exchange *exchanges;
-    struct known_node *spare; /* the node of the spare connection, or NULL */
-    uint64_t spare_due_ms;    /* when to open or refresh that connection; 0: the client needs none */
+    struct idle_connections *idle; /* indexed like choice.nodes */
+    struct known_node *spare;      /* the node of the spare connection, or NULL */
+    uint64_t spare_due_ms;         /* when to open or refresh that connection; 0: the client needs none */
     bool had_spare;
 };
 
