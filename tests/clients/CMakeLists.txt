@@ -19,3 +19,4 @@ set_tests_properties(clients.newest clients.newest.campaign PROPERTIES WORKING_D
   ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 
 target_compile_definitions(test_client_choice PRIVATE CHOICE_VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/choice_vectors.txt")
+target_compile_definitions(test_client_retry PRIVATE RETRY_VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/retry_vectors.txt")
