@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/failure.h"
 #include "base/json.h"
+#include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/process/clock.h"
@@ -37,29 +38,6 @@ static const char *path_of(struct node *node, const char *name)
     return (const char *)arena_printf(&node->turn, "%s/%s%c", node->settings.data_dir, name, 0).data;
 }
 
-/* Reads as much of the file as fits. Returns false if the file does not exist. */
-static bool read_file(struct node *node, const char *name, void *data, size_t capacity)
-{
-    int file = disk_open(path_of(node, name), false);
-    if (file < 0) return file != -ENOENT;
-    int64_t size = disk_size(file);
-    if (size > 0) disk_read(file, 0, data, (size_t)size < capacity ? (size_t)size : capacity);
-    disk_close(file);
-    return true;
-}
-
-static int write_file(struct node *node, const char *name, struct slice data, bool flush)
-{
-    int file = disk_open(path_of(node, name), true);
-    if (file == -EEXIST) file = disk_open(path_of(node, name), false);
-    if (file < 0) return file;
-    int error = disk_write(file, 0, data);
-    if (!error && flush) error = disk_sync(file);
-    if (!error && flush) error = disk_sync_directory(node->settings.data_dir);
-    disk_close(file);
-    return error;
-}
-
 /* The file matters only if other files are damaged, so it is not flushed. Each start checks it again. */
 static void save_members(struct node *node)
 {
@@ -72,7 +50,7 @@ static void save_members(struct node *node)
     if (!raftlog_has_durable_mark(node->contents.log)) return;
     segment_header_encode(&(struct segment_header){.identity = node->identity, .config = *config}, &block);
     disk_remove(path_of(node, "members")); /* Opening the old file would flush it. */
-    if (write_file(node, "members", buffer_slice(&block), false) == 0) {
+    if (small_file_write(node->settings.data_dir, "members", buffer_slice(&block), false) == 0) {
         repair->identity = node->identity;
         repair->config = *config;
     }
@@ -102,15 +80,17 @@ bool repair_open(struct node *node, char *error, size_t error_size)
     struct repair *repair = &node->cluster.repair;
     uint8_t block[SEGMENT_HEADER_SIZE] = {0};
     struct segment_header header;
-    read_file(node, "members", block, sizeof block);
+    small_file_read(node->settings.data_dir, "members", block, sizeof block);
     if (segment_header_decode(slice_of(block, sizeof block), &header) == HEADER_GOOD) {
         repair->identity = header.identity;
         repair->config = header.config;
     }
     const char *damage = node->settings.damage;
     /* If all files were deleted under the running node, its next start must not create a new cluster. */
-    if (damage && datadir_fresh(node->directory)) write_file(node, "damaged", slice_text(damage), true);
-    if (!damage && read_file(node, "damaged", repair->damage, sizeof repair->damage - 1))
+    if (damage && datadir_fresh(node->directory))
+        small_file_write(node->settings.data_dir, "damaged", slice_text(damage), true);
+    if (!damage &&
+        small_file_read(node->settings.data_dir, "damaged", repair->damage, sizeof repair->damage - 1))
         damage = repair->damage[0] ? repair->damage : "the data directory is damaged";
     if (damage) return FAILURE(error, error_size, "%s%s", damage, strstr(damage, REMEDY) ? "" : "; " REMEDY);
     /* Entries, a term or a vote may be lost with the mark. The only voter has no better copy, so it continues. */
@@ -119,7 +99,7 @@ bool repair_open(struct node *node, char *error, size_t error_size)
         return FAILURE(error, error_size,
                        "%s is missing or damaged, so the end of the log cannot be verified; " REMEDY,
                        path_of(node, "log/flushed"));
-    if (read_file(node, "repairing", repair->damage, sizeof repair->damage - 1))
+    if (small_file_read(node->settings.data_dir, "repairing", repair->damage, sizeof repair->damage - 1))
         repair->phase = REPAIR_CATCHING_UP;
     return true;
 }
@@ -127,7 +107,7 @@ bool repair_open(struct node *node, char *error, size_t error_size)
 static bool has_repaired_too_often(struct node *node)
 {
     uint64_t times_ms[REPAIRS_PER_DAY] = {0}, now_ms = wallclock_ms();
-    read_file(node, "repairs", times_ms, sizeof times_ms);
+    small_file_read(node->settings.data_dir, "repairs", times_ms, sizeof times_ms);
     uint64_t oldest_ms = times_ms[REPAIRS_PER_DAY - 1];
     return oldest_ms && oldest_ms < now_ms + DAY_MS && now_ms < oldest_ms + DAY_MS;
 }
@@ -140,7 +120,7 @@ bool repair_begin(struct node *node, char *error, size_t error_size)
     if (name && repair->identity.node && strcmp(name, repair->identity.name) != 0) return false;
     snprintf(repair->damage, sizeof repair->damage, "%.*s", remedy_cause_size(error), error);
     /* On a full disk, an empty file is enough. */
-    int failed = write_file(node, "damaged", slice_text(repair->damage), true);
+    int failed = small_file_write(node->settings.data_dir, "damaged", slice_text(repair->damage), true);
     if (failed && disk_size_at(path_of(node, "damaged")) < 0)
         return FAILURE(error, error_size, "%s; the repair cannot create %s: %s", repair->damage,
                        path_of(node, "damaged"), strerror(-failed));
@@ -181,7 +161,7 @@ static bool others_are_healthy(const struct node *node)
 bool repair_is_harmless(struct node *node)
 {
     uint64_t last_ms = 0;
-    read_file(node, "repairs", &last_ms, sizeof last_ms);
+    small_file_read(node->settings.data_dir, "repairs", &last_ms, sizeof last_ms);
     return !node->settings.without_repair && node->cluster.repair.phase == REPAIR_NONE &&
            wallclock_ms() >= last_ms + DAY_MS && others_are_healthy(node);
 }
@@ -222,8 +202,8 @@ bool repair_clear_directory(struct node *node, char *error, size_t error_size)
 int repair_count_attempt(struct node *node)
 {
     uint64_t times_ms[REPAIRS_PER_DAY] = {wallclock_ms()};
-    read_file(node, "repairs", times_ms + 1, sizeof times_ms - sizeof *times_ms);
-    return write_file(node, "repairs", slice_of(times_ms, sizeof times_ms), true);
+    small_file_read(node->settings.data_dir, "repairs", times_ms + 1, sizeof times_ms - sizeof *times_ms);
+    return small_file_write(node->settings.data_dir, "repairs", slice_of(times_ms, sizeof times_ms), true);
 }
 
 void repair_entered(struct node *node)
