@@ -48,6 +48,7 @@ void reload(const struct config *config, struct secret_set *admin_tokens, struct
         struct quota_limits client = limits_of_clients(&latest);
         log_configure(latest.log_level, latest.log_format);
         api_limit(api, &client);
+        suspending_resume_reads(node, config->data_dir);
         suspending_configure(node, &latest);
         const char *admin = reload_admin(admin_tokens, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";

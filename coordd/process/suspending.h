@@ -10,6 +10,8 @@ struct node;
 void suspending_begin(struct node *node, const struct config *config);
 /* Applies the current value of --suspend. */
 void suspending_configure(struct node *node, const struct config *config);
+/* Ends the suspensions that crashes have caused. */
+void suspending_resume_reads(struct node *node, const char *data_dir);
 /* Resumes the reads whose hour has passed. Call this about once a second. */
 void suspending_tick(struct node *node);
 

@@ -52,7 +52,6 @@ def test_the_read_is_rejected_until_the_version_changes(node: Node, kind: str, m
     crash(node, 2, *READ)
     assert "crashed twice" in node.request(*READ)[2]["detail"]
     restart(node)
-    suspend(node, "")
     assert is_suspended(node.request(*READ))
     write = {"if": [{"op": "kv.get", "key": "a"}], "then": [{"op": "kv.delete", "key": "a"}]}
     assert is_suspended(node.request("POST", "/v1/txn", write))
@@ -61,6 +60,18 @@ def test_the_read_is_rejected_until_the_version_changes(node: Node, kind: str, m
     monkeypatch.undo()
     restart(node)
     assert node.request(*READ)[2] == "1"
+
+
+def test_sighup_resumes_the_read_until_its_next_crash(node: Node) -> None:
+    crash(node, 2, *READ)
+    restart(node, TEST_FAULT="")
+    assert is_suspended(node.request(*READ))
+    suspend(node, "")
+    assert node.request(*READ)[2] == "1"
+    until(lambda: not diagnosed(node), "the diagnosis", pause_s=0.05)
+    restart(node, TEST_FAULT="assert:kv.get")
+    crash(node, 1, *READ)
+    assert is_suspended(node.request(*READ))
 
 
 def test_crashes_in_different_reads_count_separately(node: Node) -> None:

@@ -48,9 +48,10 @@ const char *suspension_of_call(const struct node *node, struct call *call)
     const struct suspension *suspension = &node->request.suspension;
     const struct operation *operation = call->request.page ? NULL : find_in_call(suspension, call);
     if (!operation) return NULL;
-    const char *cause = operation_set_has(&suspension->causes.configured, operation)
-                            ? "by its --suspend setting"
-                            : "for up to an hour, because the node has crashed twice in that read";
+    const char *cause =
+        operation_set_has(&suspension->causes.configured, operation)
+            ? "by its --suspend setting"
+            : "for up to an hour or until SIGHUP, because the node has crashed twice in that read";
     struct slice detail =
         arena_printf(&call->arena, "%s is suspended on this node %s", operation->name, cause);
     return (const char *)detail.data;
