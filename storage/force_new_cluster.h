@@ -9,8 +9,8 @@
  * a lower average rate. The highest rate measured is 46,000 per second, and only for seconds. The alert
  * CoorddRevisionsAheadOfClock reports a cluster that has outrun the clock.
  *
- * A lease ID is the index shifted left by 20 bits and must fit into 64 bits. That suffices until 2043,
- * when a different rule will be needed. */
+ * A lease ID is the index shifted left by 20 bits and must fit into 64 bits. At the first rate, that would last
+ * only until 2042. From 2040 on, the index therefore rises by one for every millisecond, which lasts until 2114. */
 #ifndef COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 #define COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 
@@ -18,6 +18,7 @@
 
 #define NEW_CLUSTER_EPOCH_MS UINT64_C(1767225600000)
 #define NEW_CLUSTER_PER_MS 32
+#define NEW_CLUSTER_SLOWER_MS UINT64_C(2208988800000) /* the start of 2040 */
 /* The state's index is advanced by this much if the index derived from the clock is not above it. That
  * happens if the clock is wrong or the old cluster appended very many entries. */
 #define NEW_CLUSTER_GAP (UINT64_C(1) << 34)

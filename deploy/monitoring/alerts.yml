@@ -123,9 +123,11 @@ groups:
           summary: The state of {{ $labels.instance }} fills {{ $value | humanizePercentage }} of a memory map that does not grow
           description: Writes that need space get 507 at 75%. Delete data, or raise the limit on address space (ulimit -v, LimitAS).
 
-      # A restore starts at 32,000 revisions for each second since 2026-01-01.
+      # A restore starts at 32,000 revisions for each second since 2026-01-01, and 1,000 for each since 2040-01-01.
       - alert: CoorddRevisionsAheadOfClock
-        expr: max by (job) (coordd_raft_last_index) / 32000 + 1767225600 - time() > 0
+        expr: >-
+          max by (job) (coordd_raft_last_index / 32000 + clamp_min(coordd_raft_last_index - 14136422400000, 0) * 31 / 32000)
+          + 1767225600 - time() > 0
         for: 1m
         labels: {severity: warning}
         annotations:

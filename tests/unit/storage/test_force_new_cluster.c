@@ -166,8 +166,11 @@ static void there_is_an_end_of_it(void **state)
     make_rows(&f->from, 300, 100);
     struct state_mark mark = {.applied = 1, .term = 1, .time_ms = noon};
     uint64_t years = HOUR_MS * 24 * 365;
-    assert_true(begins(f, mark, NEW_CLUSTER_EPOCH_MS + 16 * years) < NEW_CLUSTER_INDEX_MAX);
-    assert_true(begins(f, mark, NEW_CLUSTER_EPOCH_MS + 18 * years) == 0);
+    uint64_t last = index_at(NEW_CLUSTER_SLOWER_MS);
+    assert_true(begins(f, mark, NEW_CLUSTER_SLOWER_MS) == last);
+    assert_true(begins(f, mark, NEW_CLUSTER_SLOWER_MS + 1) == last + 1);
+    assert_true(begins(f, mark, NEW_CLUSTER_SLOWER_MS + 74 * years) == last + 74 * years);
+    assert_true(begins(f, mark, NEW_CLUSTER_SLOWER_MS + 75 * years) == 0);
     assert_non_null(strstr(f->error, "set the clock"));
     assert_true(NEW_CLUSTER_INDEX_MAX << 20 >> 20 == NEW_CLUSTER_INDEX_MAX);
     assert_true(NEW_CLUSTER_INDEX_MAX * 16 < UINT64_C(1) << 52); /* ids of tasks in JSON */
