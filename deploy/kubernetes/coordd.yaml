@@ -109,6 +109,7 @@ spec:
             - {name: http, containerPort: 7400}
             - {name: peers, containerPort: 7401}
           resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"100m","memory":"128Mi"}}
+          resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}] # A node reads its memory limit at startup.
           # A node verifies its data before it listens, so it gets a day to start.
           startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 43200}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5}

@@ -99,6 +99,10 @@ def test_secrets_and_backups_survive_an_upgrade_and_a_reinstallation(api):
     install(api, "kept", "replicas=3")
     secret = get(api, "secret", "coordd-kept")["data"]
     install(api, "kept", "replicas=5")
+    (pod,) = get(api, "statefulset", "coordd-kept")["spec"]["template"]["spec"]["containers"]
+    (members,) = [entry["value"] for entry in pod["env"] if entry["name"] == "COORDD_INITIAL_CLUSTER"]
+    assert re.findall(r"([\w-]+)=", members) == [f"coordd-kept-{number}" for number in range(5)]
+    assert {"resourceName": "memory", "restartPolicy": "RestartContainer"} in pod["resizePolicy"]
     helm(api, "uninstall", "kept")
     assert "deletionTimestamp" not in get(api, "pvc", "coordd-kept-backups")["metadata"]
     install(api, "kept", "replicas=5")

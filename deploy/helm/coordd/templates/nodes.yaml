@@ -75,6 +75,7 @@ spec:
             - {name: zookeeper, containerPort: 2181}
             {{- end }}
           resources: {{ toJson .Values.resources }}
+          resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}] # A node reads its memory limit at startup.
           # A node verifies its data before it listens, so it gets a day to start.
           startupProbe: {httpGet: {path: /livez, port: api}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 43200}
           readinessProbe: {httpGet: {path: /readyz, port: api}, periodSeconds: 5, timeoutSeconds: 5}
