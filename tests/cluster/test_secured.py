@@ -5,6 +5,7 @@ import re
 import pytest
 
 from tests.cluster.machines import GUIDE, Machines
+from tests.support.node import until
 
 SETUP = ["1. Create the certificates and secrets", "2. Configure and start the nodes", "3. Check the cluster",
          "4. Give an application a token"]
@@ -30,6 +31,21 @@ def test_the_page_secures_a_cluster(tmp_path):
         assert_no_certificate_warnings(machines)
         # Python 3.13 verifies certificates as strictly as this.
         machines.run("openssl verify -x509_strict -CAfile secrets/clients.pem secrets/n1/tls.pem secrets/clients/*/client.pem")
+
+
+def test_the_page_renews_expired_certificates(tmp_path):
+    with Machines(tmp_path, 3) as machines:
+        for heading in SETUP[:3]:
+            machines.follow("secured-cluster.md", heading)
+        machines.run("""coordd put order paid
+            for i in 1 2 3; do for pair in tls:clients peer:peers; do
+                file=secrets/n$i/${pair%:*} ca=secrets/${pair#*:}
+                openssl x509 -x509toreq -in $file.pem -key $file.key -copy_extensions copy | openssl x509 -req -days -1 \\
+                    -copy_extensions copy -CA $ca.pem -CAkey $ca.key -out machines/10.0.0.$i/etc/${pair%:*}.pem
+            done; ssh root@10.0.0.$i systemctl restart coordd; done""")
+        until(lambda: "exit 60" in call_by_name(machines), "the certificate is rejected", pause_s=0.05)
+        machines.follow("secured-cluster.md", "Renew expired certificates")
+        assert "paid" in machines.run("coordd get order")
 
 
 @pytest.mark.campaign
