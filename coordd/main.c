@@ -96,10 +96,11 @@ static void wait_for_the_end(const struct config *config, struct secret_set *adm
 }
 
 /* A node that is alone is ready within a few turns; others say so when they are. */
-static void wait_until_ready(struct mailbox *mailbox)
+static bool wait_until_ready(struct mailbox *mailbox, int limit_s)
 {
-    for (int i = 0; i < 100000 && !mailbox_view(mailbox).ready; i++)
+    for (int i = 0; i < limit_s * 5000 && !mailbox_view(mailbox).ready; i++)
         nanosleep(&(struct timespec){.tv_nsec = 200000}, NULL);
+    return mailbox_view(mailbox).ready;
 }
 
 static struct node *open_node(const struct config *config, const struct secret_set *admin,
@@ -162,7 +163,7 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
                       struct mailbox *mailbox, const sigset_t *signals)
 {
     struct watchdog watchdog = {.mailbox = mailbox};
-    bool alone = node_serves_at_once(node);
+    bool alone = node_serves_at_once(node), listens_first = node_starts_alone(node);
     check_peer_port(config, node_peers(node));
     suspending_begin(node, config);
     bool crashed = begin_run(config->data_dir, node);
@@ -171,7 +172,8 @@ static int serve_node(const struct config *config, struct secret_set *admin, str
         node_close(node);
         return 1;
     }
-    if (alone) wait_until_ready(mailbox);
+    if (alone) wait_until_ready(mailbox, 20);
+    if (listens_first) alone = wait_until_ready(mailbox, 5);
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
         node_set_etcd_url(node, etcd_url(api));

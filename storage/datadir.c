@@ -122,7 +122,7 @@ static void note(void *context, const char *name)
     else if (strcmp(name, RESTORING) == 0)
         listing->restoring = true;
     else if (strcmp(name, "log") == 0 || is_state(name) || strcmp(name, "members") == 0 ||
-             strcmp(name, "damaged") == 0)
+             strcmp(name, "damaged") == 0 || strcmp(name, DATADIR_REJOIN) == 0)
         listing->used = true;
     else if (name[0] != '.' && strcmp(name, "lost+found") != 0 && strcmp(name, "LOCK") != 0 &&
              strcmp(name, "ballast") != 0 && strcmp(name, NODE_ID) != 0 && strcmp(name, "snap") != 0)

@@ -8,7 +8,10 @@
  *   runs         the node's incarnations (incarnation_file.h)
  *   members, damaged, repairing, repairs
  *                the progress of a repair, and what it needs (coordd/node/cluster/repair.c)
- *   quarantine/  the damaged files of the last repair (quarantine.h)
+ *   rejoin       in a fresh directory, forbids the node to start a new cluster
+ *   former-members, claimed
+ *                see former_members.h and foreign_peers.h in coordd/node/cluster
+ *   quarantine/  the files that the last repair or rejoin has set aside (quarantine.h)
  *   oversized-*  names a log entry that the next start applies to a copy of the state
  *   ballast      space reserved for recovering from a full disk (ballast.h)
  *   log/         the Raft log (raftlog.h)
@@ -23,6 +26,7 @@
 struct datadir;
 
 enum { DATADIR_PATH_MAX = 399 };
+#define DATADIR_REJOIN "rejoin"
 
 /* Locks the directory, and creates it (mode 0700, without its parents) if it does not exist. Returns NULL
  * if it is in use, is on a network file system, or does not belong to coordd. `error` then holds one line

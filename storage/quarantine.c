@@ -8,8 +8,6 @@
 #include <ftw.h>
 #include <sys/stat.h>
 
-#define QUARANTINE "quarantine"
-
 enum { RESERVE_BYTES = 4 * RAFTLOG_SEGMENT_BYTES, OPEN_DIRECTORIES = 4 };
 
 static _Thread_local int64_t counted_bytes; /* nftw passes no context. */
@@ -57,7 +55,9 @@ static void move_entry(void *context, const char *name)
         return;
     datadir_inside(move->directory, name, from);
     snprintf(to, sizeof to, "%s/" QUARANTINE "/%s", move->directory->path, name);
-    if (!move->error) move->error = disk_rename(from, to);
+    if (move->error) return;
+    remove_tree(to);
+    move->error = disk_rename(from, to);
 }
 
 bool quarantine_data(struct datadir *directory, uint64_t node, char *error, size_t error_size)
@@ -66,13 +66,16 @@ bool quarantine_data(struct datadir *directory, uint64_t node, char *error, size
     struct move move = {.directory = directory};
     datadir_inside(directory, "ballast", path);
     disk_remove(path);
+    datadir_inside(directory, "log", path);
+    bool has_log = !datadir_fresh(directory) && disk_size_at(path) >= 0;
     datadir_inside(directory, QUARANTINE, path);
-    remove_tree(path);
+    if (has_log) remove_tree(path);
     int failed = disk_make_directory(path);
-    if (!failed) failed = disk_list(directory->path, move_entry, &move);
+    if (!failed && has_log) move_entry(&move, "log"); /* From here on, a repeated call deletes nothing. */
+    if (!failed && !datadir_fresh(directory)) failed = disk_list(directory->path, move_entry, &move);
     if (!failed) failed = move.error ? move.error : disk_sync_directory(path);
     if (failed)
-        return FAILURE(error, error_size, "cannot move the damaged files to %s: %s; check the disk", path,
+        return FAILURE(error, error_size, "cannot move the data to %s: %s; check the disk", path,
                        strerror(-failed));
     directory->node = node;
     return datadir_discard(directory, error, error_size);

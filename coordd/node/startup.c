@@ -15,6 +15,7 @@
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/disk/committing.h"
@@ -150,7 +151,7 @@ bool startup_open_peers(struct node *node, char *error, size_t error_size)
     const struct raft_config *config = node->raft ? raft_config_in_force(node->raft) : NULL;
     const struct raft_member *self = config ? raft_config_member(config, node->identity.node) : NULL;
     const struct repair *repair = &node->cluster.repair;
-    if (!self && repair->phase != REPAIR_NONE)
+    if (!self && (repair->phase != REPAIR_NONE || settings->rejoins))
         self = raft_config_member(&repair->config, repair->identity.node);
     const char *known = self && self->address[0] ? self->address : NULL;
     const char *named = addresses_named(node, node->identity.name);
@@ -170,6 +171,8 @@ bool startup_open_peers(struct node *node, char *error, size_t error_size)
         .secret_file = settings->cluster_secret_file,
         .second_secret_file = settings->second_cluster_secret_file,
         .is_client = client_names_has,
+        .standing = foreign_peers_standing,
+        .meet = foreign_peers_meet,
         .context = node,
         .cert_file = settings->peer_cert,
         .key_file = settings->peer_key,
@@ -181,6 +184,7 @@ bool startup_open_peers(struct node *node, char *error, size_t error_size)
         .heartbeat_ms = settings->heartbeat_ms};
     node->peers = peers_open(&peers, error, error_size);
     if (!node->peers) return false;
+    former_members_open(node);
     foreign_peers_begin(node);
     if (settings->level < LEVEL_NEWEST)
         LOG(INFO, "--max-level limits the cluster level: newer features stay off until it is lifted",
@@ -198,6 +202,8 @@ bool startup_take_directory(struct node *node, char *error, size_t error_size)
             "the data directory is on a pass-through file system: durability depends on the host honoring "
             "flushes",
             {"data_dir", settings->data_dir}, {"type", datadir_passed_on_by(node->directory)});
+    node->settings.rejoins =
+        datadir_fresh(node->directory) && small_file_exists(settings->data_dir, DATADIR_REJOIN);
     if (!addresses_read(node, error, error_size)) return node_misconfigured(node);
     snprintf(node->identity.name, sizeof node->identity.name, "%s", settings->name ? settings->name : "n1");
     return true;
@@ -207,7 +213,7 @@ bool startup_identify(struct node *node, char *error, size_t error_size)
 {
     const struct repair *repair = &node->cluster.repair;
     bool repairs = repair->phase == REPAIR_WAITING;
-    if (repairs && repair->identity.node)
+    if ((repairs || (node->settings.rejoins && !node->settings.name)) && repair->identity.node)
         memcpy(node->identity.name, repair->identity.name, sizeof node->identity.name);
     node->identity.node = repairs ? random_number() : datadir_node(node->directory, error, error_size);
     return node->identity.node != 0;

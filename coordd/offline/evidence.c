@@ -217,7 +217,7 @@ static bool has_failed_there(const struct evidence_check *check, char *error)
                    (unsigned long long)check->before);
 }
 
-bool evidence_allows(const struct evidence_check *check, char error[OFFLINE_ERROR])
+bool evidence_allows(struct evidence_check *check, char error[OFFLINE_ERROR])
 {
     if (check->before && !has_failed_there(check, error)) return false;
     const struct raftlog_found *log = &check->contents->found;
@@ -231,6 +231,7 @@ bool evidence_allows(const struct evidence_check *check, char error[OFFLINE_ERRO
     if (good) {
         require_all(&comparison);
         good = accepts_unproven(&comparison);
+        check->is_lossless = !comparison.unproven.size;
     }
     buffer_free(&comparison.heard);
     buffer_free(&comparison.unproven);

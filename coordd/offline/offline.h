@@ -31,7 +31,7 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
 /* Prints notes about the new cluster: who owns its files, which writes it lacks, its access control, and a
  * warning if the clock, which determines its first revision, may be wrong. `last` is the index of the last
  * entry taken over from the old cluster. */
-void offline_print_notes(struct state *state, uint64_t last, unsigned user);
+void offline_print_notes(struct state *state, uint64_t last, unsigned user, bool is_lossless);
 /* Closes the state, the log and the directory, as far as they are open. `directory` may be NULL. */
 void offline_end(struct datadir *directory, struct datadir_contents *contents);
 

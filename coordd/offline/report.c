@@ -27,20 +27,21 @@ static void loss_report(struct state *state, uint64_t last)
          "Fencing tokens, revisions and IDs continue above the old ones.\n");
 }
 
-static void access_report(struct rows *rows)
+static void access_report(struct rows *rows, bool is_lossless)
 {
     size_t tokens = rows_count(rows, key_of(KEY_TOKEN)), policies = rows_count(rows, key_of(KEY_POLICY));
     bool on = access_is_on(rows);
     if (!on && !tokens && !policies) return;
     printf("Access control is %s, with %zu access %s and %zu %s.\n", on ? "on" : "off", tokens,
            tokens == 1 ? "token" : "tokens", policies, policies == 1 ? "policy" : "policies");
-    puts(
-        "Tokens that were revoked after this state was saved are valid again. Repeat all later revocations,\n"
-        "rotations and policy changes before clients connect.");
+    if (!is_lossless)
+        puts("Tokens that were revoked after this state was saved are valid again. Repeat all later "
+             "revocations,\n"
+             "rotations and policy changes before clients connect.");
     puts("The admin token is not part of the data, so start the node with --admin-token-file.");
 }
 
-void offline_print_notes(struct state *state, uint64_t last, unsigned user)
+void offline_print_notes(struct state *state, uint64_t last, unsigned user, bool is_lossless)
 {
     struct state_mark mark = state_mark(state);
     if (user) printf("The new files belong to user %u, who owns the directory.\n", user);
@@ -49,6 +50,9 @@ void offline_print_notes(struct state *state, uint64_t last, unsigned user)
             "warning: the clock of this machine is behind the data. New fencing tokens are derived from the "
             "time, so if the clock is wrong, correct it and repeat this command before any client connects\n",
             stderr);
-    loss_report(state, last);
-    access_report(state_rows(state));
+    if (is_lossless)
+        puts("The evidence shows that no acknowledged write was lost.");
+    else
+        loss_report(state, last);
+    access_report(state_rows(state), is_lossless);
 }

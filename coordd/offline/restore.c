@@ -81,7 +81,7 @@ static void report(const struct restore *restore, const char *data_dir)
     if (restore->is_etcd)
         restore_etcd_report(&restore->etcd);
     else
-        offline_print_notes(restore->contents.state, restore->file.last, restore->user);
+        offline_print_notes(restore->contents.state, restore->file.last, restore->user, false);
 }
 
 /* An admin token turns access control on at the start. The import from etcd has its own warning about users. */

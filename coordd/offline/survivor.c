@@ -97,12 +97,18 @@ static bool apply_log(struct survivor *survivor, uint64_t before)
     return good;
 }
 
-/* Returns this node's entry in the newest cluster configuration that it has, so that it keeps its address. */
-static struct raft_member find_self(const struct raftlog_found *found)
+struct raft_config survivor_members(const struct raftlog_found *found)
 {
     struct raft_config config = found->config;
     for (size_t i = 0; i < found->entry_count; i++)
         if (found->entries[i].kind == RAFT_CONFIG) raft_config_decode(found->entries[i].payload, &config);
+    return config;
+}
+
+/* Returns this node's entry in the newest cluster configuration that it has, so that it keeps its address. */
+static struct raft_member find_self(const struct raftlog_found *found)
+{
+    struct raft_config config = survivor_members(found);
     const struct raft_member *member = raft_config_member(&config, found->identity.node);
     if (member) return *member;
     struct raft_member self = {.node = found->identity.node};

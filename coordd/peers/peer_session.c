@@ -7,6 +7,7 @@
 
 enum { SEALED_HEAD = PEER_HEAD_SIZE + PEER_MAC_SIZE, NONCE_MARK_SIZE = 4 };
 enum { NONCE_BINDING_SIZE = PEER_NONCE_SIZE - NONCE_MARK_SIZE };
+#define FOREIGN "a node of another cluster"
 static const uint8_t strict_mark[NONCE_MARK_SIZE] = {'t', 'l', 's', '0'};
 static const uint8_t tolerant_mark[NONCE_MARK_SIZE] = {'t', 'l', 's', '1'};
 
@@ -149,6 +150,26 @@ static bool is_newcomer(const struct peers_identity *mine, const struct peer_gre
     return !mine->cluster != !theirs->cluster;
 }
 
+/* Both sides must decide alike, so each reads its own level from its greeting, which a long name leaves without one. */
+static struct peer_greeting sent_greeting(const struct peer_session *session)
+{
+    struct peer_greeting mine;
+    struct slice sent =
+        slice_of(session->greetings + (session->dials ? 0 : PEER_GREETING_SIZE), PEER_GREETING_SIZE);
+    return peer_greeting_decode(sent, &mine) ? mine : (struct peer_greeting){0};
+}
+
+static bool both_support(const struct peer_session *session, uint64_t level)
+{
+    return sent_greeting(session).level >= level && session->theirs.level >= level;
+}
+
+static bool can_meet(const struct peer_session *session)
+{
+    return session->world->standing && both_support(session, PEERS_MEETING_LEVEL) &&
+           session->theirs.secret == has_secret(session) && !name_objection(session);
+}
+
 /* 0: none. */
 static enum peer_refusal objection(const struct peer_session *session, const char **why)
 {
@@ -158,9 +179,9 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
         *why = "the connection leads back to this node";
         return PEER_REFUSES_SELF;
     }
-    if (theirs->cluster && mine->cluster && theirs->cluster != mine->cluster) {
-        *why = "a node of another cluster";
-        return PEER_REFUSES_CLUSTER;
+    if (session->foreign) {
+        *why = FOREIGN;
+        return can_meet(session) ? 0 : PEER_REFUSES_CLUSTER;
     }
     if (theirs->to && theirs->to != mine->node && !is_newcomer(mine, theirs)) {
         *why = "a different node than expected is at this address";
@@ -182,20 +203,6 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
     return *why ? PEER_REFUSES_NAME : 0;
 }
 
-/* Both sides must decide alike, so each reads its own level from its greeting, which a long name leaves without one. */
-static struct peer_greeting sent_greeting(const struct peer_session *session)
-{
-    struct peer_greeting mine;
-    struct slice sent =
-        slice_of(session->greetings + (session->dials ? 0 : PEER_GREETING_SIZE), PEER_GREETING_SIZE);
-    return peer_greeting_decode(sent, &mine) ? mine : (struct peer_greeting){0};
-}
-
-static bool both_support(const struct peer_session *session, uint64_t level)
-{
-    return sent_greeting(session).level >= level && session->theirs.level >= level;
-}
-
 static void agree(struct peer_session *session)
 {
     if (seals_frames(session)) {
@@ -205,7 +212,9 @@ static void agree(struct peer_session *session)
     }
     session->has_parity = both_support(session, PEER_PARITY_LEVEL);
     session->stage = PEER_AGREEING;
-    peer_session_send(session, slice_of(NULL, 0));
+    if (session->foreign)
+        session->own_standing = session->world->standing(session->world, session->theirs.name);
+    peer_session_send(session, slice_of(&session->own_standing, session->foreign));
 }
 
 static void add_proof(struct peer_session *session)
@@ -267,8 +276,10 @@ static size_t take_greeting(struct peer_session *session, struct slice bytes)
     }
     const char *why;
     char where[PEER_WHERE_SIZE];
+    uint64_t ours = session->world->identity->cluster, theirs = session->theirs.cluster;
+    session->foreign = ours && theirs && ours != theirs;
     enum peer_refusal code = objection(session, &why);
-    if (!code && session->world->is_taken &&
+    if (!code && !session->foreign && session->world->is_taken &&
         session->world->is_taken(session->world, &session->theirs, where)) {
         code = PEER_REFUSES_TWIN;
         why = where;
@@ -313,6 +324,17 @@ static size_t take_proof(struct peer_session *session, struct slice bytes)
 
 /* --- frames --- */
 
+/* This side's standing may still be in `out`. */
+static void end_meeting(struct peer_session *session, uint8_t standing)
+{
+    size_t unsent = session->out.size;
+    peer_session_end(session, FOREIGN);
+    session->out.size = unsent;
+    session->code = PEER_REFUSES_CLUSTER;
+    session->met = true;
+    session->their_standing = standing;
+}
+
 static size_t take_frame(struct peer_session *session, struct slice bytes, struct slice *body)
 {
     size_t head = seals_frames(session) ? SEALED_HEAD : PEER_HEAD_SIZE;
@@ -325,7 +347,7 @@ static size_t take_frame(struct peer_session *session, struct slice bytes, struc
         peer_session_end(session, "a frame whose size is damaged or too large");
         return 0;
     }
-    if (session->stage == PEER_AGREEING && size) {
+    if (session->stage == PEER_AGREEING && size != session->foreign) {
         peer_session_end(session, "a frame before the handshake was complete");
         return 0;
     }
@@ -341,6 +363,10 @@ static size_t take_frame(struct peer_session *session, struct slice bytes, struc
             peer_session_end(session, "a frame that was not authenticated with the cluster secret");
             return 0;
         }
+    }
+    if (session->foreign) {
+        end_meeting(session, inside.data[0]);
+        return head + size;
     }
     if (session->stage == PEER_AGREEING) {
         session->stage = PEER_UP;

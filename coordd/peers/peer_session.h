@@ -21,12 +21,15 @@
  * counts as one with a peer of level 6. It is accepted only if one side's cluster level is from 2 to 6, and neither
  * side's is higher. Such a cluster accepts unbound sessions from older nodes anyway.
  *
+ * Nodes of different clusters reject each other's greeting, unless both have level 10 or higher. They then authenticate as
+ * usual, but each "ready" carries one byte, the sender's standing, and the session ends instead of coming up.
+ *
  * Invariants:
  * 1. Nothing that the peer sends is trusted until it has passed all checks. Until then, the session allocates
  *    no memory for it.
  * 2. A session is up only after the peer has confirmed that it accepts this side. This is necessary because a
  *    TLS 1.3 client finishes its handshake before the server has verified its certificate.
- * 3. After a session has ended, it consumes and sends nothing, except for a refusal in `out`. */
+ * 3. After a session has ended, it consumes and sends nothing, except for a refusal or a standing in `out`. */
 #ifndef COORDD_PEER_SESSION_H
 #define COORDD_PEER_SESSION_H
 
@@ -62,6 +65,8 @@ struct peer_world {
                      char where[PEER_WHERE_SIZE]);
     /* Whether the certificate with this name is known to belong to a client. May be NULL. */
     bool (*is_client)(const struct peer_world *world, const char *name);
+    /* Returns the byte for a node of another cluster. May be NULL. */
+    uint8_t (*standing)(const struct peer_world *world, const char *name);
 };
 
 struct peer_session {
@@ -72,6 +77,8 @@ struct peer_session {
     size_t secret;     /* index into world->secrets, modulo their count */
     enum peer_stage stage;
     bool was_up, bound, proxied;
+    bool foreign, met; /* The peer's greeting named another cluster; its standing has arrived. */
+    uint8_t own_standing, their_standing;
     bool has_parity; /* of the frame sizes (peer_frame.h) */
     struct peer_greeting theirs;
     /* The dialling side's greeting, the accepting side's, and the TLS binding if the session is bound. */

@@ -202,7 +202,7 @@ static bool is_fallback(const struct target *target)
     return target->tried > 1 && target->good_is_extra && !more_addresses(target);
 }
 
-bool target_down(struct peers *peers, struct peer_link *link)
+bool target_down(struct peers *peers, struct peer_link *link, bool foreign)
 {
     struct target *target = target_of(peers, link);
     if (!target) return link->session.dials;
@@ -218,7 +218,7 @@ bool target_down(struct peers *peers, struct peer_link *link)
         if (link->refused) note_refusal(peers, target, link->from);
     }
     target->twin = link->session.code == PEER_REFUSES_TWIN;
-    target->foreign = link->session.code == PEER_REFUSES_CLUSTER;
+    target->foreign = foreign;
     if (!more_addresses(target)) back_off(target);
     return true;
 }

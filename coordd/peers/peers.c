@@ -58,6 +58,12 @@ static bool is_client(const struct peer_world *world, const char *name)
            peers->settings.is_client(peers->settings.context, name);
 }
 
+static uint8_t standing(const struct peer_world *world, const char *name)
+{
+    const struct peers *peers = CONTAINER_OF(world, struct peers, world);
+    return peers->settings.standing(peers->settings.context, name);
+}
+
 struct peers *peers_open(const struct peers_settings *settings, char *error, size_t error_size)
 {
     struct peers *peers = memory_new(sizeof *peers);
@@ -75,7 +81,8 @@ struct peers *peers_open(const struct peers_settings *settings, char *error, siz
                                        .floor = settings->floor,
                                        .process = random_number(),
                                        .is_taken = is_taken,
-                                       .is_client = is_client};
+                                       .is_client = is_client,
+                                       .standing = settings->standing ? standing : NULL};
     peers->listen_fd = peers->found_fd = -1;
     if (peers_prepare(peers, error, error_size)) return peers;
     peers_close(peers);
@@ -184,6 +191,16 @@ static bool lingers(struct peer_link *link)
     return true;
 }
 
+/* Reports a meeting to the node, and returns whether the link led to a node that may serve another cluster. */
+static bool ends_at_rival(const struct peers *peers, const struct peer_session *session)
+{
+    struct peers_meeting meeting = {session->theirs.name, session->theirs.cluster, session->own_standing,
+                                    session->their_standing};
+    if (session->met) return !peers->settings.meet(peers->settings.context, &meeting);
+    /* A meeting that was only interrupted proves nothing, and the next dial repeats it. */
+    return session->code == PEER_REFUSES_CLUSTER || (session->foreign && session->code);
+}
+
 /* Only right after a whole pass of the loop: h2o's lists break when a socket is closed of which it has still
  * to report what was written. */
 static void sweep(struct peers *peers)
@@ -191,7 +208,7 @@ static void sweep(struct peers *peers)
     for (size_t i = peers->link_count; i-- > 0;) {
         struct peer_link *link = peers->links[i];
         if (!peer_link_over(link) || lingers(link)) continue;
-        if (!target_down(peers, link)) complain(peers, link);
+        if (!target_down(peers, link, ends_at_rival(peers, &link->session))) complain(peers, link);
         peer_traffic_link_ended(peers, link);
         peers->links[i] = peers->links[--peers->link_count];
         peer_link_free(link);

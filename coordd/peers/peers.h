@@ -26,8 +26,9 @@ enum {
     /* The maximum number of bytes queued for one slow peer. Further frames are dropped. A node with little
      * memory queues less, but at least half as much. */
     PEERS_QUEUE_MAX = 16 * 1024 * 1024,
-    PEERS_BUSY_BYTES = 4096, /* see peers_is_busy */
-    PEERS_BINDING_LEVEL = 7, /* From this cluster level on, no proxy may terminate TLS (peer_session.h). */
+    PEERS_BUSY_BYTES = 4096,  /* see peers_is_busy */
+    PEERS_BINDING_LEVEL = 7,  /* From this cluster level on, no proxy may terminate TLS (peer_session.h). */
+    PEERS_MEETING_LEVEL = 10, /* Nodes that support this level exchange their standing across clusters. */
     PEERS_TARGETS_MAX = 4 * RAFT_MEMBERS_MAX
 };
 
@@ -43,6 +44,13 @@ struct peers_identity {
     const char *name;
 };
 
+/* What an authenticated node of another cluster and this node have told each other. */
+struct peers_meeting {
+    const char *name;
+    uint64_t cluster;
+    uint8_t ours, theirs;
+};
+
 struct peers_settings {
     struct peers_identity identity;
     const char *listen;    /* HOST:PORT, or NULL for a single node without a peer port */
@@ -55,6 +63,10 @@ struct peers_settings {
     const char *cert_file, *key_file, *ca_file; /* authentication by certificates */
     /* Whether the certificate with this name belongs to a client; see peers_check_client_cas. May be NULL. */
     bool (*is_client)(void *context, const char *name);
+    /* `standing` returns the byte for a node of another cluster. `meet` gets the result, and returns true if that node has
+     * stopped serving. Both are called while the links are driven, and both may be NULL. */
+    uint8_t (*standing)(void *context, const char *name);
+    bool (*meet)(void *context, const struct peers_meeting *meeting);
     void *context;
     uint64_t level; /* the highest cluster feature level that this node supports (coord/level.h) */
     /* Points to the lowest level that a peer must support, which can increase at any time. NULL means no
@@ -172,7 +184,7 @@ struct peer_link_state {
      * address. */
     bool twin;
     bool refused;      /* No process listens at its address. */
-    size_t foreign;    /* the number of its addresses at which a node of another cluster responds */
+    size_t foreign;    /* the number of its addresses at which a node of another cluster may be serving */
     uint64_t since_ms; /* CLOCK_BOOTTIME of the last change; 0 if never connected */
     char error[128];   /* why the link is down, such as "connection refused" */
 };

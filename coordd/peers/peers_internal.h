@@ -59,7 +59,7 @@ struct target {
     uint64_t dial_at_ms, backoff_ms, changed_ms;
     char error[128];
     bool twin;    /* The peer is connected to another process that has this node's ID. */
-    bool foreign; /* The peer belongs to another cluster. */
+    bool foreign; /* The peer may be serving another cluster. */
     /* The process ID in the node's latest greeting, over any link. This field and `reached` are zero if
      * the node was never connected or has exited since. */
     uint64_t process;
@@ -122,7 +122,7 @@ void target_up(struct peers *peers, struct peer_link *link);
  * means that the process of its previous link has exited. */
 bool target_met(struct peers *peers, const struct peer_link *link);
 /* Call this when a link has ended. Returns false for an incoming link, which belongs to no target. */
-bool target_down(struct peers *peers, struct peer_link *link);
+bool target_down(struct peers *peers, struct peer_link *link, bool foreign);
 
 /* peer_traffic.c */
 void peer_traffic_link_up(struct peers *peers, const struct peer_link *link);

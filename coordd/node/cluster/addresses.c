@@ -170,7 +170,7 @@ void addresses_broadcast(struct node *node)
 
 static size_t add_target(struct peers_target *targets, size_t count, uint64_t node, const char *address)
 {
-    if (!address || !*address) return count;
+    if (!address || !*address || count == PEERS_TARGETS_MAX) return count;
     for (size_t i = 0; i < count; i++)
         if (targets[i].node == node && strcmp(targets[i].address, address) == 0) return count;
     targets[count] = (struct peers_target){node, address};
@@ -189,7 +189,9 @@ bool addresses_changed(struct node *node)
 {
     struct addresses *addresses = &node->cluster.addresses;
     forget_stale(node);
-    bool changed = addresses->changed || addresses->dials_join != should_dial_join(node);
+    bool changed = addresses->changed || addresses->dials_join != should_dial_join(node) ||
+                   addresses->former_changes != node->cluster.former_members.changes;
+    addresses->former_changes = node->cluster.former_members.changes;
     addresses->changed = false;
     addresses->dials_join = should_dial_join(node);
     return changed;
@@ -222,6 +224,13 @@ size_t addresses_all(const struct node *node, bool probes, struct peers_target t
         count = add_target(targets, count, member->node, entry->advertised);
         count = add_target(targets, count, member->node, entry->relayed);
     }
-    return node->cluster.addresses.dials_join || probes ? add_target(targets, count, 0, node->settings.join)
-                                                        : count;
+    if (node->cluster.addresses.dials_join || probes)
+        count = add_target(targets, count, 0, node->settings.join);
+    const struct raft_config *former = &node->cluster.former_members.list;
+    for (size_t i = 0; i < former->member_count; i++) {
+        const struct raft_member *member = &former->members[i];
+        count = add_target(targets, count, member->node, member->address);
+        count = add_target(targets, count, member->node, addresses_named(node, member->name));
+    }
+    return count;
 }

@@ -16,23 +16,28 @@
  *    that long, and reports that it found no live cluster, before the founder proceeds.
  *    A legacy founder does not wait, so a newer node also listens before it enters a cluster that another
  *    node has bootstrapped.
+ *    A node that has a peer port but names no cluster listens in the same way, and then bootstraps alone.
  *
  * Joining. The node asks to be added, and starts as a learner. If the cluster has a member with the same
  * name and a different ID, that member has lost its disk or is running elsewhere. This node never votes
  * under the old ID. The leader replaces the old member once it has become unreachable (membership.c),
- * and never replaces a member that it can reach. A node with damaged data joins in the same way (repair.c). */
+ * and never replaces a member that it can reach. A node with damaged data joins in the same way (repair.c),
+ * and so does one after `coordd recover --rejoin`. Neither takes part in bootstrapping. */
 #include "coordd/node/cluster/bootstrap.h"
 
 #include "base/memory.h"
 #include "coord/level.h"
+#include "coord/lineage.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/belonging.h"
 #include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/repair.h"
 #include "coordd/node/cluster/reports.h"
 #include "coordd/node/cluster/restored.h"
+#include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/pending.h"
@@ -87,7 +92,7 @@ _Static_assert(NAMES_SIZE > RAFT_VOTERS_MAX * RAFT_NAME_SIZE, "all names, with a
 
 bool bootstrap_wanted(const struct node_settings *settings)
 {
-    return settings->initial_cluster || settings->join;
+    return settings->initial_cluster || settings->join || settings->rejoins || settings->peer_listen;
 }
 
 static bool is_repairing(const struct node *node)
@@ -95,9 +100,20 @@ static bool is_repairing(const struct node *node)
     return node->cluster.repair.phase == REPAIR_WAITING;
 }
 
+static bool was_member(const struct node *node)
+{
+    return is_repairing(node) || node->settings.rejoins;
+}
+
+bool node_starts_alone(const struct node *node)
+{
+    return node->cluster.bootstrap && !node->settings.initial_cluster && !node->settings.join &&
+           !was_member(node);
+}
+
 bool bootstrap_open(struct node *node, const struct restore_origin *origin, char *error, size_t error_size)
 {
-    bool may_found = node->settings.initial_cluster && !is_repairing(node);
+    bool may_found = node->settings.initial_cluster && !was_member(node);
     if (origin && node->settings.join)
         snprintf(error, error_size,
                  "the data directory holds a restored backup, which starts a new cluster, but --join joins "
@@ -225,18 +241,31 @@ static bool found_no_live_cluster(const struct node *node)
     return node->cluster.bootstrap->listened_ms >= LISTEN_MS && !cluster_may_be_alive(node);
 }
 
-static bool may_bootstrap(const struct node *node)
+static bool founders_agree(const struct node *node)
 {
+    if (node_starts_alone(node)) return true;
     const struct raft_config *named = &node->cluster.addresses.named;
     const char *chosen = named->member_count ? choose_founder(node) : NULL;
     char names[NAMES_SIZE];
-    if (!chosen || !is_self(node, chosen) || !found_no_live_cluster(node)) return false;
+    if (!chosen || !is_self(node, chosen)) return false;
     list_names(node, names);
     for (size_t i = 0; i < named->member_count; i++)
         if (!is_self(node, named->members[i].name) &&
             !agrees(node, &node->cluster.bootstrap->founders[i], names))
             return false;
     return true;
+}
+
+/* `other` is the cluster that has just sent its configuration, or NULL. */
+static enum belonging decide(const struct node *node, const struct other_cluster *other)
+{
+    return belonging_decide(
+        &(struct belonging_facts){.state = BELONGING_WAIT,
+                                  .listened = node->cluster.bootstrap->listened_ms >= LISTEN_MS,
+                                  .other = other,
+                                  .was_member = was_member(node),
+                                  .founders_agree = founders_agree(node),
+                                  .cluster_may_be_alive = cluster_may_be_alive(node)});
 }
 
 /* The configuration that follows a member's greeting can be lost. An announcement asks for it again. */
@@ -341,7 +370,11 @@ static void describe_wait(const struct node *node, struct buffer *text)
                       bootstrap->cluster.member_count && !old
                           ? "it is not repaired, because it is no longer a member"
                           : "it is repaired once the other members form a quorum without it");
-    else if (old)
+    else if (node->settings.rejoins && !bootstrap->cluster.member_count)
+        buffer_add_text(text,
+                        "waiting for its cluster after coordd recover --rejoin; start the member that has "
+                        "the data, or empty the data directory to allow a new cluster");
+    else if (old && !former_members_has_id(old->node))
         buffer_printf(text,
                       "the cluster has a member with this name and a different ID, %016llx; this node "
                       "replaces it once the leader can no longer reach it",
@@ -408,14 +441,19 @@ static void enter_cluster(struct node *node, uint64_t cluster, const struct raft
         _exit(1);
     }
     if (is_repairing(node)) repair_entered(node);
+    if (node->settings.rejoins) small_file_remove(node->settings.data_dir, DATADIR_REJOIN);
     bootstrap_close(node);
     peers_identify(node->peers, node->identity.cluster);
 }
 
 static void try_bootstrap(struct node *node)
 {
-    if (!may_bootstrap(node)) return;
+    if (decide(node, NULL) != BELONGING_BOOTSTRAP) return;
     struct raft_config config = node->cluster.addresses.named;
+    if (!config.member_count) {
+        config = (struct raft_config){.members = {{.membership = RAFT_VOTER}}, .member_count = 1};
+        memcpy(config.members[0].name, node->identity.name, RAFT_NAME_SIZE);
+    }
     for (size_t i = 0; i < config.member_count; i++)
         config.members[i].node = is_self(node, config.members[i].name)
                                      ? node->identity.node
@@ -428,15 +466,23 @@ static void try_bootstrap(struct node *node)
 }
 
 /* Records a cluster that exists without this node. From now on the node asks to be added to it. */
-static void record_existing_cluster(struct node *node, uint64_t from, const struct raft_config *config)
+static void record_existing_cluster(struct node *node, uint64_t from, const struct wire_founded *founded,
+                                    const struct raft_config *config)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    bool known = node->settings.join != NULL;
+    const struct repair *before = &node->cluster.repair;
+    struct other_cluster other = {
+        .knows_this_node = cluster_view_find_member(config, slice_text(node->identity.name)) != NULL,
+        .is_known = node->settings.join != NULL,
+        .is_at_named_address = from == bootstrap->named_member,
+        .has_same_lineage = lineage_of(founded->cluster) == lineage_of(before->identity.cluster),
+        .began_empty = founded->bootstrap.size > 0};
     for (size_t i = 0; i < config->member_count; i++)
-        known |= addresses_named(node, config->members[i].name) != NULL;
-    /* That cluster is dialing a previous user of this node's address. */
-    if (!known && from != bootstrap->named_member) return;
-    if (!known) {
+        other.is_known |= addresses_named(node, config->members[i].name) ||
+                          cluster_view_find_member(&before->config, slice_text(config->members[i].name));
+    enum belonging next = decide(node, &other);
+    if (next == BELONGING_WAIT) return;
+    if (next == BELONGING_EXIT) {
         LOG(ERROR, "refused to start: another cluster is running at the addresses of --initial-cluster",
             {"why", "none of its members is named in --initial-cluster"}, {"name", node->identity.name});
         _exit(1);
@@ -458,13 +504,13 @@ static void receive_founded(struct node *node, uint64_t from, const struct wire_
         if (former && former != founded->cluster) return;
         bootstrap->cluster = current;
         if (repair_is_accepted(node, from, &current)) enter_cluster(node, founded->cluster, NULL);
-    } else if (has_founding && raft_config_member(&founding, node->identity.node)) {
+    } else if (has_founding && !was_member(node) && raft_config_member(&founding, node->identity.node)) {
         bootstrap->founded = founded->cluster;
         bootstrap->founding = founding;
     } else if (raft_config_member(&current, node->identity.node)) {
         enter_cluster(node, founded->cluster, NULL);
     } else {
-        record_existing_cluster(node, from, &current);
+        record_existing_cluster(node, from, founded, &current);
     }
 }
 
@@ -526,7 +572,7 @@ static void receive_frame(struct node *node, const struct peer_frame *frame)
     } else if (frame->greeting) {
         receive_greeting(node, frame);
     } else if (kind == WIRE_RESTORED && !is_repairing(node)) {
-        restored_answer(node, frame, names);
+        restored_answer(node, frame, was_member(node) ? "" : names); /* Only founders need equal lists. */
     } else if (frame->cluster ? kind == WIRE_FOUNDED : kind == WIRE_FOUNDING) {
         void *data = arena_alloc(&node->turn, wire_record(kind)->size);
         if (!record_decode(wire_record(kind), data, body, &node->turn)) return;
@@ -561,6 +607,7 @@ static uint64_t next_member(struct node *node)
         uint64_t member = cluster->members[bootstrap->join_attempts++ % cluster->member_count].node;
         if (peers_state(node->peers, member).up) return member;
     }
+    if (node->settings.rejoins) return 0; /* A greeter may belong to a cluster that lacks the data. */
     for (size_t i = 0; i < RAFT_MEMBERS_MAX && bootstrap->greeters[i]; i++)
         if (peers_state(node->peers, bootstrap->greeters[i]).up) return bootstrap->greeters[i];
     return 0;
@@ -569,7 +616,7 @@ static uint64_t next_member(struct node *node)
 static void request_join(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    bool joins = node->settings.join || bootstrap->cluster.member_count;
+    bool joins = (node->settings.join && !was_member(node)) || bootstrap->cluster.member_count;
     if (is_repairing(node) && !same_name_member(node)) return; /* A removed member stays removed. */
     if (!joins || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
     uint64_t member = next_member(node);
@@ -644,12 +691,11 @@ bool bootstrap_turn(struct node *node)
     reject_calls(node, mail.calls);
     check_duplicate_name(node);
     request_join(node);
-    if (is_repairing(node)) {
+    if (was_member(node) || node_starts_alone(node))
         request_configurations(node);
-    } else {
+    else
         announce_choice(node);
-        try_bootstrap(node);
-    }
+    try_bootstrap(node);
     peers_flush(node->peers);
     view_publish_without_cluster(node);
     return !node->stopped;

@@ -1,37 +1,43 @@
-/* A cluster of one whose --initial-cluster or --join names other nodes checks whether they belong to another
- * cluster. This happens after a recovery, when members were first started without the flag, and when an older
- * version started a restored backup on each member. Clients that are given all addresses would then get the
- * same lock from several clusters.
+/* Keeps a member from serving while a second cluster runs. Clients that are given all addresses would otherwise get the same
+ * lock from both. belonging.h decides, from two kinds of evidence:
  *
- * The node does not begin to serve while any of those peers belongs to another cluster. Once it serves, it
- * stops only if they make up more than half of the other named nodes: a single old member that comes back
- * after a recovery has no quorum, and must not take the recovered cluster down.
- *
- * A node that has refused goes on refusing until another node joins it or it restarts. A peer that has become
- * unreachable may still be serving.
- *
- * A cluster with several members is not checked, because its flags are often out of date. */
+ * - A cluster of one dials the peers that its --initial-cluster or --join names, and counts those that serve another cluster.
+ *   A larger cluster does not, because its flags are often out of date.
+ * - Nodes of different clusters authenticate each other, and exchange their standing before they disconnect. A cluster
+ *   thereby claims the members that it is missing. The claimed node creates a file, so a restart does not end the claim. */
 #ifndef COORDD_NODE_CLUSTER_FOREIGN_PEERS_H
 #define COORDD_NODE_CLUSTER_FOREIGN_PEERS_H
 
 #include "api/call/mailbox.h"
+#include "coordd/node/cluster/belonging.h"
+#include "coordd/peers/peers.h"
+
+#define CLAIMED_FILE "claimed"
+
+extern const char foreign_peers_claimed_detail[]; /* For the errors of a claimed node. */
 
 struct node;
+struct symptom_report;
 
-enum foreign_peers_stage { FOREIGN_SERVING, FOREIGN_PROBING, FOREIGN_REFUSING };
 struct foreign_peers {
-    enum foreign_peers_stage stage;
+    enum belonging state;
     uint64_t dialed_ms; /* When the first connection attempts began; 0 before that. */
 };
 
 void foreign_peers_begin(struct node *node); /* Call this after the peer port has been opened. */
 
+/* These two implement `standing` and `meet` of struct peers_settings. The context is the node. */
+uint8_t foreign_peers_standing(void *context, const char *name);
+bool foreign_peers_meet(void *context, const struct peers_meeting *meeting);
+
 /* Whether the peers that the flags name are to be dialed for this check. */
 bool foreign_peers_wanted(const struct node *node);
 void foreign_peers_tick(struct node *node);
 bool foreign_peers_allow_serving(const struct node *node);
+bool foreign_peers_have_claimed(const struct node *node);
 /* Returns true if it has taken the call, which is then rejected or waits for the first connection
  * attempts. */
 bool foreign_peers_hold(struct node *node, struct call *call);
+void foreign_peers_report(struct node *node, struct symptom_report *report);
 
 #endif

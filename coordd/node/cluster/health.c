@@ -5,6 +5,7 @@
 #include "coord/access/metrics_access.h"
 #include "coord/primitive/diagnosis/diagnosis.h"
 #include "coord/wall_time.h"
+#include "coordd/node/cluster/bootstrap_risk.h"
 #include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/context.h"
 
@@ -72,10 +73,9 @@ void health_tick(struct node *node)
     shown->last_backup_ms = view.last_backup_ms ? view.last_backup_ms + wall_time_ahead_ms(node->rows) : 0;
 
     struct symptom_report report = symptoms_begin(node);
-    if (node->cluster.foreign_peers.stage == FOREIGN_REFUSING)
-        SYMPTOM(&report, &node->turn, FINDING_CLUSTER_SPLIT,
-                "rejects requests, because the peers in its --initial-cluster or --join belong to another "
-                "cluster.");
+    foreign_peers_report(node, &report);
+    former_members_tick(node, &report);
+    bootstrap_risk_report(node, &report);
     open_ports_tick(node, &report, shown->access_gaps);
     const struct raft_member *proxied = peer_info_proxied_member(node);
     if (proxied)

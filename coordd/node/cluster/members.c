@@ -146,10 +146,13 @@ static void update_links(struct node *node)
 void members_send_configuration(struct node *node, uint64_t to)
 {
     struct buffer config = {0}, bootstrap = {0};
-    raft_config_encode(raft_config_in_force(node->raft), &config);
+    struct raft_config known = *raft_config_in_force(node->raft);
+    if (!known.member_count || foreign_peers_have_claimed(node)) return;
+    former_members_append(node, &known); /* An empty node of any version joins if it finds its name. */
+    raft_config_encode(&known, &config);
     if (node->view.first_index == 1) raft_config_encode(raft_config_at(node->raft, 0), &bootstrap);
     struct wire_founded founded = {node->identity.cluster, buffer_slice(&config), buffer_slice(&bootstrap)};
-    if (raft_config_in_force(node->raft)->member_count) node_send(node, to, WIRE_FOUNDED, &founded);
+    node_send(node, to, WIRE_FOUNDED, &founded);
     buffer_free(&config);
     buffer_free(&bootstrap);
 }
@@ -256,5 +259,6 @@ void members_tick(struct node *node)
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {
     members_send_configuration(node, from);
-    return !node_member(node, from) && levels_may_join(node, from, join->name);
+    return !foreign_peers_have_claimed(node) && !node_member(node, from) &&
+           levels_may_join(node, from, join->name);
 }

@@ -7,6 +7,7 @@
 #include "coordd/node/cluster/cluster_request.h"
 #include "coordd/node/cluster/fitness.h"
 #include "coordd/node/cluster/foreign_peers.h"
+#include "coordd/node/cluster/former_members.h"
 #include "coordd/node/cluster/health.h"
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
@@ -44,6 +45,7 @@ struct cluster_module {
     struct levels levels;
     struct incarnation_state incarnation;
     struct foreign_peers foreign_peers;
+    struct former_members former_members;
 };
 
 #endif

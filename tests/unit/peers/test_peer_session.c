@@ -175,6 +175,53 @@ static void test_other_cluster(void **state)
     assert_both_refuse(PEER_REFUSES_CLUSTER, "a node of another cluster");
 }
 
+static uint8_t standing(const struct peer_world *world, const char *name)
+{
+    assert_string_not_equal(name, world->identity->name);
+    return (uint8_t)(10 * world->identity->node);
+}
+
+static void begin_meeting(const char *secret, const char *other_secret, uint64_t other_level)
+{
+    make(&dialler, 5, 1, "n1", secret);
+    make(&accepter, 6, 2, "n2", other_secret);
+    dialler.world.standing = accepter.world.standing = standing;
+    dialler.world.level = PEERS_MEETING_LEVEL;
+    accepter.world.level = other_level;
+    begin(1);
+}
+
+static void test_other_clusters_exchange_their_standing(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        begin_meeting(secrets[i % 2], secrets[i % 2], PEERS_MEETING_LEVEL);
+        talk(i < 2 ? 1 : 1000);
+        assert_true(dialler.session.met && dialler.session.their_standing == 20);
+        assert_true(accepter.session.met && accepter.session.their_standing == 10);
+        assert_int_equal(dialler.frames + accepter.frames, 0);
+        assert_both_refuse(PEER_REFUSES_CLUSTER, "a node of another cluster");
+    }
+}
+
+static void assert_no_meeting(uint32_t code, const char *why)
+{
+    talk(1000);
+    assert_false(dialler.session.met || accepter.session.met);
+    assert_both_refuse(code, why);
+}
+
+static void test_a_standing_needs_the_secret_and_the_level(void **state)
+{
+    (void)state;
+    begin_meeting(secrets[1], "the secret of another cluster", PEERS_MEETING_LEVEL);
+    assert_no_meeting(PEER_REFUSES_SECRET, "the cluster secret differs");
+    begin_meeting("", secrets[1], PEERS_MEETING_LEVEL);
+    assert_no_meeting(PEER_REFUSES_CLUSTER, "a node of another cluster");
+    begin_meeting(secrets[1], secrets[1], PEERS_MEETING_LEVEL - 1);
+    assert_no_meeting(PEER_REFUSES_CLUSTER, "a node of another cluster");
+}
+
 /* Who has no cluster yet may talk to any: so are clusters founded and joined. */
 static void test_no_cluster_yet(void **state)
 {
@@ -616,6 +663,8 @@ int main(void)
         cmocka_unit_test(test_exchange_in_any_pieces),
         cmocka_unit_test(test_biggest_frame),
         cmocka_unit_test(test_other_cluster),
+        cmocka_unit_test(test_other_clusters_exchange_their_standing),
+        cmocka_unit_test(test_a_standing_needs_the_secret_and_the_level),
         cmocka_unit_test(test_no_cluster_yet),
         cmocka_unit_test(test_itself),
         cmocka_unit_test(test_other_node_at_the_address),
