@@ -102,6 +102,11 @@ set_aside() { # POD. A node ignores names that start with a dot.
     echo "$1: the previous data is in $aside"
 }
 
+# Versions before 0.10.0 lack the option. They rely on --initial-cluster, which lists all pods.
+rejoin() { # POD
+    offline "$1" sh -ec 'case $(coordd recover --help) in *--rejoin*) coordd recover --data-dir /data --rejoin >/dev/null ;; esac'
+}
+
 restore() { # FILE
     local pod
     [ -r "$1" ] || fail "cannot read $1"
@@ -111,6 +116,7 @@ restore() { # FILE
         fail "the restore failed, and has changed no data"
     set_state unfinished
     for pod in "${pods[@]}"; do set_aside "$pod"; done
+    for pod in "${pods[@]}"; do [ "$pod" = "$name-0" ] || rejoin "$pod"; done
     offline "$name-0" sh -ec 'mv /data/.restore/data/* /data; rm -r /data/.restore; sync -f /data'
     set_state stopped
 }
@@ -135,7 +141,11 @@ recover() { # POD OPTION...
     status=$(kube exec "$1" "$flags" maintenance -- sh -c 'coordd recover --data-dir /data "$@" >&2; echo $?' sh "${@:2}")
     [[ $status != [12] ]] || set_state "$before"
     [ "$status" = 0 ] || fail "$1 was not recovered"
-    for pod in "${pods[@]}"; do [ "$pod" = "$1" ] || set_aside "$pod"; done
+    for pod in "${pods[@]}"; do
+        [ "$pod" != "$1" ] || continue
+        set_aside "$pod"
+        rejoin "$pod"
+    done
     set_state stopped
 }
 

@@ -134,10 +134,31 @@ def test_a_faulty_entry_is_discarded_and_nothing_else(drill: Drill, fault: str, 
     if deployment == "kubernetes":
         run("chosen=$((chosen % 3))")
     assert f"entry {index} cannot be applied" in run("! " + step[3])
-    assert f"up to revision {int(index) - 1}," in run(step[4])
+    report = run(step[4])
+    assert f"up to revision {int(index) - 1}," in report
+    assert "no acknowledged write was lost" in report and "Counters" not in report
     run(step[5])
     for number in MEMBERS:
         assert drill.request(number, "POST", ADD)["code"] == "operation_suspended"
+    drill.verify()
+
+
+def test_the_page_can_be_followed_twice(drill: Drill) -> None:
+    step, run = steps("systemd"), drill.machines.run
+    drill.begin(None, None, None)
+    for operations in "counter.add", "counter.add,counter.get":
+        run(step[1])
+        chosen = max(drill.evidence(), key=lambda line: int(line["applied"]))["member"][1]
+        run(f"chosen={chosen} others='{'1 2 3'.replace(chosen, '')}' suspend={operations}")
+        if "counter.get" in operations:  # A member without evidence may have acknowledged more.
+            missing = next(line["member"] for line in drill.evidence() if line["member"][1] != chosen)
+            assert "Counters" in run(step[3].replace("<evidence", f"< <(grep -v '\"{missing}\"' evidence) --accept-loss {missing}"))
+        else:
+            run(step[3])
+        run(step[5])
+        for number in MEMBERS:
+            drill.request(number, "GET", "/readyz")
+    assert drill.request(1, "GET", "/v1/counters/c")["code"] == "operation_suspended"
     drill.verify()
 
 

@@ -55,7 +55,8 @@ def test_an_interrupted_recovery_cannot_start_two_clusters(tmp_path: Path, step:
     assert "was interrupted" in operate("start", fails=True)
     operate("recover", "coordd-1")
     operate("start")
-    assert [name[:8] for name in os.listdir("coordd-2")] == [".before-"]
+    assert list(Path("coordd-2").glob(".before-*/log")) and not Path("coordd-2/log").exists()
+    assert Path("coordd-2/rejoin").exists() and not Path("coordd-1/rejoin").exists()
 
 
 def test_the_old_cluster_starts_after_a_rejected_recovery() -> None:
