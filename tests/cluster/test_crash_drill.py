@@ -152,7 +152,8 @@ def test_the_page_can_be_followed_twice(drill: Drill) -> None:
         run(f"chosen={chosen} others='{'1 2 3'.replace(chosen, '')}' suspend={operations}")
         if "counter.get" in operations:  # A member without evidence may have acknowledged more.
             missing = next(line["member"] for line in drill.evidence() if line["member"][1] != chosen)
-            assert "Counters" in run(step[3].replace("<evidence", f"< <(grep -v '\"{missing}\"' evidence) --accept-loss {missing}"))
+            partial = f"< <(grep -v '\"{missing}\"' evidence) --accept-loss {missing}"
+            assert "Counters" in run(step[3].replace("<evidence", partial))
         else:
             run(step[3])
         run(step[5])

@@ -76,6 +76,14 @@ def test_the_procedures_keep_keys_and_locks(tmp_path):
             assert machines.request(1, "GET", "/v1/cluster")[2]["cluster_id"] != cluster
 
 
+def test_compose_sets_nothing_that_would_prevent_a_rollback_to_level_8():
+    commit = [line.split()[0] for line in (TOP / "tests/released/versions.txt").read_text().splitlines()
+              if line and not line.startswith("#")][7]
+    known = (TOP / "tests/released" / commit / "life.json").read_text()
+    settings = re.findall(r"^  COORDD_(\w+): [^#]", (TOP / "deploy/docker-compose.yml").read_text(), re.MULTILINE)
+    assert settings and not [name for name in settings if f"--{name.lower().replace('_', '-')}" not in known]
+
+
 def test_the_metrics_and_alerts_that_the_pages_name_exist(tmp_path):
     with Node(tmp_path) as node:
         metrics = node.request("GET", "/metrics")[2]

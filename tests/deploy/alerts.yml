@@ -194,6 +194,19 @@ tests:
               description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
       - {eval_time: 11m, alertname: CoorddRevisionsAheadOfClock, exp_alerts: []}
 
+  - name: from 2040 on, 1,000 revisions correspond to a second
+    interval: 30s
+    input_series:
+      - {series: 'coordd_raft_last_index{job="late", instance="n1:7400"}', values: 14136422720000+0x40}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CoorddRevisionsAheadOfClock
+        exp_alerts:
+          - exp_labels: {severity: warning, job: late}
+            exp_annotations: # 2040 begins 25,567 days after 1970.
+              summary: The revisions of late are 25567d 0h 0m 20s ahead of the clock
+              description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
+
   - name: one of two clusters vanishes from service discovery
     interval: 30s
     input_series:

@@ -5,7 +5,7 @@
 #include "coord/primitive/diagnosis/symptom.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/addresses.h"
-#include "coordd/node/cluster/cluster_view.h"
+#include "coordd/node/cluster/former_members.h"
 #include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
@@ -74,9 +74,7 @@ uint8_t foreign_peers_standing(void *context, const char *name)
 {
     const struct node *node = context;
     if (foreign_peers_have_claimed(node)) return STANDING_YIELDED;
-    const struct raft_member *member =
-        cluster_view_find_member(raft_config_in_force(node->raft), slice_text(name));
-    if (!member) member = cluster_view_find_member(&node->cluster.former_members.list, slice_text(name));
+    const struct raft_member *member = former_members_look_up(node, name);
     if (!member) return 0;
     bool is_missing = member->node != node->identity.node && !peers_state(node->peers, member->node).up;
     return is_missing && has_quorum(node) ? STANDING_KNOWS | STANDING_CLAIMS : STANDING_KNOWS;

@@ -2,7 +2,6 @@
 #include "coordd/node/cluster/former_members.h"
 
 #include "coord/primitive/diagnosis/symptom.h"
-#include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
 #include "coordd/process/log.h"
@@ -11,10 +10,17 @@
 /* Like PROTECTION_CODE in open_ports.c, this is no problem's code. `peer` is the name, and `detail` the address. */
 #define FORMER_CODE "former_member"
 
+static const struct raft_member *find(const struct raft_config *list, struct slice name)
+{
+    for (size_t i = 0; i < list->member_count; i++)
+        if (slice_is(name, list->members[i].name)) return &list->members[i];
+    return NULL;
+}
+
 static void add(struct raft_config *list, struct slice name, struct slice address)
 {
     if (list->member_count == RAFT_MEMBERS_MAX || !name.size || name.size >= RAFT_NAME_SIZE ||
-        address.size >= RAFT_ADDRESS_SIZE || cluster_view_find_member(list, name))
+        address.size >= RAFT_ADDRESS_SIZE || find(list, name))
         return;
     struct raft_member *member = &list->members[list->member_count++];
     *member = (struct raft_member){.node = UINT64_MAX - list->member_count, .membership = RAFT_OBSERVER};
@@ -27,7 +33,7 @@ static void add_all(struct raft_config *list, const struct raft_config *from,
 {
     for (size_t i = 0; i < from->member_count; i++) {
         struct slice name = slice_text(from->members[i].name);
-        if (!cluster_view_find_member(except, name)) add(list, name, slice_text(from->members[i].address));
+        if (!find(except, name)) add(list, name, slice_text(from->members[i].address));
     }
 }
 
@@ -69,6 +75,12 @@ void former_members_append(const struct node *node, struct raft_config *config)
     add_all(config, &node->cluster.former_members.list, config);
 }
 
+const struct raft_member *former_members_look_up(const struct node *node, const char *name)
+{
+    const struct raft_member *member = find(raft_config_in_force(node->raft), slice_text(name));
+    return member ? member : find(&node->cluster.former_members.list, slice_text(name));
+}
+
 static void adopt(struct node *node, uint64_t member, struct raft_config *list)
 {
     struct list announced = symptom_report_decode(symptoms_of(node, member), &node->turn).symptoms;
@@ -80,7 +92,7 @@ static void adopt(struct node *node, uint64_t member, struct raft_config *list)
 static bool have_same_names(const struct raft_config *one, const struct raft_config *other)
 {
     for (size_t i = 0; i < one->member_count; i++)
-        if (!cluster_view_find_member(other, slice_text(one->members[i].name))) return false;
+        if (!find(other, slice_text(one->members[i].name))) return false;
     return one->member_count == other->member_count;
 }
 

@@ -29,6 +29,8 @@ int former_members_record(const char *data_dir, const struct raft_config *config
 void former_members_open(struct node *node);
 /* Adopts the lists of the other members, drops the nodes that have joined, and announces the result. */
 void former_members_tick(struct node *node, struct symptom_report *report);
+/* Returns the current or else the former member with that name, or NULL. */
+const struct raft_member *former_members_look_up(const struct node *node, const char *name);
 /* Adds the former members to a configuration, as far as they fit. */
 void former_members_append(const struct node *node, struct raft_config *config);
 
