@@ -71,6 +71,15 @@ static void record_crash(const char *cause, uint64_t loop_s)
     alarm(0);
 }
 
+/* The first process of a container is immune to its own signals, but not to a fault, which also dumps its core. */
+static _Noreturn void end_by_fault(void)
+{
+    static volatile int *volatile nowhere;
+    sigaction(SIGSEGV, &(struct sigaction){.sa_handler = SIG_DFL}, NULL);
+    *nowhere = 0; // NOLINT(clang-analyzer-core.NullDereference): the fault is intended
+    __builtin_trap();
+}
+
 /* The previous action ends the process, so exit codes, core dumps and the reports of sanitizers are preserved. */
 static void on_crash(int number, siginfo_t *info, void *context)
 {
@@ -78,7 +87,7 @@ static void on_crash(int number, siginfo_t *info, void *context)
     record_crash(fatal_reason() ? fatal_reason() : causes[number], 0);
     if (previous[number].sa_flags & SA_SIGINFO) previous[number].sa_sigaction(number, info, context);
     raise(number);
-    _exit(128 + number); /* The first process of a container is immune to its own signals. */
+    end_by_fault();
 }
 
 static void on_tick(int number, siginfo_t *info, void *context)

@@ -85,6 +85,18 @@ def test_every_thread_leaves_a_record(node: Node, kind: str, thread: str) -> Non
     assert record["thread"] == {"writer": "flusher"}.get(thread, thread)
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="a PID namespace needs root")
+@pytest.mark.parametrize("kind", ["assert", "segfault"])
+def test_the_first_process_of_a_container_dumps_its_core(node: Node, kind: str) -> None:
+    """unshare ends in the same way as its child, so only the child may write a core."""
+    launcher: Any = "prlimit --core=0: unshare --pid --kill-child prlimit --core=1000000:".split()
+    node.launcher = launcher
+    crash(node, f"{kind}:counter.add")
+    assert ended(node) == -signal.SIGSEGV and records(node.data)[0]["cause"].startswith(CAUSES[kind])
+    if Path("/proc/sys/kernel/core_pattern").read_text().startswith("core"):
+        assert list(node.directory.glob("core*"))
+
+
 def test_the_doctor_reports_the_record_once_the_node_serves(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     crash(node, "segfault:counter.add", "POST", "/v1/txn", {"then": [{"op": "counter.add", "name": "c"}]})
     (record,) = records(node.data)
