@@ -4,7 +4,7 @@
 #include <h2o.h>
 #include <linux/tcp.h>
 
-enum { CHECK_MS = 250, DISTANT_US = 20000, SMALL_WINDOW_PACKETS = 64, ALGORITHM_SIZE = 16 };
+enum { CHECK_MS = 250, RETRY_MS = 10000, DISTANT_US = 20000, SMALL_WINDOW_PACKETS = 64, ALGORITHM_SIZE = 16 };
 
 static bool is_limited_by_loss(int socket)
 {
@@ -24,5 +24,8 @@ void peer_congestion_tend(struct peer_link *link, uint64_t now_ms)
     link->congestion_check_ms = UINT64_MAX;
     char algorithm[ALGORITHM_SIZE + 1] = "";
     getsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, algorithm, &(socklen_t){ALGORITHM_SIZE});
-    if (strcmp(algorithm, "cubic") == 0) setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, "bbr", sizeof "bbr");
+    /* The operator may load the module later. A failure can include the kernel's search for it, so retries are rare. */
+    if (strcmp(algorithm, "cubic") == 0 &&
+        setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, "bbr", sizeof "bbr"))
+        link->congestion_check_ms = now_ms + RETRY_MS;
 }
