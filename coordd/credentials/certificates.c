@@ -17,14 +17,15 @@ static const char no_context[] = "OpenSSL cannot set up TLS; check its configura
 
 /* --- reading --- */
 
+/* OpenSSL 3 rejects a certificate already in the second of its notAfter. */
 static bool has_expired(const X509 *certificate)
 {
-    return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+    return ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL) + 1) == -1;
 }
 
 static bool is_not_valid_yet(const X509 *certificate)
 {
-    return X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0;
+    return ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL)) == 1;
 }
 
 /* Removes the certificate for `key` from the stack and returns it, or NULL. A file can have several

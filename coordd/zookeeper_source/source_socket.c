@@ -97,7 +97,10 @@ static BIO *start_tls(BIO *plain, SSL_CTX *tls, const struct address *address, c
 {
     BIO *secured = BIO_new_ssl(tls, 1);
     SSL *ssl = NULL;
-    CHECK(secured && BIO_get_ssl(secured, &ssl) && SSL_set1_host(ssl, address->host));
+    CHECK(secured && BIO_get_ssl(secured, &ssl));
+    X509_VERIFY_PARAM *expected = SSL_get0_param(ssl);
+    CHECK(address->ip_size ? X509_VERIFY_PARAM_set1_ip(expected, address->ip, address->ip_size)
+                           : X509_VERIFY_PARAM_set1_host(expected, address->host, 0));
     if (!address->ip_size) SSL_set_tlsext_host_name(ssl, address->host);
     if (BIO_do_handshake(BIO_push(secured, plain)) == 1) return secured;
     long verdict = SSL_get_verify_result(ssl);

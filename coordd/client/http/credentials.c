@@ -11,6 +11,7 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 
 struct source {
     BUF_MEM *content;
@@ -104,7 +105,7 @@ static bool read_ca(const struct cluster *cluster, char *error, size_t error_siz
 /* A certificate that is not valid yet is accepted, because only this machine's clock may be behind. */
 static bool check_certificate(X509 *certificate, const char *path, char *error, size_t error_size)
 {
-    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+    if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL) + 1) == -1)
         snprintf(error, error_size, "the client certificate in --cert %s has expired", path);
     else if (!certificate_allows(certificate, X509_PURPOSE_SSL_CLIENT))
         snprintf(
