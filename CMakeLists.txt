@@ -37,19 +37,31 @@ if(COORDD_FUZZ)
   add_link_options(-fsanitize=fuzzer-no-link)
 endif()
 
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
-if(NOT LMDB_VERSION MATCHES "^0\\.9(\\.|$)")
-  message(FATAL_ERROR "LMDB ${LMDB_VERSION} has a file format that coordd does not support. "
-    "Install LMDB 0.9, and set PKG_CONFIG_PATH to the directory of its lmdb.pc.")
+# These checks come first, so that a user does not install all the libraries for a build that cannot succeed.
+set(use_a_container "On Fedora, Alpine or any other system, build and run coordd in a container:
+  docker build -f deploy/Dockerfile -t coordd .
+  docker run -d -p 127.0.0.1:7400:7400 -v coordd:/data coordd\n")
+include(CheckSymbolExists)
+check_symbol_exists(__GLIBC__ limits.h HAS_GLIBC)
+if(NOT HAS_GLIBC)
+  message(FATAL_ERROR "Building coordd needs Linux with glibc. ${use_a_container}")
 endif()
+find_package(PkgConfig REQUIRED)
+include(deploy/source.cmake)
+include(deploy/h2o/h2o.cmake)
+
+include(deploy/lmdb/lmdb.cmake)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(Z REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.52)
 if(COORDD_STATIC)
-  foreach(name LMDB ZSTD Z JANSSON YAML NGHTTP2)
+  set(system_archives ZSTD Z JANSSON YAML NGHTTP2)
+  if(NOT LMDB_BUNDLED)
+    list(APPEND system_archives LMDB)
+  endif()
+  foreach(name ${system_archives})
     string(TOLOWER lib${name}.a archive)
     find_library(${name}_ARCHIVE ${archive} HINTS ${${name}_LIBRARY_DIRS} ${${name}_LIBDIR} REQUIRED)
     set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES ${${name}_ARCHIVE})
@@ -60,7 +72,6 @@ pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/http/curl.
 pkg_check_modules(SASL REQUIRED libsasl2) # its headers: api/zookeeper/cyrus.c
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
-include(deploy/h2o/h2o.cmake)
 include(deploy/embed.cmake)
 
 # Each directory is one library that sees only what it may: the include path is the permission.
@@ -75,10 +86,11 @@ endfunction()
 
 layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c)
 target_include_directories(lib PUBLIC lib)
-layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::LMDB PkgConfig::ZSTD ${CMAKE_DL_LIBS})
+layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::ZSTD ${CMAKE_DL_LIBS})
 layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::XCRYPT PkgConfig::Z OpenSSL::SSL Threads::Threads)
 if(TARGET storage)
   target_include_directories(storage PUBLIC ${CMAKE_SOURCE_DIR})
+  target_link_libraries(storage PRIVATE lmdb)
 endif()
 if(TARGET api)
   target_include_directories(api PUBLIC ${CMAKE_SOURCE_DIR})

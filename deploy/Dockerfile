@@ -15,7 +15,8 @@ RUN bash /usr/share/coordd/setup.sh build
 COPY . /coordd
 ARG COMMIT
 # The symbol files of a release do not match this build, so the program keeps its function names.
-RUN cmake -G Ninja -S /coordd -B /build -DCOORDD_STATIC=ON -DCOORDD_TESTS=OFF -DCOORDD_COMMIT="$COMMIT" && \
+RUN bash /coordd/deploy/download-source.sh /coordd/deploy/lmdb/SHA256SUMS /lmdb && \
+    cmake -G Ninja -S /coordd -B /build -DCOORDD_STATIC=ON -DCOORDD_LMDB_FILES=/lmdb -DCOORDD_TESTS=OFF -DCOORDD_COMMIT="$COMMIT" && \
     ninja -C /build coordd notices && strip --strip-debug /build/coordd
 RUN bash /coordd/deploy/release/sbom.sh /build/coordd "$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' /build/CMakeCache.txt)" \
         "$(dpkg --print-architecture)" >/build/coordd.cdx.json && \

@@ -13,7 +13,7 @@ Writes the release files for amd64 and arm64 into DIR, which must be new or empt
   --amd64-only       leave out arm64, which needs a cross compiler
   --werror           treat compiler warnings as errors
   --go-module PATH   also package the Go library as the module PATH, such as example.com/team/coordd
-  --h2o-files DIR    take the two h2o source files from DIR instead of downloading them
+  --h2o-files DIR    take the source files of h2o from DIR instead of downloading them, and those of LMDB if it has them
   --static-files DIR take the inputs of the static program from DIR, an unpacked coordd-VERSION-static-inputs.tar
   --build-dir DIR    keep downloads and builds in DIR and reuse them (default: a temporary directory)
 END
@@ -129,8 +129,8 @@ build() {
             "-DCOORDD_NATIVE=$work/amd64/coordd")
     fi
     quietly cmake -G Ninja -S "$top" -B "$build" -DCMAKE_BUILD_TYPE=Release -DCOORDD_STATIC=ON -DCOORDD_TESTS=OFF -DCMAKE_SKIP_RPATH=ON \
-        "-DCOORDD_WERROR=$werror" "-DCOORDD_H2O_FILES=$h2o_files" "-DCOORDD_STATIC_ROOT=$static_root" \
-        "-DCMAKE_C_FLAGS=$flags" "${options[@]}"
+        "-DCOORDD_WERROR=$werror" "-DCOORDD_H2O_FILES=$h2o_files" "-DCOORDD_LMDB_FILES=$work/lmdb" \
+        "-DCOORDD_STATIC_ROOT=$static_root" "-DCMAKE_C_FLAGS=$flags" "${options[@]}"
     quietly ninja -C "$build" -j "$(nproc)" coordd coordd-static manual
 }
 
@@ -168,7 +168,7 @@ package_static() {
     mkdir "$folder"
     "$strip" -o "$folder/coordd" "$build/coordd-static"
     install -m 644 "$top/LICENSE" "$folder"
-    bash "$top/deploy/static/notices.sh" "$build/h2o/source" "$static_root" "$version" >"$folder/THIRD-PARTY-NOTICES.txt"
+    bash "$top/deploy/static/notices.sh" "$build" "$static_root" "$version" >"$folder/THIRD-PARTY-NOTICES.txt"
     bash "$top/deploy/release/sbom.sh" "$folder/coordd" "$version" "$architecture" "$static_root/packages" static >"$folder/coordd.cdx.json"
     archive "$name"
     cp "$folder/coordd.cdx.json" "$files/$name.cdx.json"
@@ -182,7 +182,7 @@ archive_static_files() {
     (cd "$static_files" && cp -rL --no-preserve=mode source "${architectures[@]}" "$scratch/$name")
     # shellcheck disable=SC2016 # dpkg-query expands the fields
     dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' 'gcc-12*' 'cpp-12*' 'binutils*' 'libgcc-12-dev*' 'libc6-dev*' \
-        'linux-libc-dev*' 'libcurl4-*-dev' libcrypt-dev libjansson-dev liblmdb-dev libnghttp2-dev libsasl2-dev libssl-dev \
+        'linux-libc-dev*' 'libcurl4-*-dev' libcrypt-dev libjansson-dev libnghttp2-dev libsasl2-dev libssl-dev \
         libyaml-dev libzstd-dev zlib1g zlib1g-dev cmake cmark-gfm python3 python3-pygments |
         sed -n 's/^installed //p' >"$scratch/$name/build-packages.txt"
     pack "$name" >"$files/$name.tar"
@@ -209,6 +209,11 @@ if [ -z "$h2o_files" ]; then
 fi
 (cd "$h2o_files" && sha256sum --quiet -c "$top/deploy/h2o/SHA256SUMS") || fail "$h2o_files does not hold the expected h2o source files"
 while read -r _ name; do install -m 644 "$h2o_files/$name" "$files"; done <"$top/deploy/h2o/SHA256SUMS"
+while read -r _ name; do
+    [ ! -f "$h2o_files/$name" ] || install -D -m 644 "$h2o_files/$name" "$work/lmdb/$name"
+done <"$top/deploy/lmdb/SHA256SUMS"
+quietly bash "$top/deploy/download-source.sh" "$top/deploy/lmdb/SHA256SUMS" "$work/lmdb"
+while read -r _ name; do install -m 644 "$work/lmdb/$name" "$files"; done <"$top/deploy/lmdb/SHA256SUMS"
 
 if [ -z "$static_files" ]; then
     static_files=$work/static-files

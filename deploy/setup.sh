@@ -20,8 +20,12 @@ while read -r kind package others; do
 done < <(grep -v '^#' "$here/packages.txt")
 
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-    echo "setup: this is not Debian or its like (no apt-get). Install by hand what these packages hold: ${wanted[*]%\?}" >&2
-    echo "setup: deploy/h2o/README.md describes how to build on other distributions." >&2
+    cat >&2 <<END
+setup: this system has no apt-get. On Fedora, Alpine or any other system, build and run coordd in a container:
+    docker build -f deploy/Dockerfile -t coordd .
+    docker run -d -p 127.0.0.1:7400:7400 -v coordd:/data coordd
+setup: to build without a container, follow deploy/h2o/README.md. It needs what these packages hold: ${wanted[*]%\?}
+END
     exit 1
 fi
 

@@ -8,7 +8,7 @@ work=$(mktemp -d "$root.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir root
-bash "$here/download-packages.sh" arm64 libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev liblmdb-dev libnghttp2-dev \
+bash "$here/download-packages.sh" arm64 libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev libnghttp2-dev \
     libyaml-dev libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
 for package in *.deb; do
     dpkg-deb -x "$package" root

@@ -14,9 +14,13 @@ package_version() {
     fi
 }
 
-purl() { # Debian package, version, architecture
+pinned_version() { # a source package, and the folder whose SHA256SUMS pins it
+    sed -n "s/.* $1_\(.*\)\.debian\.tar\.xz\$/\1/p" "$here/../$2/SHA256SUMS" | grep .
+}
+
+purl() { # Debian package, version, architecture, and Debian's release (default: 12)
     local escaped=${2//+/%2B}
-    echo "pkg:deb/debian/$1@$escaped?arch=$3&distro=debian-12"
+    echo "pkg:deb/debian/$1@$escaped?arch=$3&distro=debian-${4:-12}"
 }
 
 references=()
@@ -29,11 +33,12 @@ component() { # name, version, licence, purl
     printf '     "licenses": [%s], "purl": "%s"}' "$licence" "$4"
 }
 
-h2o=$(sed -n 's/.* h2o_\(.*\)\.debian\.tar\.xz$/\1/p' "$here/../h2o/SHA256SUMS" | grep .)
+h2o=$(pinned_version h2o h2o)
+lmdb=$(pinned_version lmdb lmdb)
 if [ "$linkage" = static ]; then
     libraries=$(grep -v '^#' "$here/../static/libraries.txt")
 else
-    libraries=$(grep -E '^(lmdb|zstd|zlib|jansson|libyaml|nghttp2) ' "$here/../static/libraries.txt")
+    libraries=$(grep -E '^(zstd|zlib|jansson|libyaml|nghttp2) ' "$here/../static/libraries.txt")
 fi
 checksum=$(sha256sum <"$binary")
 
@@ -51,13 +56,14 @@ cat <<END
   "components": [
 END
 component h2o "$h2o" MIT "$(purl h2o "$h2o" source)"
+component lmdb "$lmdb" OLDAP-2.8 "$(purl lmdb "$lmdb" source 13)"
 while read -r name package source licence; do
     release=$(package_version "$package") built_for=$architecture
     [ "$package" != tzdata ] || built_for=all
     component "$name" "$release" "$licence" "$(purl "$package" "$release" "$built_for")&upstream=$source"
 done <<<"$libraries"
 if [ "$linkage" = static ]; then
-    curl=$(sed -n 's/.* curl_\(.*\)\.debian\.tar\.xz$/\1/p' "$here/../static/SHA256SUMS" | grep .)
+    curl=$(pinned_version curl static)
     component curl "$curl" curl "$(purl curl "$curl" source)"
     # The compiler supplies its runtime library.
     if [ "$architecture" = amd64 ]; then package=libgcc-12-dev built_for=amd64; else package=libgcc-12-dev-arm64-cross built_for=all; fi

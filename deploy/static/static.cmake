@@ -3,8 +3,8 @@ set(COORDD_STATIC_ROOT "" CACHE PATH "link coordd-static with the libraries that
 if(NOT COORDD_STATIC_ROOT)
   return()
 endif()
-if(NOT H2O_BUNDLED)
-  message(FATAL_ERROR "COORDD_STATIC_ROOT needs -DCOORDD_STATIC=ON.")
+if(NOT H2O_BUNDLED OR NOT LMDB_BUNDLED)
+  message(FATAL_ERROR "COORDD_STATIC_ROOT needs -DCOORDD_STATIC=ON and the pinned LMDB.")
 endif()
 
 set(CURL_SOURCE_DIR ${COORDD_STATIC_ROOT}/curl)
@@ -18,11 +18,11 @@ target_compile_definitions(coordd-static PRIVATE $<TARGET_PROPERTY:daemon,INTERF
 embed_files(coordd-static irregular_zone_files ${COORDD_STATIC_ROOT}/usr/share/zoneinfo Asia/Gaza Asia/Hebron)
 
 # The archives are named as files, because their targets would bring the machine's shared libraries.
-set(own_archives daemon api storage lib h2o curl)
+set(own_archives daemon api storage lib h2o lmdb curl)
 add_dependencies(coordd-static ${own_archives})
 list(TRANSFORM own_archives REPLACE ".+" "$<TARGET_FILE:\\0>")
 target_link_libraries(coordd-static PRIVATE -Wl,--start-group ${own_archives} -Wl,--end-group
-  -llmdb -lzstd -lz -ljansson -lyaml -lnghttp2 -lcrypt -lssl -lcrypto -lm)
+  -lzstd -lz -ljansson -lyaml -lnghttp2 -lcrypt -lssl -lcrypto -lm)
 
 # The linker redirects the calls of each of these functions to __wrap_NAME in this directory.
 set(wrapped curl_load curl_use_system_cas X509_get_default_cert_file X509_get_default_cert_dir dlopen __libc_dlopen_mode

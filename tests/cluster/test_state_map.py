@@ -14,9 +14,10 @@ from tests.cluster.conftest import hold
 from tests.support.backups import back_up, put
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import binary, until
-from tests.support.state_map import SHIM, VALUE, fill, small_map
+from tests.support.state_map import SHIM, VALUE, fill, small_map, small_map_program  # noqa: F401 (a fixture)
 
-pytestmark = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
+pytestmark = [pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build"),
+              pytest.mark.usefixtures("small_map_program")]
 MIB = 1 << 20
 
 

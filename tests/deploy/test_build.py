@@ -1,8 +1,9 @@
-"""How cmake finds h2o, and which flags it gives the compiler. These tests configure but do not compile coordd."""
+"""How cmake finds h2o and LMDB, and which flags it gives the compiler. These tests configure but do not compile coordd."""
 
 import json
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -10,10 +11,11 @@ import pytest
 from tests.support.node import TOP
 
 FILES = [line.split()[1] for line in (TOP / "deploy/h2o/SHA256SUMS").read_text().splitlines()]
+CONTAINER = "docker build -f deploy/Dockerfile -t coordd . docker run -d -p 127.0.0.1:7400:7400 -v coordd:/data coordd"
 
 
-def configure(directory, *options):
-    done = subprocess.run(["cmake", "-G", "Ninja", "-S", TOP, "-B", directory, *options],
+def configure(directory, *options, **variables):
+    done = subprocess.run(["cmake", "-G", "Ninja", "-S", TOP, "-B", directory, *options], env=os.environ | variables,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     return done.returncode, " ".join(done.stdout.split())
 
@@ -53,6 +55,43 @@ def test_a_failed_download_leaves_nothing_and_names_the_option(tmp_path, served)
     assert not list((tmp_path / "out").iterdir())
 
 
+@pytest.fixture
+def no_archive(tmp_path):
+    """The variable with which apt knows no archive."""
+    (tmp_path / "apt.conf").write_text('Dir::Etc::SourceList "-"; Dir::Etc::SourceParts "-";\n'
+                                       'Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";\n')
+    return {"APT_CONFIG": str(tmp_path / "apt.conf")}
+
+
+def test_without_an_archive_the_build_takes_lmdb_from_the_system_or_from_files(tmp_path, no_archive):
+    build, files = tmp_path / "build", tmp_path / "files"
+    status, output = configure(build, "-DCOORDD_TESTS=OFF", *same_h2o(), **no_archive)
+    assert status == 0 and "Using the system's LMDB" in output, output
+    assert ("refuses to run with memory pages above 4 KiB" in output) == (int(re.search(r"LMDB 0\.9\.(\d+)", output)[1]) < 30)
+    shutil.copytree(os.path.join(os.environ["TEST_BUILD"], "lmdb", "files"), files)
+    status, output = configure(build, f"-DCOORDD_LMDB_FILES={files}", **no_archive)
+    assert status == 0 and "Building LMDB" in output, output
+    next(files.iterdir()).write_text("not LMDB")
+    status, output = configure(build, **no_archive)
+    assert status != 0 and "has the wrong checksum" in output, output
+
+
+@pytest.mark.parametrize("flags, problem", [("", "h2o could not be downloaded"), ("-D_FEATURES_H", "needs Linux with glibc")],
+                         ids=["fedora", "alpine"])
+def test_another_distribution_is_told_a_way_before_any_library_is_missed(tmp_path, no_archive, flags, problem):
+    """Without the contents of features.h, the compiler sees no glibc."""
+    status, output = configure(tmp_path / "build", f"-DCMAKE_C_FLAGS={flags}", PKG_CONFIG_LIBDIR=str(tmp_path), **no_archive)
+    assert status != 0 and problem in output and CONTAINER in output and "Checking for module" not in output, output
+
+
+def test_setup_without_apt_tells_the_same_way(tmp_path):
+    for name in "awk", "cat", "dirname", "grep":
+        (tmp_path / name).symlink_to(shutil.which(name))
+    done = subprocess.run([shutil.which("bash"), TOP / "deploy/setup.sh"], env={"PATH": str(tmp_path)},
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and CONTAINER in " ".join(done.stderr.split()), done
+
+
 def test_a_release_build_keeps_assertions_and_tolerates_warnings_and_missing_benchmark_libraries(tmp_path):
     status, output = configure(tmp_path, "-DCMAKE_BUILD_TYPE=Release", "-DZOOKEEPER=OFF", *same_h2o())
     assert status == 0 and "bench_load is not built" in output, output
@@ -65,7 +104,8 @@ def test_an_installation_after_the_quickstart_is_fully_optimized(tmp_path, monke
         monkeypatch.setenv("QUICK_BUILD", quick)
         status, output = configure(tmp_path, "-DCOORDD_TESTS=OFF", *same_h2o())
         assert status == 0, output
-        assert set(re.findall(r" (-O\w) ", (tmp_path / "compile_commands.json").read_text())) == {expected}
+        own = [entry for entry in json.loads((tmp_path / "compile_commands.json").read_text()) if "/liblmdb/" not in entry["file"]]
+        assert set(re.findall(r" (-O\w) ", str(own))) == {expected}
 
 
 @pytest.mark.parametrize("compiler", ["gcc", "clang"])

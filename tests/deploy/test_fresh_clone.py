@@ -42,6 +42,7 @@ def test_the_two_commands(suite, user):
         output = shell(root, user, f"COORDD_LISTEN=127.0.0.1:{free_ports(1)[0]} bash deploy/quickstart.sh")
         assert re.search(r'"token":\d+,.*"owner":"alice"', output) and '"code":"lock_held"' in output, output
         assert (root / "clone/build/h2o/libh2o-evloop.a").exists() == (suite == "trixie")
+        assert (root / "clone/build/lmdb/liblmdb.a").exists()
 
         output = shell(root, user, "bash tests/run.sh")
         print(output)

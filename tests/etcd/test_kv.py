@@ -10,7 +10,7 @@ import pytest
 from tests.etcd.client import prefix_range
 from tests.support.etcd_keys import ADMIN, keys_of, put, put_all, read, successful_calls
 from tests.support.node import until
-from tests.support.state_map import SHIM, fill, small_map
+from tests.support.state_map import SHIM, fill, small_map, small_map_program  # noqa: F401 (a fixture)
 
 MIB = 1 << 20
 VALUE_MAX = MIB * 3 // 2
@@ -188,6 +188,7 @@ def test_the_largest_value_reaches_every_node_and_can_be_read_without_a_quorum(c
 
 
 @pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
+@pytest.mark.usefixtures("small_map_program")
 def test_a_transaction_can_free_space_in_a_full_store(own_node, tmp_path):
     (tmp_path / "no address space").touch()
     node = own_node(environment=small_map(tmp_path, 16))

@@ -7,5 +7,6 @@ if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 A
   add_pytest(instructions.applying full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_applying.py
     ENVIRONMENT "TEST_APPLYING=$<TARGET_FILE:applying>")
   add_pytest(instructions.secured_nodes full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_secured_nodes.py
-    ENVIRONMENT "TEST_LOCKSTEP=$<TARGET_FILE:lockstep>" "TEST_COORDD=$<TARGET_FILE:coordd>" "PYTHONPATH=${CMAKE_SOURCE_DIR}")
+    ENVIRONMENT "TEST_LOCKSTEP=$<TARGET_FILE:lockstep>" "TEST_COORDD=$<TARGET_FILE:coordd_small_map>"
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}")
 endif()

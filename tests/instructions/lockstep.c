@@ -2,10 +2,8 @@
  *
  * The clocks show the time in a shared file, and no timeout expires by itself. SIGCONT interrupts epoll_wait,
  * which then compares its deadline with that time. */
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <lmdb.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -13,8 +11,6 @@
 #include <sys/mman.h>
 #include <sys/time.h>
 #include <time.h>
-
-enum { MAP_BYTES_MAX = 1024 * 1024 * 1024 };
 
 static const volatile struct control {
     int64_t now_ms;
@@ -71,13 +67,5 @@ int sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec
     (void)timeout;
     sigwait(signals, &number);
     return number;
-}
-
-/* valgrind has no address space for the usual map. */
-int mdb_env_set_mapsize(MDB_env *env, size_t size)
-{
-    int (*real)(MDB_env *, size_t);
-    *(void **)&real = dlsym(RTLD_NEXT, "mdb_env_set_mapsize");
-    return real(env, size < MAP_BYTES_MAX ? size : MAP_BYTES_MAX);
 }
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)

@@ -60,6 +60,7 @@ class Lockstep:
         admin.touch(0o600)
         admin.write_text(ADMIN_TOKEN)
         environment = SAME_PROCESSOR | preloading(os.environ["TEST_LOCKSTEP"]) | {"LOCKSTEP_CONTROL": str(self.control)}
+        environment["TEST_MAP_MIB"] = "1024"  # valgrind has no address space for the usual map.
         self.cluster = Cluster(directory, 3, f"--admin-token-file={admin}", f"--peer-ca={authority.ca}", "--api-threads=1",
                                environment=environment)
         self.connections: dict[str, http.client.HTTPSConnection] = {}

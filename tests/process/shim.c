@@ -3,9 +3,8 @@
  * named by SHIM_SLOW. The wall clock is ahead by as many seconds as stand in the file named by SHIM_AHEAD.
  * SHIM_AHEAD_MS does the same in milliseconds.
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
- * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
- * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
- * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow.
+ * SHIM_LOCKLESS no file system knows locks. While the file named by SHIM_NO_ADDRESS_SPACE exists, no address
+ * space can be reserved for a larger map. With SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow.
  * With SHIM_WRITEBACK_ERRNO, sync_file_range does nothing and fails with that error, or succeeds if it is 0.
  * The device writes back as many bytes per second as the file named by SHIM_RATE specifies, and the calls
  * that wait for those bytes take that long. */
@@ -234,16 +233,6 @@ int flock(int file, int how)
     if (!getenv("SHIM_LOCKLESS")) return (int)syscall(SYS_flock, file, how);
     errno = ENOLCK;
     return -1;
-}
-
-int mdb_env_set_mapsize(void *env, size_t size);
-int mdb_env_set_mapsize(void *env, size_t size)
-{
-    int (*real)(void *, size_t);
-    void *symbol = dlsym(RTLD_NEXT, "mdb_env_set_mapsize");
-    const char *initial = getenv("SHIM_MAP");
-    memcpy(&real, &symbol, sizeof real);
-    return real(env, initial && size == (size_t)64 << 30 ? (size_t)atoi(initial) << 20 : size);
 }
 
 void *mmap(void *address, size_t size, int protection, int flags, int file, off_t offset)

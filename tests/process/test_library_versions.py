@@ -12,10 +12,12 @@ from tests.support.node import TOP, Node, binary, preloading, until
 
 
 @pytest.fixture
-def lmdb_1(tmp_path_factory):
-    """The environment in which the system's LMDB reports the version 1.0.1."""
-    if os.environ.get("TEST_SANITIZE") or "liblmdb" not in subprocess.check_output(["ldd", binary()], text=True):
+def lmdb_1(tmp_path_factory, monkeypatch):
+    """Selects a coordd that loads the system's LMDB, and returns the environment in which that reports the version 1.0.1."""
+    program = Path(os.environ.get("TEST_SHIM", "")).parent / "coordd_system_lmdb"
+    if not program.exists():
         pytest.skip("this build cannot preload a different LMDB")
+    monkeypatch.setenv("TEST_COORDD", str(program))
     library = tmp_path_factory.mktemp("lmdb") / "libversion.so"
     source = 'char *mdb_version(int *major, int *minor, int *patch) { *major = 1; *minor = 0; *patch = 1; return ""; }'
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-x", "c", "-"], input=source, text=True, check=True)
@@ -33,7 +35,7 @@ def test_a_command_refuses_lmdb_1_before_it_touches_the_data(run, tmp_path, lmdb
 
 def test_the_build_refuses_lmdb_1(tmp_path):
     (tmp_path / "lmdb.pc").write_text("Name: lmdb\nDescription: LMDB\nVersion: 1.0.1\nLibs: -llmdb\n")
-    done = subprocess.run(["cmake", "-G", "Ninja", "-S", TOP, "-B", tmp_path / "build", "-DCOORDD_TESTS=OFF"],
+    done = subprocess.run(["cmake", "-G", "Ninja", "-S", TOP, "-B", tmp_path / "build", "-DCOORDD_SYSTEM_LMDB=ON"],
                           env=os.environ | {"PKG_CONFIG_PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
     assert done.returncode != 0 and "LMDB 1.0.1" in done.stderr and "file format" in " ".join(done.stderr.split())
 

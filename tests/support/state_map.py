@@ -2,6 +2,9 @@
 
 import itertools
 import os
+from pathlib import Path
+
+import pytest
 
 from tests.support.node import preloading
 
@@ -9,8 +12,14 @@ SHIM = os.environ.get("TEST_SHIM")
 VALUE = os.urandom(250_000)  # The state cannot compress it.
 
 
+@pytest.fixture
+def small_map_program(monkeypatch):
+    """Makes the test run the variant of coordd to which small_map applies."""
+    monkeypatch.setenv("TEST_COORDD", str(Path(SHIM).with_name("coordd_small_map")))
+
+
 def small_map(directory, mib):
-    return preloading(SHIM) | {"SHIM_MAP": str(mib), "SHIM_NO_ADDRESS_SPACE": str(directory / "no address space")}
+    return preloading(SHIM) | {"TEST_MAP_MIB": str(mib), "SHIM_NO_ADDRESS_SPACE": str(directory / "no address space")}
 
 
 def fill(node, prefix):
