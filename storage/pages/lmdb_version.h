@@ -6,7 +6,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Checks the library that the process has loaded. Call it before anything touches a data directory. */
+/* Checks the library that the process has loaded, also with the machine's page size, which every new file gets. Call it
+ * before anything touches a data directory. */
 bool lmdb_version_check(char *error, size_t error_size);
+/* Checks that the library can write pages of this size. A file keeps its page size on another machine. The message
+ * begins with `owner`. */
+bool lmdb_page_size_check(const char *owner, size_t page_size, char *error, size_t error_size);
 
 #endif

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 enum { OPEN_FILES_MAX = 16 }; /* A node has its state, a compacted copy and a received snapshot. */
 
@@ -88,12 +89,13 @@ void page_file_find_tables(struct page_file *file)
 
 void page_prefetch(const struct page_file *file, uint64_t first, uint64_t count)
 {
-    enum { STEP = 32 }; /* The kernel limits each request to the device's readahead size. */
+    enum { STEP_BYTES = 128 * 1024 }; /* The kernel limits each request to the device's readahead size. */
     uint64_t pages = file->map_size / file->page_size;
-    if (first >= pages || count > pages - first) return;
-    for (uint64_t at = 0; at < count; at += STEP)
-        madvise((void *)page_in_map(file, first + at),
-                (count - at < STEP ? count - at : STEP) * file->page_size, MADV_WILLNEED);
+    if (!count || first >= pages || count > pages - first) return;
+    uint64_t at = first * file->page_size, end = at + count * file->page_size;
+    /* madvise needs the start of a memory page, and a file from another machine can have smaller pages. */
+    for (at -= at % (uint64_t)getpagesize(); at < end; at += STEP_BYTES)
+        madvise((void *)(file->map + at), end - at < STEP_BYTES ? end - at : STEP_BYTES, MADV_WILLNEED);
 }
 
 /* Of a large value, only the first page is read. Appended leaves alternate with the pages of their values, so a request

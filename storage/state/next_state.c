@@ -37,9 +37,10 @@ bool next_state_commit(struct next_state *next)
 
 bool next_state_commit_is_due(const struct next_state *next)
 {
-    enum { CHANGES = 8192, PAGE_BYTES = 4096 };
-    uint64_t changes = state_dirty(next->state);
-    return changes >= CHANGES || changes * PAGE_BYTES >= state_space(next->state).map_bytes / 32;
+    enum { PAGES = 8192 };
+    uint64_t changes = state_dirty(next->state), pages = state_pages(next->state);
+    if (pages < changes) pages = changes;
+    return pages >= PAGES || pages * STATE_PAGE_BYTES >= state_space(next->state).map_bytes / 32;
 }
 
 bool next_state_await(struct next_state *next)
@@ -51,9 +52,9 @@ bool next_state_await(struct next_state *next)
 
 bool next_state_write_behind(struct next_state *next)
 {
-    enum { PAGES = 2048, PAGE_BYTES = 4096 };
+    enum { PAGES = 2048 };
     uint64_t pages = state_pages(next->state);
-    if (pages < PAGES && pages * PAGE_BYTES < state_space(next->state).map_bytes / 32) return true;
+    if (pages < PAGES && pages * STATE_PAGE_BYTES < state_space(next->state).map_bytes / 32) return true;
     if (!next_state_await(next)) return false;
     state_commit_begin(next->state, NULL, NULL);
     return true;

@@ -7,7 +7,7 @@
 #include "storage/state/state_internal.h"
 
 enum {
-    /* With its checksum and LMDB's header, a chunk fills one page. It therefore fits into any free page. */
+    /* With its checksum and LMDB's header, a chunk fills a page of 4 KiB. It therefore fits into any free page. */
     CHUNK_BYTES = 4076,
     NAME_SIZE = 6,
     CHUNK_KEY_SIZE = NAME_SIZE + 4,
@@ -69,7 +69,9 @@ static void write_chunks(struct writer *writer, size_t least)
         size_t size = rest.size < CHUNK_BYTES ? rest.size : CHUNK_BYTES;
         uint32_t crc = crc32c(crc32c(0, key.data, key.size), rest.data, size);
         MDB_val k = state_val(key), v = {size + sizeof crc, NULL};
-        state_must(mdb_put(writer->stored->writer.txn, writer->stored->about, &k, &v, MDB_RESERVE), "stage");
+        state_must(
+            mdb_put(writer->stored->writer.txn, writer->stored->about, &k, &v, MDB_RESERVE | MDB_APPEND),
+            "stage");
         memcpy(state_reserved(v), rest.data, size);
         memcpy((char *)v.mv_data + size, &crc, sizeof crc);
         writer->size.bytes += size;
@@ -133,6 +135,13 @@ static void add_change(void *context, struct slice key, const struct slice *valu
     progress_step();
 }
 
+/* A larger page holds the chunks together with their keys, which costs it the space of one chunk. */
+uint64_t staged_space(const struct stored *stored, uint64_t stream_bytes)
+{
+    size_t weight = stored_page_weight(stored);
+    return weight > 1 ? stream_bytes * weight / (weight - 1) : stream_bytes;
+}
+
 struct staged_size staged_write(struct stored *stored, const struct rows *frozen, uint64_t bytes_max)
 {
     struct writer writer = {.stored = stored, .bytes_max = bytes_max};
@@ -141,6 +150,8 @@ struct staged_size staged_write(struct stored *stored, const struct rows *frozen
     if (writer.deleting) end_range(&writer, (struct slice){0});
     write_chunks(&writer, 1);
     buffer_free(&writer.unwritten);
+    writer.size.bytes = staged_space(stored, writer.size.bytes);
+    writer.size.put_bytes = staged_space(stored, writer.size.put_bytes);
     return writer.size;
 }
 

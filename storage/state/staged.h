@@ -23,10 +23,13 @@ struct rows;
 struct stored;
 
 struct staged_size {
-    uint64_t bytes;         /* of the stream */
+    uint64_t bytes;         /* that the stream takes in the file */
     uint64_t put_bytes;     /* the part of `bytes` that holds puts */
     uint64_t deleted_bytes; /* of the rows that the changes delete */
 };
+
+/* Returns the space that a stream of this size takes in the file. */
+uint64_t staged_space(const struct stored *stored, uint64_t stream_bytes);
 
 /* Stages the frozen rows in the open write transaction, which must have no staged changes. If the stream
  * exceeds `bytes_max`, it is left incomplete, and the caller must abort the transaction. */

@@ -3,26 +3,27 @@
 
 #include "storage/state/state_internal.h"
 
-enum { PAGE_BYTES = 4096, LONG_KEY_PAGES = 2 };
+enum { LONG_KEY_PAGES = 2 };
 
 /* Estimates the pages that changes in key order rewrite. */
 struct cost {
-    size_t pages;
-    uint64_t leaf; /* the page that was counted last */
+    size_t pages, weight; /* see stored_page_weight */
+    uint64_t leaf;        /* the page that was counted last */
 };
 
 /* A change can also rewrite a neighbor or a parent of the row's page. */
 static void count_delete(struct cost *cost, struct row_cursor *row)
 {
-    if (row_is_packed(row)) cost->pages += PACKED_PAGES;
+    if (row_is_packed(row)) cost->pages += PACKED_PAGES * cost->weight;
     if (cost->leaf == row_cursor_page(row)) return;
     cost->leaf = row_cursor_page(row);
-    cost->pages += 2;
+    cost->pages += 2 * cost->weight;
 }
 
 static void count_put(struct cost *cost, const struct staged_reader *put)
 {
-    cost->pages += 2 + put->value.size / PAGE_BYTES + (put->key.size > SLOT_MAX ? LONG_KEY_PAGES : 0);
+    cost->pages += (2 + (put->key.size > SLOT_MAX ? LONG_KEY_PAGES : 0u)) * cost->weight +
+                   put->value.size / STATE_PAGE_BYTES;
 }
 
 /* Moves to the first or the next row that the range deletes, and returns false if there is none. */
@@ -59,7 +60,7 @@ static bool delete_range(struct stored *stored, struct row_cursor *cursor, const
 void staged_apply(struct stored *stored, struct staged_progress *progress, size_t pages)
 {
     struct staged_reader reader = {.pages = &stored->writer.pages.before, .position = progress->position};
-    struct cost cost = {0};
+    struct cost cost = {.weight = stored_page_weight(stored)};
     bool puts = progress->phase == STAGED_PUTS, more = true;
     struct row_cursor cursor; /* It reads the previous commit, because no two changes concern the same row. */
     row_cursor_open(&cursor, reader.pages);
@@ -82,7 +83,7 @@ void staged_apply(struct stored *stored, struct staged_progress *progress, size_
 uint64_t staged_load(struct stored *stored, struct rows *rows, size_t *pages)
 {
     struct staged_reader reader = {.pages = stored_reading(stored)};
-    struct cost cost = {0};
+    struct cost cost = {.weight = stored_page_weight(stored)};
     struct row_cursor cursor;
     row_cursor_open(&cursor, reader.pages);
     rows_drop_frozen(rows);
@@ -102,5 +103,5 @@ uint64_t staged_load(struct stored *stored, struct rows *rows, size_t *pages)
     }
     staged_reader_free(&reader);
     *pages = cost.pages;
-    return reader.position.offset;
+    return staged_space(stored, reader.position.offset);
 }

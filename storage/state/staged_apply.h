@@ -15,7 +15,7 @@ struct staged_progress {
  * `progress`. A piece has either deletes or puts. The last one removes the staged changes. */
 void staged_apply(struct stored *stored, struct staged_progress *progress, size_t pages);
 
-/* Replaces the frozen rows with the staged changes that have not been applied yet. Returns the size of the
+/* Replaces the frozen rows with the staged changes that have not been applied yet. Returns the space of the
  * stream, and stores an estimate of the pages that those changes will rewrite in *pages. */
 uint64_t staged_load(struct stored *stored, struct rows *rows, size_t *pages);
 

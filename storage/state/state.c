@@ -24,6 +24,7 @@
 #include "storage/state/ballast.h"
 #include "storage/disk.h"
 #include "storage/flusher.h"
+#include "storage/pages/lmdb_version.h"
 #include "storage/state/state_map.h"
 #include "storage/state/state_verify.h"
 #include "storage/remedy.h"
@@ -219,6 +220,8 @@ void state_measure(struct state *state)
 static bool open_checked(struct state *state, size_t map_bytes, char *error, size_t error_size)
 {
     if (!state_verify_pages(state, error, error_size)) return false;
+    if (!lmdb_page_size_check(state->stored.file->path, state->stored.file->page_size, error, error_size))
+        return false;
     if (provide_lock_file(state->dir) == ENOSPC) ballast_drop(state->dir);
     int failed = open_environment(state->dir, state_map_initial(map_bytes, file_size(state)), MDB_NOMETASYNC,
                                   &state->stored.env);
@@ -238,7 +241,8 @@ static bool open_checked(struct state *state, size_t map_bytes, char *error, siz
     bool good = mdb_reader_check(state->stored.env, &dead) == 0 && read_mark(state, error, error_size) &&
                 finish(&state->stored, true) == 0;
     if (!good || !state_verify_rows(state, error, error_size)) return false;
-    state->writing.unreusable_pages = 1; /* The size of the last transaction is unknown. */
+    state->writing.unreusable_pages =
+        stored_page_weight(&state->stored); /* The size of the last transaction is unknown. */
     if (state->is_staged) {
         state_load_staged(state);
         state->frozen.mark = state->mark;

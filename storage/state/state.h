@@ -54,8 +54,10 @@ void state_set_mark(struct state *state, uint64_t applied, uint64_t term, uint64
 /* Returns the amount of uncommitted work, including that of a commit in progress: one unit for each mark,
  * put and delete, and for each 4 KiB of a large value. */
 size_t state_dirty(const struct state *state);
-/* Estimates the size of the changes since the last commit began, in pages of 4 KiB. The duration and the
- * memory of the next commit grow with this number. */
+/* All estimates count pages of this size. A larger page of the file counts as several. */
+enum { STATE_PAGE_BYTES = 4096 };
+/* Estimates the size of the changes since the last commit began, in pages of STATE_PAGE_BYTES. The duration and
+ * the memory of the next commit grow with this number. */
 size_t state_pages(const struct state *state);
 /* Returns the memory of all buffered changes, including the frozen ones. */
 size_t state_buffer_bytes(const struct state *state);

@@ -16,8 +16,6 @@
 #include <malloc.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 4096 };
-
 static size_t total_work(const struct state *state)
 {
     return state->marks + rows_changes(state->rows);
@@ -45,7 +43,7 @@ size_t state_buffer_bytes(const struct state *state)
 
 size_t state_pages(const struct state *state)
 {
-    return state->stored.reader.pages + rows_buffered(state->rows) / PAGE_BYTES;
+    return state->stored.reader.pages + rows_buffered(state->rows) / STATE_PAGE_BYTES;
 }
 
 /* --- writing --- */

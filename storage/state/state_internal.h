@@ -32,8 +32,8 @@ struct stored_reader {
     struct page_reader committed;
     struct stored_cursor cursors[256], *open_cursors;
     struct unpacker unpacker;
-    /* The pages that the changes since the last freeze will rewrite: a bitmap by hashed number, and the
-     * number of its bits that are set. */
+    /* The pages that the changes since the last freeze will rewrite: a bitmap by hashed number, and their
+     * size in pages of STATE_PAGE_BYTES. */
     uint64_t touched[TOUCHED_PAGES / 64];
     size_t pages;
 };
@@ -133,6 +133,12 @@ _Noreturn void state_fail(int error, const char *what);
 static inline void state_must(int error, const char *what)
 {
     if (error) state_fail(error, what);
+}
+
+/* Returns how much one page of the file counts in the estimates (STATE_PAGE_BYTES). */
+static inline size_t stored_page_weight(const struct stored *stored)
+{
+    return (stored->file->page_size + STATE_PAGE_BYTES - 1) / STATE_PAGE_BYTES;
 }
 
 /* Returns the space of a put with MDB_RESERVE. In a damaged page, LMDB may succeed without reserving any. */

@@ -1,7 +1,7 @@
 /* The read transaction of the thread that uses the rows. It only pins the pages; page_reader.h searches them. */
 #include "storage/state/state_internal.h"
 
-enum { COPIED_PAGES = 512 };
+enum { COPIED_PAGES = 512 }; /* of STATE_PAGE_BYTES */
 
 /* After MDB_PANIC, a failed write may have changed a meta page. */
 int stored_begin(struct stored *stored, unsigned flags, MDB_txn **txn)
@@ -21,7 +21,7 @@ struct page_reader *stored_reading(struct stored *stored)
     struct stored_reader *reader = &stored->reader;
     if (!reader->txn) {
         state_must(stored_begin(stored, MDB_RDONLY, &reader->txn), "begin");
-        page_reader_begin(&reader->committed, stored->file, COPIED_PAGES);
+        page_reader_begin(&reader->committed, stored->file, COPIED_PAGES / stored_page_weight(stored));
     }
     return &reader->committed;
 }
@@ -53,7 +53,7 @@ void stored_end_reading(struct stored *stored)
 void state_release_pages(struct state *state)
 {
     struct stored_reader *reader = &state->stored.reader;
-    if (!reader->committed.used_map && reader->committed.count <= COPIED_PAGES * 3 / 4) return;
+    if (!reader->committed.used_map && reader->committed.count <= reader->committed.capacity * 3 / 4) return;
     close_cursors(reader);
     page_reader_clear(&reader->committed);
 }

@@ -59,9 +59,9 @@ void stored_will_change(struct stored *stored, struct slice key)
 {
     struct stored_reader *reader = &stored->reader;
     const struct row_cursor *cursor = &reader->cursors[key.data[0]].at;
-    if (cursor->record.form & FORM_PACKED) reader->pages += PACKED_PAGES;
+    if (cursor->record.form & FORM_PACKED) reader->pages += PACKED_PAGES * stored_page_weight(stored);
     uint64_t page = row_cursor_page(cursor) * 0x9e3779b97f4a7c15u >> 48;
     uint64_t *word = &reader->touched[page % TOUCHED_PAGES / 64], bit = (uint64_t)1 << page % 64;
-    reader->pages += !(*word & bit);
+    if (!(*word & bit)) reader->pages += stored_page_weight(stored);
     *word |= bit;
 }

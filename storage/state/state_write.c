@@ -11,7 +11,6 @@
 #include <stdio.h>
 
 enum {
-    PAGE_BYTES = 4096,
     PATH_SIZE = 1024,
     /* New data never takes this much of the space, so that deletes can always be staged and applied. */
     RESERVE_BYTES = 2 * 1024 * 1024,
@@ -25,13 +24,15 @@ struct attempt {
     enum pacing pacing;
     int64_t disk_free; /* negative if unknown */
     uint64_t room;     /* the free bytes on the disk and inside the file */
+    uint64_t reserve;  /* the space of RESERVE_BYTES of staged changes */
 };
 
 static struct attempt attempt_of(struct state *state, enum pacing pacing)
 {
     int64_t disk_free = disk_free_bytes(state->dir);
     return (struct attempt){state, pacing, disk_free,
-                            disk_free < 0 ? INT64_MAX : (uint64_t)disk_free + state->space.free_bytes};
+                            disk_free < 0 ? INT64_MAX : (uint64_t)disk_free + state->space.free_bytes,
+                            staged_space(&state->stored, RESERVE_BYTES)};
 }
 
 /* LMDB does not report its free pages, only those of each table. Tables 0 and 1 and two meta pages are its own. */
@@ -68,7 +69,7 @@ static bool can_allocate(const struct state *state, uint64_t bytes)
 static bool disk_was_full(const struct attempt *attempt, size_t pages)
 {
     enum { LEAST_BYTES = 1024 * 1024 };
-    uint64_t needed = LEAST_BYTES + (uint64_t)pages * 2 * PAGE_BYTES;
+    uint64_t needed = LEAST_BYTES + (uint64_t)pages * 2 * STATE_PAGE_BYTES;
     return (attempt->disk_free >= 0 && (uint64_t)attempt->disk_free < needed) ||
            !can_allocate(attempt->state, needed);
 }
@@ -152,7 +153,7 @@ static int write_whole(const struct attempt *attempt)
     rows_store_frozen(state->rows);
     stored_end_writing(stored);
     /* Long keys can take several times the space that was estimated from the write buffer. */
-    if (used_bytes(stored) + RESERVE_BYTES > before + attempt->room) return abandon(stored);
+    if (used_bytes(stored) + attempt->reserve > before + attempt->room) return abandon(stored);
     state_must(state_put_mark(state, false), "mark");
     int error = commit(attempt, state->frozen.pages);
     if (!error) state->writing = (struct writing){.unreusable_pages = state->frozen.pages};
@@ -178,7 +179,7 @@ static int write_staged(const struct attempt *attempt)
     struct staged_size size = staged_write(stored, state->rows, attempt->room);
     if (room_to_stage(&size, state->writing.staged_bytes) > attempt->room) return abandon(stored);
     state_must(state_put_mark(state, true), "mark");
-    size_t pages = (size_t)(size.bytes / PAGE_BYTES) + 1;
+    size_t pages = (size_t)(size.bytes / STATE_PAGE_BYTES) + 1;
     int error = commit(attempt, pages);
     if (!error)
         state->writing =
@@ -191,8 +192,8 @@ static int write_staged(const struct attempt *attempt)
 int state_write_frozen(struct state *state, enum pacing pacing)
 {
     struct attempt attempt = attempt_of(state, pacing);
-    uint64_t bytes = (uint64_t)state->frozen.pages * PAGE_BYTES;
-    bool fits = bytes + state->writing.unreusable_pages * PAGE_BYTES + RESERVE_BYTES <= attempt.room;
+    uint64_t bytes = (uint64_t)state->frozen.pages * STATE_PAGE_BYTES;
+    bool fits = bytes + state->writing.unreusable_pages * STATE_PAGE_BYTES + attempt.reserve <= attempt.room;
     bool has_grown = state->failures > 1 && bytes > write_buffer_maximum();
     int error = fits && !has_grown ? write_whole(&attempt) : -ENOSPC;
     if (error && state->failures) error = write_staged(&attempt);
@@ -212,12 +213,12 @@ static int write_piece(const struct attempt *attempt, size_t pages)
     staged_apply(stored, &progress, pages);
     uint64_t after = used_bytes(stored);
     if (writing->progress.phase == STAGED_PUTS && after > before &&
-        after - before + writing->staged_bytes + RESERVE_BYTES > attempt->room)
+        after - before + writing->staged_bytes + attempt->reserve > attempt->room)
         return abandon(stored);
     bool done = progress.phase == STAGED_DONE;
     if (done) state_must(state_put_mark(attempt->state, false), "mark");
     /* One large value can exceed the size of a piece. */
-    int error = commit(attempt, pages + (size_t)(after > before ? after - before : 0) / PAGE_BYTES);
+    int error = commit(attempt, pages + (size_t)(after > before ? after - before : 0) / STATE_PAGE_BYTES);
     if (error) return error;
     writing->progress = progress;
     if (done) *writing = (struct writing){.unreusable_pages = writing->unreusable_pages};
@@ -230,7 +231,7 @@ int state_write_piece(struct state *state, enum pacing pacing)
 {
     enum { SHARE = 8 };
     struct attempt attempt = attempt_of(state, pacing);
-    uint64_t share = attempt.room / SHARE / PAGE_BYTES + 1;
+    uint64_t share = attempt.room / SHARE / STATE_PAGE_BYTES + 1;
     for (size_t pages = share < PIECE_PAGES_MAX ? (size_t)share : PIECE_PAGES_MAX; pages; pages /= 4)
         if (!write_piece(&attempt, pages)) return 0;
     make_pages_reusable(&attempt);

@@ -16,7 +16,6 @@
 enum {
     COMMIT_MS = 200,
     PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
-    PAGE_BYTES = 4096,
     /* The minimum of committing.limit_pages, and the time that a commit of that size should take. */
     LIMIT_PAGES_MIN = 1024,
     LIMIT_US = 750000,
@@ -29,7 +28,7 @@ enum {
 
 static size_t pages_max(void)
 {
-    return resource_limit(RESOURCE_WRITE_BUFFERS) / 2 / PAGE_BYTES;
+    return resource_limit(RESOURCE_WRITE_BUFFERS) / 2 / STATE_PAGE_BYTES;
 }
 
 /* The node learns that the disk or the memory map is full only from commits. The buffered changes must fit
@@ -42,7 +41,8 @@ static bool buffer_exceeds(const struct node *node, size_t pages)
     if (buffered < LEAST_PAGES) return false;
     struct state_space space = state_space(node->contents.state);
     uint64_t disk_bytes = ledger_available_bytes(node);
-    return buffered >= (disk_bytes < space.map_bytes ? disk_bytes : space.map_bytes) / SHARE / PAGE_BYTES;
+    return buffered >=
+           (disk_bytes < space.map_bytes ? disk_bytes : space.map_bytes) / SHARE / STATE_PAGE_BYTES;
 }
 
 static size_t early_pages(const struct node *node)

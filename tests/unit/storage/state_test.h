@@ -3,6 +3,7 @@
 #define COORDD_TESTS_UNIT_STORAGE_STATE_TEST_H
 
 #include "storage/state/state.h"
+#include "tests/unit/storage/file_page.h"
 #include "tests/unit/storage/storage_test.h"
 
 enum { CLUSTER = 5, NODE = 6 };

@@ -137,7 +137,8 @@ static void check_steps(int64_t file_size)
 {
     measure_backlog(file_size); /* This is left for the flush. */
     assert_true(file_size >= (int64_t)12 * MIB);
-    assert_in_range(device.backlog_max, 1, BACKLOG_MAX + 4 * PAGE_BYTES); /* A new state has a few pages. */
+    assert_in_range(device.backlog_max, 1,
+                    BACKLOG_MAX + 4 * (size_t)sysconf(_SC_PAGESIZE)); /* A new state has a few pages. */
     assert_int_equal(device.silent_flushes, 0);
 }
 

@@ -241,6 +241,7 @@ static void pages_are_counted_not_rows(void **state)
     enum { LEAVES = 20, ROWS = LEAVES * 30, PAGE = 4096 };
     struct fixture *f = *state;
     static const uint8_t bytes[40960];
+    size_t weight = file_page() / PAGE;
     char key[20];
     for (int round = 0; round < 8; round++) {
         for (int i = 0; i < ROWS; i++) {
@@ -257,7 +258,8 @@ static void pages_are_counted_not_rows(void **state)
     assert_in_range(state_pages(f->state), sizeof bytes / PAGE, sizeof bytes / PAGE + 2);
     rows_delete(f->rows, SLICE("key-00000"));
     rows_delete(f->rows, SLICE("key-00599"));
-    assert_in_range(state_pages(f->state), sizeof bytes / PAGE + 2, sizeof bytes / PAGE + 4);
+    assert_in_range(state_pages(f->state), sizeof bytes / PAGE + 2 * weight,
+                    sizeof bytes / PAGE + 2 * weight + 2);
     size_t before = state_pages(f->state);
     for (int i = 1; i < 10; i++) {
         snprintf(key, sizeof key, "key-%05d", i);
@@ -354,8 +356,8 @@ static void a_full_file_system_is_an_error_and_no_signal(void **state)
     char disk[500], dir[600], command[2000], error[500] = "";
     snprintf(disk, sizeof disk, "%s/disk", f->root);
     snprintf(dir, sizeof dir, "%s/state-1", disk);
-    snprintf(command, sizeof command, "mkdir %s && mount -t tmpfs -o size=16k tmpfs %s 2>/dev/null", disk,
-             disk);
+    snprintf(command, sizeof command, "mkdir %s && mount -t tmpfs -o size=%zu tmpfs %s 2>/dev/null", disk,
+             4 * file_page(), disk);
     if (geteuid() != 0 || system(command) != 0) {
         print_message("skipped: this needs root, to mount a small tmpfs\n");
         skip();

@@ -111,11 +111,11 @@ static void fail_commit(struct fixture *f)
 static void the_first_retry_is_no_larger_and_later_ones_include_deletes(void **state)
 {
     struct fixture *f = *state;
-    static const uint8_t large[1024 * 1024];
+    static uint8_t large[256 * FILE_PAGE_MAX];
     put(f, "a", "1");
     mark(f);
     fail_commit(f);
-    rows_put(f->rows, SLICE("large"), slice_of(large, sizeof large));
+    rows_put(f->rows, SLICE("large"), slice_of(large, 256 * file_page()));
     mark(f);
     begin(f);
     assert_int_equal(end(f), 0);
@@ -127,7 +127,7 @@ static void the_first_retry_is_no_larger_and_later_ones_include_deletes(void **s
     begin(f);
     assert_int_equal(end(f), 0);
     assert_int_equal(state_committed(f->state).applied, 3);
-    assert_true(state_space(f->state).file_bytes < sizeof large / 4);
+    assert_true(state_space(f->state).file_bytes < 64 * file_page());
     assert_int_equal(state_check(f->state), 1);
 }
 

@@ -1,4 +1,4 @@
-// links: storage lib
+// links: storage lib lmdb
 /* The space that appended rows take, and the work of scans and of compression. Reopening a state verifies its digest. */
 #include "coord/level.h"
 #include "storage/state/state_internal.h"

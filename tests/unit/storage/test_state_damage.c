@@ -1,4 +1,4 @@
-// links: storage lib
+// links: storage lib lmdb
 /* The state on a disk that is full, that fails, and that has lost or changed something. */
 #include "base/crc32c.h"
 #include "tests/unit/storage/state_test.h"
@@ -142,7 +142,7 @@ static void a_truncated_file_is_refused_at_every_length(void **state)
     assert_int_equal(stat(copy, &facts), 0);
     for (off_t size = facts.st_size - 1; size > 0; size -= size > 20000 ? 100000 : 1999) {
         assert_int_equal(truncate(copy, size), 0);
-        must_refuse(f, size >= 4096 + 152 ? "is truncated" : "no valid meta page");
+        must_refuse(f, size >= (off_t)file_page() + 152 ? "is truncated" : "no valid meta page");
     }
     remove(copy);
     must_refuse(f, "data.mdb is missing");
@@ -153,11 +153,11 @@ static bool ends_before_its_last_page(const char *path)
     struct stat facts;
     uint64_t pages[2], transactions[2];
     for (off_t i = 0; i < 2; i++) {
-        read_at(path, i * 4096 + 136, &pages[i], sizeof pages[i]);
-        read_at(path, i * 4096 + 144, &transactions[i], sizeof transactions[i]);
+        read_at(path, i * (off_t)file_page() + 136, &pages[i], sizeof pages[i]);
+        read_at(path, i * (off_t)file_page() + 144, &transactions[i], sizeof transactions[i]);
     }
     assert_int_equal(stat(path, &facts), 0);
-    return (off_t)pages[transactions[1] > transactions[0]] * 4096 >= facts.st_size;
+    return (off_t)pages[transactions[1] > transactions[0]] * (off_t)file_page() >= facts.st_size;
 }
 
 /* Released versions could put and delete a row in one transaction. */
@@ -192,7 +192,7 @@ static void a_file_without_the_pages_that_nothing_needs_is_whole(void **state)
         assert_int_equal(state_commit(f->state), 0);
     }
     uint64_t digest = rows_digest(f->rows);
-    put_and_delete(f, 400000);
+    put_and_delete(f, 100 * file_page());
     assert_true(ends_before_its_last_page(path));
     reopen(f);
     state_check(f->state);
@@ -207,24 +207,24 @@ static void damaged_meta_pages_are_refused(void **state)
     assert_int_equal(state_commit(f->state), 0);
     close_state(f);
     char path[1024];
-    uint8_t whole[8192], zeroes[4096] = {0};
+    uint8_t whole[2 * FILE_PAGE_MAX], zeroes[4096] = {0};
     snprintf(path, sizeof path, "%s", path_in(f->dir, "data.mdb"));
-    read_at(path, 0, whole, sizeof whole);
+    read_at(path, 0, whole, 2 * file_page());
     for (off_t page = 0; page < 2; page++) {
-        write_at(path, page * 4096, zeroes, sizeof zeroes);
+        write_at(path, page * (off_t)file_page(), zeroes, sizeof zeroes);
         must_refuse(f, "no valid meta page");
-        write_at(path, 0, whole, sizeof whole);
+        write_at(path, 0, whole, 2 * file_page());
         const off_t places[] = {10, 16, 19, 20, 40, 41, 42, 43};
         for (size_t i = 0; i < sizeof places / sizeof *places; i++)
             for (int bit = 0; bit < 8; bit++) {
-                flip_at(path, page * 4096 + places[i], (uint8_t)(1 << bit));
+                flip_at(path, page * (off_t)file_page() + places[i], (uint8_t)(1 << bit));
                 must_refuse(f, "no valid meta page");
-                write_at(path, 0, whole, sizeof whole);
+                write_at(path, 0, whole, 2 * file_page());
             }
     }
-    flip_at(path, 136 + 5, 1), flip_at(path, 4096 + 136 + 5, 1);
+    flip_at(path, 136 + 5, 1), flip_at(path, (off_t)file_page() + 136 + 5, 1);
     must_refuse(f, "is truncated");
-    write_at(path, 0, whole, sizeof whole);
+    write_at(path, 0, whole, 2 * file_page());
     reopen(f);
     state_check(f->state);
 }

@@ -1,4 +1,4 @@
-// links: storage lib
+// links: storage lib lmdb
 /* Seeded faults in the state's file, before it is opened and while it is in use. After each one, every read must be
  * correct or report the damage. The optional argument is the number of faults.
  *
@@ -8,6 +8,7 @@
 #include "coord/level.h"
 #include "storage/state/state_internal.h"
 #include "storage/state/state_view.h"
+#include "tests/unit/storage/file_page.h"
 
 #include <fcntl.h>
 #include <stdarg.h>
@@ -18,7 +19,7 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 600, PAGE = 4096, IMAGE_MAX = 8 << 20, HARMLESS = 40, REPORTED };
+enum { KEYS = 600, IMAGE_MAX = 8 << 20, HARMLESS = 40, REPORTED };
 enum fault { FLIP, FLIP_HEADER, FLIP_META, ZERO, MISPLACE, STALE, TRUNCATE, FAULTS };
 
 static char root[400], dir[450], path[500];
@@ -132,15 +133,16 @@ static void overwrite(size_t offset, const void *bytes, size_t size)
 
 static void inject(enum fault fault)
 {
-    static const uint8_t zeros[PAGE];
-    size_t at = draw(fault == FLIP_META ? 2 : older.size / PAGE) * PAGE;
+    static const uint8_t zeros[FILE_PAGE_MAX];
+    size_t at = draw(fault == FLIP_META ? 2 : older.size / file_page()) * file_page();
     if (fault <= FLIP_META) {
-        at += draw(fault == FLIP ? PAGE : fault == FLIP_META ? sizeof(struct meta) : 40);
+        at += draw(fault == FLIP ? file_page() : fault == FLIP_META ? sizeof(struct meta) : 40);
         overwrite(at, &(uint8_t){newest.bytes[at] ^ (uint8_t)(1 << draw(8))}, 1);
     }
-    if (fault == ZERO) overwrite(at, zeros, PAGE);
-    if (fault == MISPLACE) overwrite(at, newest.bytes + draw(newest.size / PAGE) * PAGE, PAGE);
-    if (fault == STALE) overwrite(at, older.bytes + at, PAGE);
+    if (fault == ZERO) overwrite(at, zeros, file_page());
+    if (fault == MISPLACE)
+        overwrite(at, newest.bytes + draw(newest.size / file_page()) * file_page(), file_page());
+    if (fault == STALE) overwrite(at, older.bytes + at, file_page());
     if (fault == TRUNCATE) CHECK(truncate(path, (off_t)draw(newest.size)) == 0);
 }
 
@@ -248,14 +250,14 @@ static void moved_rows_hide_no_damage(void **unused)
 /* Makes a leaf stale: it gets its previous contents, with valid records and the right page number. */
 static void lose_a_write(uint64_t way)
 {
-    uint8_t leaf[PAGE];
+    uint8_t leaf[FILE_PAGE_MAX];
     open_state();
     rows_put(state_rows(state), SLICE("~owner"), SLICE("alice")), commit();
-    memcpy(leaf, row_cursor_tree(stored_position(&state->stored, SLICE("~owner")))->leaf, PAGE);
+    memcpy(leaf, row_cursor_tree(stored_position(&state->stored, SLICE("~owner")))->leaf, file_page());
     rows_put(state_rows(state), SLICE("~owner"), SLICE("carol")), commit();
     uint64_t number = row_cursor_page(stored_position(&state->stored, SLICE("~owner")));
     rows_put(state_rows(state), SLICE("~other"), SLICE(""));
-    overwrite(number * PAGE + sizeof number, leaf + sizeof number, PAGE - sizeof number);
+    overwrite(number * file_page() + sizeof number, leaf + sizeof number, file_page() - sizeof number);
     if (way == 0) state_close(state), open_state();
     if (way == 1) commit();
     if (way == 2) read_view();

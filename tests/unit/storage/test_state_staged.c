@@ -114,7 +114,8 @@ static void rows_are_those_of_a_table_while_changes_are_staged(void **state)
         }
         if (round % 4 == 0) model_compare(&model, f->rows);
     }
-    assert_true(restarts > 5 && stalls > 5);
+    assert_true(restarts > 5 &&
+                stalls > (file_page() > 4096 ? 0 : 5)); /* Large free pages give more space. */
     faults_clear();
     assert_int_equal(state_commit(f->state), 0);
     reopen(f);
