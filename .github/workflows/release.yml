@@ -1,4 +1,4 @@
-# This workflow has not run yet. tests/deploy tests the scripts that it calls.
+# This workflow has not run yet. tests/deploy runs the commands of its first job in a bare Debian, and tests the scripts of the others.
 name: Release
 
 on:
@@ -21,13 +21,14 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && bash deploy/release.sh /tmp/release
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash deploy/release.sh --go-module "${GITHUB_SERVER_URL#https://}/$GITHUB_REPOSITORY/api/clients/go" /tmp/release
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: /tmp/release
 
-  # The build runs downloaded tools, so only this job may write.
+  # The build runs downloaded tools, so only the later jobs may write.
   publish:
     needs: build
     runs-on: ubuntu-24.04
@@ -47,3 +48,30 @@ jobs:
       - run: bash deploy/release/publish.sh /tmp/release "$GITHUB_REF_NAME" ghcr.io
         env:
           GITHUB_TOKEN: ${{ github.token }}
+
+  # A registry never lets a version be replaced, so these uploads follow the release. Each can be repeated alone.
+  upload:
+    needs: publish
+    strategy:
+      fail-fast: false
+      matrix:
+        registry: [go, pypi, npm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    container: debian:12
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: /tmp/release
+      - run: bash deploy/setup.sh registries
+      - run: bash deploy/release/upload.sh ${{ matrix.registry }} /tmp/release "$GITHUB_REF_NAME"
+        env: # Each upload receives only its own token, and is skipped if the owner has not set that secret.
+          UPLOAD_TOKEN: >-
+            ${{ matrix.registry == 'go' && github.token || matrix.registry == 'pypi' && secrets.PYPI_TOKEN ||
+            matrix.registry == 'npm' && secrets.NPM_TOKEN || '' }}

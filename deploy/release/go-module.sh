@@ -9,7 +9,7 @@ if [ $# -ne 2 ] || [ ! -d "$2" ]; then
     exit 2
 fi
 module=$1 output=$(realpath -- "$2")
-element='[A-Za-z0-9_~]([A-Za-z0-9._~-]*[A-Za-z0-9_])?'
+element='[A-Za-z0-9_~-]([A-Za-z0-9._~-]*[A-Za-z0-9_-])?'
 if [[ ! $module =~ ^[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)+(/$element)*$ || $module =~ /v[0-9.]+$ ]]; then
     echo "go-module: '$module' is not a module path such as example.com/team/coordd, without a scheme or a version" >&2
     exit 2
@@ -23,7 +23,8 @@ mkdir "$scratch/$name"
 cp -r "$top/api/clients/go" "$scratch/$name/source"
 cd "$scratch/$name/source"
 cp LICENSE coorddotel
-find . \( -name '*.go' -o -name README.md \) -exec sed -Ei "s#^\t\"coordd(/[a-z/]+)?\"\$#\t\"$module\1\"#" {} +
+rename="s#\"coordd(/[^\"]+)?\"#\"$module\1\"#"
+find . \( -name '*.go' -o -name '*.md' \) -exec sed -Ei -e "/^import \($/,/^\)$/$rename" -e "/^import /$rename" {} +
 sed -Ei "s#^module coordd#module $module#; s#^\tcoordd v0.0.0#\t$module v$version#; /^replace /d" go.mod coorddotel/go.mod
 sed -Ei "s#go mod edit -require coordd@.*#go get $module@v$version#; s#go doc coordd#go doc $module#; /^In a checkout, /d" README.md
 

@@ -1,5 +1,6 @@
-"""image.py FILES VERSION ARCHITECTURE=ROOT... writes the OCI archive of a release into the directory FILES.
+"""image.py FILES VERSION ARCHITECTURE=ROOT... writes the image archives of a release into the directory FILES.
 
+One archive has all architectures, for a registry. Each architecture also has its own archive, for `docker load`.
 Each image has two layers: a ROOT from image-root.sh, and the program with its documents from FILES."""
 
 import gzip
@@ -10,6 +11,7 @@ import os
 import sys
 import tarfile
 import time
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +37,10 @@ def digest(content: bytes) -> str:
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
+def blob_path(content: bytes) -> str:
+    return "blobs/" + digest(content).replace(":", "/")
+
+
 def add_file(archive: tarfile.TarFile, name: str, content: bytes, mode: int = 0o644) -> None:
     entry = tarfile.TarInfo(name)
     entry.size, entry.mode, entry.mtime = len(content), mode, EPOCH
@@ -49,9 +55,8 @@ def add_directory(archive: tarfile.TarFile, name: str, mode: int, owner: int = 0
 
 def add_blob(archive: tarfile.TarFile, kind: str, content: bytes) -> Json:
     """Returns the blob's descriptor."""
-    name = digest(content)
-    add_file(archive, "blobs/" + name.replace(":", "/"), content)
-    return {"mediaType": MEDIA + kind, "digest": name, "size": len(content)}
+    add_file(archive, blob_path(content), content)
+    return {"mediaType": MEDIA + kind, "digest": digest(content), "size": len(content)}
 
 
 def document(kind: str, **fields: Any) -> bytes:
@@ -86,29 +91,55 @@ def program_layer(files: Path, stem: str) -> bytes:
     return content.getvalue()
 
 
-def add_image(archive: tarfile.TarFile, version: str, architecture: str, layers: list[bytes]) -> Json:
-    platform: Json = {"architecture": architecture, "os": "linux"}
+@dataclass
+class Image:
+    architecture: str
+    config: bytes
+    layers: list[bytes]  # compressed
+
+
+def build_image(version: str, architecture: str, layers: list[bytes]) -> Image:
     labels = {"org.opencontainers.image.title": "coordd", "org.opencontainers.image.version": version}
-    config: Json = {**platform, "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(EPOCH)),
-                    "config": {**CONFIG, "Labels": labels},
+    config: Json = {"architecture": architecture, "os": "linux",
+                    "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(EPOCH)), "config": {**CONFIG, "Labels": labels},
                     "rootfs": {"type": "layers", "diff_ids": list(map(digest, layers))}}
-    manifest = document("manifest.v1+json", config=add_blob(archive, "config.v1+json", json.dumps(config).encode()),
-                        layers=[add_blob(archive, "layer.v1.tar+gzip", gzip.compress(each, 6, mtime=0)) for each in layers])
-    return add_blob(archive, "manifest.v1+json", manifest) | {"platform": platform}
+    return Image(architecture, json.dumps(config).encode(), [gzip.compress(each, 6, mtime=0) for each in layers])
 
 
-def main(files: Path, version: str, roots: list[str]) -> None:
-    with tarfile.open(files / f"coordd-{version}-image.oci.tar", "w") as archive:
+def add_image(archive: tarfile.TarFile, image: Image) -> Json:
+    manifest = document("manifest.v1+json", config=add_blob(archive, "config.v1+json", image.config),
+                        layers=[add_blob(archive, "layer.v1.tar+gzip", each) for each in image.layers])
+    return add_blob(archive, "manifest.v1+json", manifest) | {"platform": {"architecture": image.architecture, "os": "linux"}}
+
+
+def docker_manifest(version: str, images: list[Image]) -> bytes:
+    """Docker's classic image store reads only this file, in which a name can refer to only one architecture."""
+    return json.dumps([{"Config": blob_path(image.config), "Layers": list(map(blob_path, image.layers)),
+                        "RepoTags": [f"coordd:{version}" if len(images) == 1 else f"coordd:{version}-{image.architecture}"]}
+                       for image in images]).encode()
+
+
+def write_archive(path: Path, version: str, images: list[Image]) -> None:
+    with tarfile.open(path, "w") as archive:
         add_file(archive, "oci-layout", b'{"imageLayoutVersion": "1.0.0"}')
         for name in "blobs", "blobs/sha256":
             add_directory(archive, name, 0o755)
-        images = []
-        for architecture, root in (each.split("=", 1) for each in roots):
-            layers = [system_layer(Path(root)), program_layer(files, f"coordd-{version}-linux-{architecture}")]
-            images.append(add_image(archive, version, architecture, layers))
-        index = add_blob(archive, "index.v1+json", document("index.v1+json", manifests=images))
-        index["annotations"] = {"org.opencontainers.image.ref.name": version}
+        manifests = [add_image(archive, image) for image in images]
+        index = add_blob(archive, "index.v1+json", document("index.v1+json", manifests=manifests))
+        # Docker's containerd store expands the short name coordd to this one, and finds the image under no other.
+        index["annotations"] = {"org.opencontainers.image.ref.name": version,
+                                "io.containerd.image.name": f"docker.io/library/coordd:{version}"}
         add_file(archive, "index.json", document("index.v1+json", manifests=[index]))
+        add_file(archive, "manifest.json", docker_manifest(version, images))
+
+
+def main(files: Path, version: str, roots: list[str]) -> None:
+    images = []
+    for architecture, root in (each.split("=", 1) for each in roots):
+        layers = [system_layer(Path(root)), program_layer(files, f"coordd-{version}-linux-{architecture}")]
+        images.append(build_image(version, architecture, layers))
+        write_archive(files / f"coordd-{version}-image-{architecture}.tar", version, images[-1:])
+    write_archive(files / f"coordd-{version}-image.oci.tar", version, images)
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.conftest import Load
+from tests.deploy.github import hub, registry  # noqa: F401 (fixtures)
 from tests.support.installed_library import takes_a_lock  # noqa: F401 (a fixture)
 from tests.support.node import BROKEN, TOP, Client, Patient, until
 

@@ -79,7 +79,7 @@ use_cache() {
     local cache builds=$PWD/build-release
     cache=~/.cache/coordd-tests/deploy/$({
         cat tests/deploy/bare.sh deploy/{h2o,static}/{download.sh,SHA256SUMS} deploy/static/libraries.txt
-        cat deploy/release/image-root.sh
+        cat deploy/lmdb/SHA256SUMS deploy/release/image-root.sh
         grep -E '^(run|image) ' deploy/packages.txt
         dpkg-query --show '*-dev' tzdata
         apt-config dump Acquire # The bare system has copies of these settings.
@@ -91,11 +91,12 @@ use_cache() {
         flock 9
         ENGINE_DIR=$cache bare trixie
         step "downloading h2o" bash deploy/h2o/download.sh "$cache/h2o"
+        step "downloading LMDB" bash deploy/download-source.sh deploy/lmdb/SHA256SUMS "$cache/lmdb"
         step "downloading the static libraries" bash deploy/static/download.sh amd64 "$cache/static-files"
         [ -d "$cache/image-amd64" ] || step "downloading the image's packages" bash deploy/release/image-root.sh amd64 "$cache/image-amd64"
     } 9>"$cache.lock"
     cp -a "$cache/trixie" "$ENGINE_DIR"
-    cp -a "$cache"/{h2o,static-files,image-amd64} "$builds"
+    cp -a "$cache"/{h2o,lmdb,static-files,image-amd64} "$builds"
     ln -s "$builds" "$ENGINE_DIR/builds"
 }
 
@@ -161,7 +162,7 @@ if [ "$mode" = full ]; then
     [ "$kept" ] || use_cache
     bare trixie
     release --amd64-only
-    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,publish,static,static_files,monitoring}.py
+    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,publish,upload,static,static_files,monitoring}.py
     exit $failed
 fi
 
@@ -171,7 +172,8 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" tests/deploy/test_{release,publish,static,static_files,fresh_clone,installation_lines}.py
+run_tests env "TEST_COORDD=$release_binary" "${pytest[@]}" \
+    tests/deploy/test_{release,publish,upload,workflow,static,static_files,fresh_clone,installation_lines}.py
 step "building the fake node" fake_node
 # The deselected case expects that Asia/Gaza is rejected. The static program knows that zone, as test_static.py checks.
 run_tests env "TEST_COORDD=$static_binary" "TEST_FAKE_NODE=$ENGINE_DIR/builds/amd64/tests/api/fake_node" \

@@ -3,83 +3,17 @@
 import json
 import os
 import shutil
-import socket
 import subprocess
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs
+import tarfile
 
 import pytest
 
 from tests.deploy.conftest import run
-from tests.support.cluster import free_ports
-from tests.support.node import TOP, until
-
-TOKEN, TOKEN_BCRYPT = "token-of-the-test", "$2b$04$MC1BxcjhXoAcJ2qMua8rpOf0xhaK3e6HjlSYRQgivVz2yQAF8ZNCe"
-RELEASES = "/repos/Team/Coordd/releases"
+from tests.deploy.registries import TOKEN
+from tests.support.node import TOP
 
 pytestmark = pytest.mark.skipif(not (shutil.which("skopeo") and shutil.which("docker-registry")),
                                 reason="needs the packages of deploy/setup.sh deploy")
-
-
-class GitHub(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def execute(self, body):
-        hub, (path, _, query) = self.server, self.path.partition("?")
-        route = self.command, path.removeprefix(RELEASES)
-        if self.headers["Authorization"] != f"Bearer {TOKEN}":
-            return 401
-        if route == ("GET", "/tags/v1.2.3"):
-            return 200 if hub.release and not hub.release["draft"] else 404
-        if route == ("POST", ""):
-            hub.release = json.loads(body) | {"files": {}}
-        elif route == ("POST", "/uploads") and hub.accepts_files and hub.release["draft"]:
-            hub.release["files"][parse_qs(query)["name"][0]] = body
-        elif route == ("PATCH", "/7"):
-            hub.release |= json.loads(body)
-        elif route == ("DELETE", "/7"):
-            hub.release = None
-        else:
-            return 500
-        return 201
-
-    def respond(self):
-        self.send_response(self.execute(self.rfile.read(int(self.headers.get("Content-Length", 0)))))
-        body = json.dumps({"id": 7, "upload_url": self.server.url + "/uploads{?name,label}"}).encode()
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_POST = do_PATCH = do_DELETE = respond
-
-
-@pytest.fixture
-def hub():
-    with ThreadingHTTPServer(("127.0.0.1", 0), GitHub) as server:
-        server.url, server.release, server.accepts_files = f"http://127.0.0.1:{server.server_port}", None, True
-        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
-        yield server
-        server.shutdown()
-
-
-@pytest.fixture
-def registry(tmp_path):
-    def listens():
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", port)) == 0
-
-    port, = free_ports(1)
-    (tmp_path / "users").write_text(f"alice:{TOKEN_BCRYPT}\n")
-    (tmp_path / "registry.yml").write_text(json.dumps({
-        "version": "0.1", "http": {"addr": f"127.0.0.1:{port}"}, "storage": {"inmemory": {}}, "log": {"level": "error"},
-        "auth": {"htpasswd": {"realm": "test", "path": str(tmp_path / "users")}}}))
-    with subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], env={}) as process:
-        try:
-            until(listens, "the registry listens", pause_s=0.02)
-            yield f"127.0.0.1:{port}"
-        finally:
-            process.kill()
 
 
 @pytest.fixture
@@ -117,6 +51,16 @@ def publish(files, hub, registry, tmp_path):
 def pulled(registry, architecture="amd64"):
     return run("skopeo", "--override-arch", architecture, "inspect", "--config", "--tls-verify=false", f"--creds=alice:{TOKEN}",
                f"docker://{registry}/team/coordd:1.2.3", check=False)
+
+
+@pytest.mark.parametrize("architecture", ["amd64", "arm64"])
+def test_each_architecture_has_an_archive_for_both_image_stores_of_docker(files, architecture, tmp_path):
+    path = files / f"coordd-1.2.3-image-{architecture}.tar"
+    run("skopeo", "copy", f"docker-archive:{path}:coordd:1.2.3", f"dir:{tmp_path}/loaded")
+    assert json.loads(run("skopeo", "inspect", "--config", f"dir:{tmp_path}/loaded"))["architecture"] == architecture
+    with tarfile.open(path) as archive:
+        (index,) = json.load(archive.extractfile("index.json"))["manifests"]
+    assert index["annotations"]["io.containerd.image.name"] == "docker.io/library/coordd:1.2.3"
 
 
 def test_all_files_and_both_images_are_published_once(publish, files, hub, registry):

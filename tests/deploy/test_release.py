@@ -22,7 +22,7 @@ from tests.deploy.conftest import TREES, run
 from tests.support.bare_system import RELEASE, VERSION, System, needs_release, stem
 from tests.support.node import TOP, Node, Patient
 
-H2O_FILES = (TOP / "deploy" / "h2o" / "SHA256SUMS").read_text(encoding="ascii").splitlines()
+SOURCES = [line for name in ("h2o", "lmdb") for line in (TOP / "deploy" / name / "SHA256SUMS").read_text("ascii").splitlines()]
 NOTICES = "THIRD-PARTY-NOTICES.txt"
 IMAGE = f"coordd-{VERSION}-image.oci.tar"
 MACHINES = {"amd64": "X86-64", "arm64": "AArch64"}
@@ -43,14 +43,15 @@ def unpack_package(architecture, directory):
 def test_every_file_has_its_checksum():
     run("sha256sum", "--strict", "-c", "SHA256SUMS", cwd=RELEASE)
     lines = (RELEASE / "SHA256SUMS").read_text(encoding="ascii").splitlines()
-    assert set(H2O_FILES) <= set(lines)
-    expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in H2O_FILES)}
+    assert set(SOURCES) <= set(lines)
+    expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in SOURCES)}
     expected |= {f"coordd-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom", "-manual.tar.gz")}
     expected |= {f"coordd-spring-boot-starter-{VERSION}{suffix}" for suffix in (".jar", "-sources.jar", "-javadoc.jar", ".pom")}
     expected |= {f"coordd-server-{VERSION}.tgz", f"coordd-{VERSION}-static-inputs.tar", IMAGE}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
         expected |= {package(architecture), *(stem(architecture) + kind + end for kind in ("", "-static")
                                               for end in (".tar.gz", ".debug", ".cdx.json", ".openvex.json"))}
+        expected.add(f"coordd-{VERSION}-image-{architecture}.tar")
         machine = {"amd64": "x86_64", "arm64": "aarch64"}[architecture]
         expected.add(f"coordd_server-{VERSION}-py3-none-manylinux_2_17_{machine}.musllinux_1_1_{machine}.whl")
     assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}
@@ -128,6 +129,10 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     components = {component["name"]: component for component in sbom["components"]}
     assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2"} | compiled, \
         "deploy/release/h2o-parts.txt is out of date"
+    for kind in "", "-static":
+        with tarfile.open(RELEASE / f"{stem(architecture)}{kind}.tar.gz") as archive:
+            (linked,) = re.findall(rb"LMDB (0\.9\.\d+): ", archive.extractfile(f"{stem(architecture)}{kind}/coordd").read())
+        assert components["lmdb"]["version"].startswith(f"{linked.decode()}-") and int(linked[4:]) >= 30
     for component in components.values():
         assert re.match(r"(\d+:)?\d+\.\d+", component["version"]), component
         assert re.fullmatch(rf"pkg:deb/debian/[\w-]+@{re.escape(component['version'])}\?arch=.*", unquote(component["purl"]))
@@ -147,7 +152,7 @@ def test_the_binary_is_hardened_and_lacks_what_the_vex_file_calls_absent(archite
     elf = run("readelf", "--wide", "--dynamic", "--program-headers", "--symbols", str(build / "coordd"))
     for expected in "Flags: NOW PIE", "GNU_RELRO", "GNU_STACK.* RW ", "__stack_chk_fail", "__snprintf_chk", "h2o_http1_accept":
         assert re.search(expected, elf), expected
-    for archive in "liblib.a", "h2o/libh2o-evloop.a":
+    for archive in "liblib.a", "h2o/libh2o-evloop.a", "lmdb/liblmdb.a":
         assert re.search("IBT, SHSTK|BTI, PAC", run("readelf", "--notes", str(build / archive)))
     assert not re.findall(r" (h2o_(?:hpack|http2_conn|cache_digests|http1client|file|log|mruby)_\w+|ptls_\w+|quicly_\w+)", elf)
     statements = json.loads((RELEASE / f"{stem(architecture)}.openvex.json").read_text(encoding="utf-8"))["statements"]
