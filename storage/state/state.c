@@ -241,8 +241,8 @@ static bool open_checked(struct state *state, size_t map_bytes, char *error, siz
     bool good = mdb_reader_check(state->stored.env, &dead) == 0 && read_mark(state, error, error_size) &&
                 finish(&state->stored, true) == 0;
     if (!good || !state_verify_rows(state, error, error_size)) return false;
-    state->writing.unreusable_pages =
-        stored_page_weight(&state->stored); /* The size of the last transaction is unknown. */
+    /* The size of the last transaction is unknown. */
+    state->writing.unreusable_pages = stored_page_weight(&state->stored);
     if (state->is_staged) {
         state_load_staged(state);
         state->frozen.mark = state->mark;

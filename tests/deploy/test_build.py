@@ -104,7 +104,8 @@ def test_an_installation_after_the_quickstart_is_fully_optimized(tmp_path, monke
         monkeypatch.setenv("QUICK_BUILD", quick)
         status, output = configure(tmp_path, "-DCOORDD_TESTS=OFF", *same_h2o())
         assert status == 0, output
-        own = [entry for entry in json.loads((tmp_path / "compile_commands.json").read_text()) if "/liblmdb/" not in entry["file"]]
+        entries = json.loads((tmp_path / "compile_commands.json").read_text())
+        own = [entry for entry in entries if "/liblmdb/" not in entry["file"]]
         assert set(re.findall(r" (-O\w) ", str(own))) == {expected}
 
 
