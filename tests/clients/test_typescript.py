@@ -30,6 +30,11 @@ def test_the_choice_of_a_node_follows_the_vectors(tmp_path):
     subprocess.run(["node", script, Path(__file__).with_name("choice_vectors.txt")], timeout=240, check=True)
 
 
+def test_retries_and_waits_follow_the_vectors(tmp_path: Path) -> None:
+    script = shutil.copy(Path(__file__).with_name("typescript_retry.mjs"), typescript.project(tmp_path))
+    subprocess.run(["node", script, Path(__file__).with_name("retry_vectors.txt")], timeout=240, check=True)
+
+
 def test_the_rules_for_a_crowd(tmp_path):
     script = shutil.copy(Path(__file__).with_name("typescript_crowd.mjs"), typescript.project(tmp_path))
     subprocess.run(["node", script], timeout=240, check=True)

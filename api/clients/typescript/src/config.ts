@@ -15,10 +15,11 @@ export interface Endpoint {
   port: number;
   authority: string;
   prefix: string;
-  /** The IP address to use instead of resolving `host`. */
-  address?: string;
+  /** The IP addresses of `host` to use until an attempt is slow or has failed. */
+  addresses?: string[];
 }
 
+type Logger = ClientOptions["onWarning"];
 type TlsFiles = [ca: string | undefined, cert: string | undefined, key: string | undefined];
 type TlsContents = Record<"ca" | "cert" | "key", string | undefined>;
 
@@ -100,7 +101,7 @@ export class Config {
   readonly standby: boolean;
   readonly spread: boolean;
   readonly middleware: readonly Middleware[];
-  readonly #onWarning: ClientOptions["onWarning"];
+  readonly #onWarning: Logger;
   #tokenFile: string | undefined;
   #tlsFiles: TlsFiles;
   #token: string;
@@ -136,8 +137,8 @@ export class Config {
     if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();
   }
 
-  static fromRoute({ endpoints, cluster, token, tokenFile, tlsFiles, tlsContents: contents }: Route): Config {
-    const config = new Config(undefined, { token, spread: false });
+  static fromRoute({ endpoints, cluster, token, tokenFile, tlsFiles, tlsContents: contents }: Route, onWarning: Logger): Config {
+    const config = new Config(undefined, { token, spread: false, onWarning });
     config.endpoints = endpoints;
     config.inherited = { cluster };
     config.#tokenFile = tokenFile;

@@ -141,7 +141,7 @@ export class DiscoveryStream {
       await sleep(pause, signal);
       signal.throwIfAborted();
       const [attempt, reader] = [this.nodes.router.begin("wait"), new MemberReader([...this.#subscriptions])];
-      const end = await stream(this.nodes.router, attempt, reader, signal).next();
+      const end = await stream(this.nodes, attempt, reader, signal).next();
       this.#proven ||= reader.served || !!(end.done && end.value.full);
       pause = PAUSE + again.pause(this.nodes, reader.served, now() - attempt.sent);
       if (reader.startsOver) continue;

@@ -28,8 +28,10 @@ export function hedge<T>(router: Router, first: Attempt, renewal: Hedged<T>): Pr
   const inFlight = new Set<Attempt>();
   let latest = first;
   let cancelTimer = () => {};
+  let onNodes = () => {};
   const end = (winner?: Attempt) => {
     cancelTimer();
+    router.nodeListeners.delete(onNodes);
     if (winner && winner.node !== first.node && inFlight.has(first)) choice.overtook(winner.node, first.node);
     for (const each of inFlight) each.obsolete = true;
   };
@@ -40,13 +42,21 @@ export function hedge<T>(router: Router, first: Attempt, renewal: Hedged<T>): Pr
     const free = nodes.find((node) => ![...inFlight].some((each) => each.node === node));
     return free ?? (router.crowd.window && nodes.length > 1 ? undefined : next);
   };
+  /** A firewall may have forgotten all idle connections, so only the second attempt takes one, and only the spare one. */
+  const nextAttempt = (node: Connections): Attempt => {
+    if (latest !== first || node === first.node || !node.hasReserve) {
+      node.closeReserved(first.sent);
+      node.closeIdle(first.sent);
+    }
+    return { node, purpose: "renewal", sent: now() };
+  };
   return new Promise((resolve, reject) => {
     const continueAfter = (delay: number): void => {
       cancelTimer();
       cancelTimer = deadline(delay, () => {
         if (wanted()) {
           const node = nextNode();
-          return node ? start({ node, purpose: "renewal", sent: now() }) : continueAfter(interval);
+          return node ? start(nextAttempt(node)) : continueAfter(interval);
         }
         choice.leave(first.node, "renewal");
         end();
@@ -70,6 +80,10 @@ export function hedge<T>(router: Router, first: Attempt, renewal: Hedged<T>): Pr
         reject(error);
       });
     };
+    onNodes = () => {
+      if (!choice.nodes.includes(latest.node)) continueAfter(0); // The name has moved.
+    };
+    router.nodeListeners.add(onNodes);
     start(first);
   });
 }

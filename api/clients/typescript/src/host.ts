@@ -2,18 +2,24 @@
 // can fill, so connections use the last known addresses, and only the very first one waits for a lookup.
 
 import { ADDRCONFIG, promises as dns } from "node:dns";
+import { isIP } from "node:net";
 import type { Config, Endpoint } from "./config.js";
-import { Connections } from "./connection.js";
+import { Connections, type Resolver } from "./connection.js";
+import { now } from "./time.js";
 
-export class Host {
+export const LOOKUP_INTERVAL = 1000;
+
+export class Host implements Resolver {
   /** Until the name has been resolved, this is one node without an address. */
   nodes: [Connections, ...Connections[]];
   readonly named: boolean;
   #lookup: Promise<void> | undefined;
+  #lookedUpAt = -Infinity;
 
   constructor(private readonly endpoint: Endpoint, private readonly config: Config, private readonly onChange: () => void) {
-    this.nodes = [this.#newNode()];
-    this.named = !this.nodes[0].resolved;
+    const [first, ...others] = endpoint.addresses ?? [];
+    this.named = !endpoint.socketPath && !isIP(endpoint.host);
+    this.nodes = [this.#newNode(first), ...others.map((address) => this.#newNode(address))];
   }
 
   /** A lookup that fails leaves the addresses unchanged. */
@@ -21,11 +27,16 @@ export class Host {
     return (this.#lookup ??= this.#update().finally(() => (this.#lookup = undefined)));
   }
 
-  #newNode(): Connections {
-    return new Connections(this.endpoint, this.config, () => this.resolve());
+  async refresh(): Promise<void> {
+    if (!this.#lookup && now() - this.#lookedUpAt >= LOOKUP_INTERVAL) await this.resolve().catch(() => {});
+  }
+
+  #newNode(address?: string): Connections {
+    return new Connections(this.endpoint, this.config, this.named ? this : undefined, address);
   }
 
   async #update(): Promise<void> {
+    this.#lookedUpAt = now();
     const found = await dns.lookup(this.endpoint.host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
     const before = this.nodes.map((node) => node.address).join();
     // Grouping the families keeps the two addresses of one failed machine apart.

@@ -3,10 +3,10 @@
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { halves } from "./batch.js";
 import { messageOf } from "./config.js";
-import { RESPONSE_LIMIT } from "./connection.js";
 import { SLOW_RENEWAL } from "./crowd.js";
 import type { Part } from "./enqueue_groups.js";
 import { isTooLarge, Lost, Refused, Unavailable } from "./errors.js";
+import { RESPONSE_LIMIT } from "./exchange.js";
 import { retryPause } from "./hedge.js";
 import type { JointRenewals } from "./joint.js";
 import type { Nodes, SendOptions } from "./nodes.js";
@@ -290,6 +290,7 @@ export class Keeper {
       for (const tenure of group) tenure.renewAt = sent;
       return;
     }
+    requests.forEach(({ op }, index) => this.nodes.warnings.notice(String(op), "", value[index]?.body));
     for (const [index, tenure] of group.entries()) {
       const parts = value.splice(0, tenure.names.length);
       const errors = parts.filter(({ status }) => status >= 300).map(({ status, body }) => new Refused({ ...body, status }));

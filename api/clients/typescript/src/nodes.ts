@@ -2,31 +2,31 @@
 
 import { BatchLane, type BatchResult } from "./batch.js";
 import type { Config, Endpoint } from "./config.js";
-import { PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure } from "./connection.js";
+import type { Connections } from "./connection.js";
 import { CLAIM_WAIT, Crowd, KEYED_PAUSE_MAX } from "./crowd.js";
 import { encodeGroup, EnqueueGroups, type Part } from "./enqueue_groups.js";
 import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
+import { PROBE_INTERVAL, RESPONSE_LIMIT, type Failure } from "./exchange.js";
 import { Gate } from "./gate.js";
 import { ATTEMPT_INTERVALS, hedge } from "./hedge.js";
-import { Host } from "./host.js";
+import { Host, LOOKUP_INTERVAL } from "./host.js";
 import { JointRenewals, partsOf } from "./joint.js";
 import { Pin } from "./pin.js";
 import { testNode } from "./redirect.js";
 import { batchMessage, JOINT_RENEWAL, type BatchItem, type Request } from "./request.js";
 import type { Response } from "./response.js";
+import { backoff, searchPause, stagger, verdictOnFailure, verdictOnForeign, verdictOnProblem, type Retry } from "./retry.js";
 import { FOREIGN, isProxyRejection, Router, type Attempt } from "./router.js";
 import { now, settle, sleep } from "./time.js";
+import { Warnings } from "./warnings.js";
 
 export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
 export const POOL_SIZE = 32;
 const ADDRESS_AGE = 30_000; // How long the addresses of a name are used before it is resolved again.
-const ADDRESS_AGE_AFTER_FAILURE = 1000;
 const LOOKUP_WAIT = 250; // How long an ordinary request waits for new addresses before it uses the old ones.
 const REPLAY_LIMIT = 250; // How long the first repetition of an earlier wait may take when no wait is left.
 const SANDBOX_REPLAY_LIMIT = 50; // It delays each test that stops a worker.
 const NOT_FORWARDED = [403, 404, 405]; // The responses of a proxy that does not forward a path.
-// These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
-const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
 
 export interface Reply<T> {
   value: T;
@@ -35,18 +35,11 @@ export interface Reply<T> {
 }
 
 /** An attempt that should be repeated. */
-export interface Setback {
+export interface Setback extends Retry, Partial<Pick<Failure, "tlsRejected" | "silent" | "forgotten">> {
   cause: string;
-  /** The attempt may have been executed. */
-  doubtful?: boolean;
   pause?: number;
-  /** The node is healthy, so the next attempt goes there, too. */
-  stay?: boolean;
-  /** The node has no room for the request, or the request still waits at another node. */
-  full?: boolean;
   /** It is the error response of a node. */
   fromNode?: boolean;
-  tlsRejected?: boolean;
 }
 
 export interface SendOptions {
@@ -76,11 +69,9 @@ function problemOf(status: number, body: string): Problem {
 
 /** Returns the result or a setback, or throws Held or Refused. */
 export function interpret(
-  request: Pick<Request, "operation" | "returnsText" | "parse" | "pin">, outcome: Response | Failure,
+  request: Pick<Request, "operation" | "returnsText" | "parse" | "pin">, outcome: Response | Failure, warnings: Warnings,
 ): { value: unknown } | Setback {
-  if ("cause" in outcome) {
-    return { cause: outcome.cause, doubtful: outcome.sent && !outcome.tlsRejected, tlsRejected: outcome.tlsRejected };
-  }
+  if ("cause" in outcome) return { ...outcome, ...verdictOnFailure(outcome.sent && !outcome.tlsRejected) };
   const { status, retryAfter: pause } = outcome;
   const body = outcome.take().toString();
   if (request.operation === JOINT_RENEWAL && (outcome.fromNode ? status < 500 : isProxyRejection(outcome))) {
@@ -90,34 +81,35 @@ export function interpret(
     return { value: parts };
   }
   if (!outcome.fromNode) {
-    if (status === 413) throw new Refused({ status, code: "body_too_large", detail: "the request exceeds a proxy's size limit" });
-    if (request.operation === "queue.claim_any" && NOT_FORWARDED.includes(status)) throw new Refused({ status: 404 });
-    const cause = `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`;
-    return { cause, doubtful: true, pause };
-  }
-  if (status === 304) return { value: null };
-  if (status < 300) {
-    try {
-      const value = request.returnsText ? body : body ? request.parse(body) : null;
-      request.pin.learn(outcome.cluster);
-      return { value };
-    } catch {
-      return { cause: "the response is not valid JSON", doubtful: true };
+    const verdict = verdictOnForeign(status);
+    if (verdict === "refused") {
+      throw new Refused({ status, code: "body_too_large", detail: "the request exceeds a proxy's size limit" });
     }
+    if (request.operation === "queue.claim_any" && NOT_FORWARDED.includes(status)) throw new Refused({ status: 404 });
+    return { ...verdict, cause: `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`, pause };
   }
-  return setbackOf(problemOf(status, body), pause);
+  if (status >= 300 && status !== 304) {
+    const problem = problemOf(status, body);
+    warnings.notice(request.operation, outcome.warning, problem);
+    return setbackOf(problem, pause);
+  }
+  let value = null;
+  try {
+    if (status !== 304) value = request.returnsText ? body : body ? request.parse(body) : null;
+  } catch {
+    return { cause: "the response is not valid JSON", doubtful: true };
+  }
+  if (status !== 304) request.pin.learn(outcome.cluster);
+  warnings.notice(request.operation, outcome.warning, value);
+  return { value };
 }
 
 /** Throws Held or Refused if the error has decided the request. */
 function setbackOf(problem: Problem, pause: number): Setback {
-  const { status } = problem;
-  const code = problem.code ?? "";
-  if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
-    const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";
-    const full = code === "overloaded" || code === "duplicate_in_flight";
-    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429, full, fromNode: true };
-  }
-  throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
+  const verdict = verdictOnProblem(problem.status, problem.code ?? "", !!problem.retryable);
+  if (verdict === "held") throw new Held(problem);
+  if (verdict === "refused") throw new Refused(problem);
+  return { ...verdict, cause: new Refused(problem).message, pause, fromNode: true };
 }
 
 function setbackOfPart({ status, body, retry_after: pause = 0 }: Part): Setback {
@@ -127,22 +119,6 @@ function setbackOfPart({ status, body, retry_after: pause = 0 }: Part): Setback 
 /** Whether a wait or stream has probably failed for many clients at the same time. */
 export function needsPacing({ full, doubtful }: Setback, lasted: number): boolean {
   return lasted >= 1000 || (!!full && !doubtful);
-}
-
-/**
- * Returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose theirs
- * together, and the pause lets their renewals reach the next node first.
- */
-export function stagger(lasted: number, left = Infinity): number {
-  return lasted < 1000 ? 0 : Math.max(0, Math.min(100 + 400 * Math.random(), left / 4));
-}
-
-/**
- * Returns the pause of an established wait after duplicate_in_flight.
- * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
- */
-function searchPause(nodes: number, left: number): number {
-  return Math.min((3000 + 3000 * Math.random()) / Math.max(nodes, 3), left / 4);
 }
 
 /** Returns the longest pause before a wait is sent again in a crowd. */
@@ -166,6 +142,7 @@ export class Nodes {
   renewalLatency = 0;
   readonly crowd = new Crowd();
   readonly joint = new JointRenewals();
+  readonly warnings = new Warnings((message) => this.config.warn(message));
   readonly #router: Router;
   readonly #named: Host[];
   /** A release or a report must arrive before its grant expires, so it does not queue behind the application's requests. */
@@ -179,7 +156,7 @@ export class Nodes {
 
   constructor(readonly config: Config) {
     const all = (): Host["nodes"] => [...hosts[0].nodes, ...hosts.slice(1).flatMap((host) => host.nodes)];
-    const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => this.#router.choice.setNodes(all()));
+    const hostOf = (endpoint: Endpoint) => new Host(endpoint, config, () => this.#router.setNodes(all()));
     const hosts: [Host, ...Host[]] = [hostOf(config.endpoints[0]), ...config.endpoints.slice(1).map(hostOf)];
     this.#named = hosts.filter((host) => host.named);
     this.#router = new Router(all(), config, this.crowd);
@@ -215,14 +192,14 @@ export class Nodes {
     if (full && !doubtful) this.router.suspendSpare();
     if (stay || obsolete) return;
     if (!abandoned) this.router.choice.leave(node, purpose);
-    this.#resolve(ADDRESS_AGE_AFTER_FAILURE);
+    this.#resolve(LOOKUP_INTERVAL);
   }
 
   /** Resolves all names in the background, so that a failover needs no lookup. */
   #resolve(maxAge: number): void {
     if (!this.#named.length || this.testNode || now() - this.#resolvedAt < maxAge) return;
     this.#resolvedAt = now();
-    this.#lookups = settle(this.#named.map((host) => host.resolve()), LOOKUP_WAIT).then(() => (this.#lookups = undefined));
+    this.#lookups = settle(this.#named.map((host) => host.refresh()), LOOKUP_WAIT).then(() => (this.#lookups = undefined));
   }
 
   /** The Retry-After of an unavailable node does not delay a request's first attempt at another node. */
@@ -230,9 +207,8 @@ export class Nodes {
     return stay || doubtful || tried.has(this.router.choice.choose(purpose)) ? pause : 0;
   }
 
-  /** The pause is short until every node has been tried, and then grows to at most one second. */
   backoff(failures: number): number {
-    return (0.5 + Math.random() / 2) * Math.min(10 * 4 ** Math.floor(failures / this.all.length), 1000);
+    return backoff(failures, this.all.length, Math.random());
   }
 
   #limitOf({ limit, patience }: SendOptions): number {
@@ -294,12 +270,13 @@ export class Nodes {
       const outcome = await router.exchange(attempt, batchMessage(groups.map(encodeGroup), pin), 0, limit);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
-      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome);
+      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome, this.warnings);
     } catch {
       return { served: false, outcomes: [] };
     }
     const parts = "value" in result ? (result.value as { responses?: Part[] } | null)?.responses : undefined;
     if (Array.isArray(parts) && parts.length === groups.length && parts.every((part) => typeof part?.status === "number")) {
+      groups.forEach(({ items: [{ request }] }, index) => this.warnings.notice(request.operation, "", parts[index]?.body));
       const ofCalls = this.#groups.distribute(groups, parts);
       ofCalls.forEach(({ status }, index) => status < 300 && items[index]?.request.pin.learn(pin.cluster));
       const served = ofCalls.some(({ status }) => status < 429); // A node without a leader fails each call separately.
@@ -314,7 +291,7 @@ export class Nodes {
   async #sendSingly<T>(request: Request, options: SendOptions, start: number, keyEnd = Infinity): Promise<Reply<T>> {
     const { patience = this.config.timeout, signal } = options;
     request.encode(request.wait); // The caller may modify its arguments while the request is queued.
-    this.#resolve(ADDRESS_AGE);
+    if (!this.config.inherited) this.#resolve(ADDRESS_AGE);
     if (this.#lookups && request.lane === "ordinary") await this.#lookups;
     if (request.wait || request.lane === "renewal") return this.#repeat(request, options, start + patience);
     const pool = this.#pools[request.lane];
@@ -343,6 +320,7 @@ export class Nodes {
     let wait = request.wait;
     let waitEnd = sent + wait;
     const began = sent;
+    let fresh: boolean | undefined;
     for (let failures = 1; ; failures++) {
       const send = async (attempt: Attempt) => {
         const within = attempt.purpose === "renewal" ? ATTEMPT_INTERVALS * limit : limit;
@@ -354,7 +332,10 @@ export class Nodes {
       };
       const ordinary = wait ? "wait" : "call";
       const first = this.router.begin(request.lane === "renewal" ? "renewal" : ordinary);
-      if (first.purpose !== "renewal") first.slackMax = giveUp - sent - limit;
+      if (first.purpose !== "renewal") {
+        first.slackMax = giveUp - sent - limit;
+        first.fresh = fresh;
+      }
       const untried = !setbacks.has(first.node);
       const reply = await (first.purpose === "renewal"
         ? hedge(this.router, first, { interval: limit, background, wanted, send })
@@ -363,22 +344,23 @@ export class Nodes {
       if (reply) return reply;
       const result = setbacks.get(first.node) ?? { cause: "timed out" };
       setbacks.set(first.node, result);
+      fresh = result.forgotten;
       if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
       const lasted = now() - sent;
       if (request.idleClaim && !result.fromNode) this.crowd.claimInterrupted(wait, lasted);
       const connecting = result.doubtful || result.fromNode ? 0 : this.crowd.slack;
-      const wasWaiting = lasted > limit + connecting + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
-      if (wasWaiting) giveUp = now() + patience;
+      const wasWaiting = result.silent || (lasted > limit + connecting + PROBE_INTERVAL && request.canShortenWait);
+      if (wasWaiting && sent < waitEnd) giveUp = now() + patience;
       let pause = Math.max(this.#demandedPause(first, result, setbacks), this.backoff(failures));
       if (result.full && result.doubtful && request.canShortenWait && sent - began >= 1000) {
-        pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now()));
+        pause = Math.max(pause, searchPause(this.all.length, Math.min(waitEnd, giveUp, keyEnd) - now(), Math.random()));
       }
       // The client's own decision to leave a node does not use up the caller's patience.
       const free = untried && (first.abandoned || result.cause === FOREIGN.cause);
       if (now() + pause >= Math.min(free ? keyEnd : giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }
-      pause += stagger(lasted, Math.min(waitEnd, giveUp, keyEnd) - now() - pause);
+      pause += stagger(lasted, Math.min(waitEnd, giveUp, keyEnd) - now() - pause, Math.random());
       const bound = wait && needsPacing(result, lasted) ? pacingBound(request, waitEnd, keyEnd) - pause : 0;
       await sleep(pause, signal, background);
       const paced = await this.crowd.pace(bound, signal, background);
@@ -406,7 +388,7 @@ export class Nodes {
       if ("status" in outcome && request.lane === "renewal") this.joint.observe(outcome);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       try {
-        const result = interpret(request, outcome);
+        const result = interpret(request, outcome, this.warnings);
         if ("cause" in result && result.doubtful) doubtfulWaits.add(asked);
         return result;
       } catch (error) {

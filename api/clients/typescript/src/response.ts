@@ -1,5 +1,7 @@
 // An incremental parser for HTTP/1.1 responses. This module does no I/O.
 
+import { KEEPALIVE_INTERVAL } from "./retry.js";
+
 const HEAD_MAX = 65_536;
 const EMPTY = Buffer.alloc(0);
 const INVALID = "the response is not valid HTTP/1.1";
@@ -14,6 +16,10 @@ export class Response {
   retryAfter = 0;
   reconnectWindow = 0;
   offersJointRenewals = false;
+  echo = "";
+  warning = "";
+  /** If it is not 0, the body consists of keepalives and the real response. */
+  keepaliveInterval = 0;
   complete = false;
   /** The connection can carry another request. */
   reusable = false;
@@ -54,7 +60,8 @@ export class Response {
       if (!"HTTP/1.".startsWith(this.#pending.toString("latin1", 0, 7))) throw new Error(INVALID);
       return this.#awaitMore();
     }
-    const head = this.#pending.toString("latin1", 0, end + 2).toLowerCase();
+    const original = this.#pending.toString("latin1", 0, end + 2);
+    const head = original.toLowerCase();
     this.#pending = this.#pending.subarray(end + 4);
     if (!/^http\/1\.[01] [1-9]\d\d[ \r]/.test(head)) throw new Error(INVALID);
     this.status = Number(head.slice(9, 12));
@@ -71,6 +78,10 @@ export class Response {
     this.retryAfter = Number(/\nretry-after:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0) * 1000;
     this.reconnectWindow = Number(/\ncoord-reconnect-ms:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0);
     this.offersJointRenewals = head.includes("\ncoord-renewal-batch:");
+    this.echo = /\ncoord-echo:(.*)/.exec(head)?.[1]?.trim() ?? "";
+    this.warning = /\ncoord-warning:(.*)/i.exec(original)?.[1]?.trim() ?? "";
+    const interval = /\ncoord-keepalive-ms:[ \t]*(\d*)/.exec(head)?.[1];
+    this.keepaliveInterval = interval === undefined ? 0 : Number(interval) || KEEPALIVE_INTERVAL;
     return true;
   }
 

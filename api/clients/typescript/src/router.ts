@@ -2,9 +2,10 @@
 
 import { Choice, PATIENCE, type Purpose } from "./choice.js";
 import type { Config } from "./config.js";
-import { PROBE, PROBE_INTERVAL, RESPONSE_LIMIT, type Connections, type Failure, type Supervisor } from "./connection.js";
+import { PROBE, type Connections } from "./connection.js";
 import type { Crowd } from "./crowd.js";
 import { Unavailable } from "./errors.js";
+import { PROBE_INTERVAL, RESPONSE_LIMIT, type Failure, type Supervisor } from "./exchange.js";
 import { BATCH_PATH, type Message } from "./request.js";
 import type { Response } from "./response.js";
 import { deadline, now } from "./time.js";
@@ -22,6 +23,8 @@ export interface Attempt {
   readonly sent: number;
   /** How much of the crowd's slack its caller has time for (default: all of it). */
   slackMax?: number;
+  /** It takes no idle connection. */
+  fresh?: boolean | undefined;
   /** The renewal has ended without this attempt, so its failure moves nothing. */
   obsolete?: boolean;
   /** The router has closed the attempt, which therefore reveals nothing about the node. */
@@ -36,6 +39,8 @@ export class Router {
   readonly choice: Choice<Connections>;
   /** Called when the client has changed to a different cluster while its old one may still be running. */
   onAdoption = () => {};
+  /** They are called when a lookup has changed the nodes. */
+  readonly nodeListeners = new Set<() => void>();
   readonly #closing = new AbortController();
   readonly #reportedNodes = new WeakSet<Connections>();
   #reportedCluster = "";
@@ -58,6 +63,16 @@ export class Router {
     for (const node of this.choice.nodes) node.close();
   }
 
+  setNodes(nodes: [Connections, ...Connections[]]): void {
+    this.choice.setNodes(nodes);
+    for (const listener of this.nodeListeners) listener();
+  }
+
+  /** A firewall forgets the connections to all nodes together. The spare connection stays, because a node may have frozen. */
+  readonly #onForgotten = (before: number): void => {
+    for (const node of this.choice.nodes) node.closeIdle(before);
+  };
+
   begin(purpose: Purpose): Attempt {
     this.tick();
     return { node: this.choice.choose(purpose), purpose, sent: now() };
@@ -76,12 +91,13 @@ export class Router {
   async exchange(
     attempt: Attempt, message: Message, wait: number, limit: number, signal?: AbortSignal,
   ): Promise<Response | Failure> {
-    const { node, purpose, sent } = attempt;
+    const { node, purpose, sent, fresh } = attempt;
     const renewal = purpose === "renewal";
     const onProbe = (response: Response, probed: number) => this.#responded({ node, purpose, sent: probed }, response);
     const supervise = renewal ? this.#limitConnect(() => !!attempt.obsolete) : this.supervisor(attempt);
     const slack = Math.max(0, Math.min(this.crowd.slack, attempt.slackMax ?? Infinity));
-    const options = { crowd: this.crowd, slack, signal, reserved: renewal, background: renewal, supervise, onProbe };
+    const [{ crowd }, onForgotten] = [this, this.#onForgotten];
+    const options = { crowd, slack, signal, reserved: renewal, fresh, background: renewal, supervise, onProbe, onForgotten };
     this.#inFlight++;
     try {
       for (let again = false; ; again = true) {
@@ -162,12 +178,17 @@ export class Router {
     this.#announce();
   }
 
+  /** The standby thread leaves these warnings to the application's thread, which learns the same. */
+  #warn(message: string): void {
+    if (!this.config.inherited) this.config.warn(message);
+  }
+
   #announce(): void {
     const { cluster, nodes } = this.choice;
     const previous = this.#reportedCluster;
     this.#reportedCluster = cluster;
     if (previous && previous !== cluster) {
-      this.config.warn(`the endpoints now lead to a different cluster (${cluster}, not ${previous})`);
+      this.#warn(`the endpoints now lead to a different cluster (${cluster}, not ${previous})`);
       if (nodes.length > 1) this.onAdoption();
     }
     for (const node of nodes) {
@@ -175,7 +196,7 @@ export class Router {
         this.#reportedNodes.delete(node);
       } else if (!this.#reportedNodes.has(node)) {
         this.#reportedNodes.add(node);
-        this.config.warn(`${node.label} belongs to a different cluster (${node.cluster}, not ${cluster}) and is skipped`);
+        this.#warn(`${node.label} belongs to a different cluster (${node.cluster}, not ${cluster}) and is skipped`);
       }
     }
   }
@@ -183,7 +204,8 @@ export class Router {
   async #probe(node: Connections, message: Message): Promise<void> {
     const [sent, { signal }, reserved] = [now(), this.#closing, message === SPARE_PROBE];
     const supervise = this.#limitConnect(() => !this.#inFlight);
-    const options = { crowd: this.crowd, slack: this.crowd.slack, signal, reserved, background: true, supervise };
+    const [{ crowd }, onForgotten] = [this, this.#onForgotten];
+    const options = { crowd, slack: crowd.slack, signal, reserved, background: true, supervise, onForgotten };
     const outcome = await node.exchange(message, 0, RESPONSE_LIMIT, options).catch((error) => ({ cause: String(error) }));
     if (signal.aborted) return;
     this.report({ node, purpose: "probe", sent }, outcome);

@@ -1,7 +1,7 @@
 // Lists the grants of one client for the standby thread, and applies what that thread reports.
 // That thread renews the grants whose renewals are overdue because the event loop is blocked; see standby_main.ts.
 
-import type { Config } from "./config.js";
+import type { Config, Endpoint } from "./config.js";
 import type { Connections } from "./connection.js";
 import type { Nodes } from "./nodes.js";
 import type { Cover, Tenure } from "./tenure.js";
@@ -113,12 +113,15 @@ export class Standby {
     this.#thread = this.#all = undefined;
   }
 
-  /** The thread gets addresses, because its lookups would wait in the same thread pool as those of the application. */
+  /** The thread gets addresses, because its lookups wait in the same thread pool as those of the application. */
   #sendRoute(thread: StandbyThread): void {
     const { all, router: { choice }, config } = this.nodes;
     const current = choice.choose("renewal");
-    const [first, ...others] = [current, ...choice.successors(current)]
-      .filter((node) => node.resolved).map(({ endpoint, address }) => ({ ...endpoint, address }));
+    const addresses = new Map<Endpoint, string[]>();
+    for (const { resolved, endpoint, address } of [current, ...choice.successors(current)]) {
+      if (resolved) addresses.set(endpoint, [...(addresses.get(endpoint) ?? []), address]);
+    }
+    const [first, ...others] = [...addresses].map(([endpoint, each]) => ({ ...endpoint, addresses: each }));
     if (first) thread.setRoute(this.#client, config.route([first, ...others], choice.cluster));
     this.#cluster = choice.cluster;
     this.#all = all;

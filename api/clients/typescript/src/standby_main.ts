@@ -19,6 +19,8 @@ const keepers = new Map<number, Keeper>();
 /** The grant for which each client gets its one warning about the current stall. */
 const witnesses = new Map<number, Deputy>();
 const withLogger = new Set<number>();
+/** The grant that each client has last left to this thread. A report reaches the client only through a grant. */
+const latestIds = new Map<number, number>();
 const deputies = new Map<Slot, Deputy>();
 const reports: Report[] = [];
 let nextScan: NodeJS.Timeout | undefined;
@@ -28,17 +30,21 @@ function report(outcome: Report): void {
 }
 
 /** A blocked event loop cannot log. `onWarning` has to wait for it, but the standard error stream does not. */
-function warnOfStall(client: number, deputy: Deputy): void {
-  if (deputy.superseded || deputy.stalledFor < WARN_AFTER * deputy.ttl || witnesses.get(client)?.superseded === false) return;
-  witnesses.set(client, deputy);
-  const warning = `the event loop has stalled for ${Math.round(deputy.stalledFor)} ms while the program holds ${deputy.label}; `
-    + "the option maxStall limits how long a grant is renewed meanwhile";
-  if (withLogger.has(client)) return report({ id: deputy.id, warning });
+function warn(client: number, warning: string, id = latestIds.get(client) ?? 0): void {
+  if (withLogger.has(client)) return report({ id, warning });
   try {
     writeSync(2, `coordd: ${warning}\n`);
   } catch {
     // A closed or full stream must not end the renewals.
   }
+}
+
+function warnOfStall(client: number, deputy: Deputy): void {
+  if (deputy.superseded || deputy.stalledFor < WARN_AFTER * deputy.ttl || witnesses.get(client)?.superseded === false) return;
+  witnesses.set(client, deputy);
+  const warning = `the event loop has stalled for ${Math.round(deputy.stalledFor)} ms while the program holds ${deputy.label}; `
+    + "the option maxStall limits how long a grant is renewed meanwhile";
+  warn(client, warning, deputy.id);
 }
 
 function takeOver(slot: Slot, id: number): void {
@@ -47,6 +53,7 @@ function takeOver(slot: Slot, id: number): void {
   const deputy = new Deputy(copy, slot, id, report);
   if (!keeper || deputy.superseded) return;
   deputies.set(slot, deputy);
+  latestIds.set(client, id);
   keeper.keep(deputy);
   setTimeout(warnOfStall, WARN_AFTER * deputy.ttl + Math.max(-deputy.stalledFor, 0) + SCAN_DELAY, client, deputy);
 }
@@ -75,14 +82,14 @@ function setRoute(client: number, route: Route | undefined): void {
   if (!route) {
     withLogger.delete(client);
     witnesses.delete(client);
+    latestIds.delete(client);
     keepers.delete(client);
-    void keeper?.close();
-  } else if (keeper) {
-    keeper.nodes.close();
-    keeper.nodes = new Nodes(Config.fromRoute(route));
-  } else {
-    keepers.set(client, new Keeper(new Nodes(Config.fromRoute(route))));
+    return void keeper?.close();
   }
+  keeper?.nodes.close();
+  const nodes = new Nodes(Config.fromRoute(route, (warning) => warn(client, warning)));
+  if (keeper) keeper.nodes = nodes;
+  else keepers.set(client, new Keeper(nodes));
 }
 
 adoptClock(clock);

@@ -3,14 +3,16 @@
 import { StringDecoder } from "node:string_decoder";
 import type { Batch, Watch, WatchEvent, WatchOptions } from "./api.js";
 import { messageOf } from "./config.js";
-import { RESPONSE_LIMIT } from "./connection.js";
+import { newEcho } from "./connection.js";
 import { Refused } from "./errors.js";
+import { RESPONSE_LIMIT } from "./exchange.js";
 import type { Keeper } from "./keeper.js";
-import { interpret, needsPacing, stagger, type Nodes, type Setback } from "./nodes.js";
+import { interpret, needsPacing, type Nodes, type Setback } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { fromBytesField, Request } from "./request.js";
 import { Response } from "./response.js";
-import { FOREIGN, type Attempt, type Router } from "./router.js";
+import { stagger } from "./retry.js";
+import { FOREIGN, type Attempt } from "./router.js";
 import { either, onAbort } from "./signals.js";
 import { deadline, now, sleep } from "./time.js";
 
@@ -49,7 +51,8 @@ export class Reconnects {
   /** Returns how long to wait before the next stream. It grows to a few seconds. */
   pause(nodes: Nodes, served: boolean, lasted: number): number {
     this.#unsteady = served && lasted >= 1000 ? 1 : this.#unsteady + 1;
-    return nodes.backoff(this.#unsteady) * Math.min(1 + Math.floor(this.#unsteady / 8), 4) + stagger(lasted);
+    const growth = Math.min(1 + Math.floor(this.#unsteady / 8), 4);
+    return nodes.backoff(this.#unsteady) * growth + stagger(lasted, Infinity, Math.random());
   }
 }
 
@@ -109,28 +112,31 @@ class Position {
 
 /** Yields the batches of one stream, and returns why it ended. The time that the caller spends on a batch is not silence. */
 export async function* stream<L>(
-  router: Router, attempt: Attempt, position: Reader<L>, signal: AbortSignal,
+  { router, warnings }: Nodes, attempt: Attempt, position: Reader<L>, signal: AbortSignal,
 ): AsyncGenerator<Batch, Setback> {
   const request = position.request();
-  const [{ node }, message] = [attempt, request.encode(0)];
+  const [{ node }, message, echo] = [attempt, request.encode(0), newEcho()];
   const addressed = router.addressed(message);
-  const socket = node.openStream(addressed).on("error", () => {}); // The next read reports the error.
+  const socket = node.openStream(addressed, echo).on("error", () => {}); // The next read reports the error.
   const forget = onAbort(signal, () => socket.destroy());
   const endSupervision = router.supervisor(attempt)?.(socket, (error) => socket.destroy(error));
   const chunks = socket[Symbol.asyncIterator]();
   const response = new Response();
   const decoder = new StringDecoder();
+  let begun = false;
   try {
     for (let pending = ""; !response.complete; ) {
-      const begun = response.status >= 200;
       const { slack, window } = router.crowd;
       const limit = begun ? (position.silenceLimit ?? SILENCE_LIMIT) + slack : RESPONSE_LIMIT + window;
       const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
       if (chunk.done) response.end();
       else response.feed(chunk.value);
       if (!begun && response.status >= 200) {
+        node.checkEcho(response, echo);
+        begun = true;
         endSupervision?.();
         router.report(attempt, response);
+        if (response.fromNode) warnings.notice(request.operation, response.warning);
         if (router.misdirected(node, message, addressed, response)) return FOREIGN;
       }
       if (response.status !== 200 || !response.fromNode) continue;
@@ -149,10 +155,10 @@ export async function* stream<L>(
         if (position.streamEnded || signal.aborted) return { cause: "the stream ended" };
       }
     }
-    const result = interpret(request, response);
+    const result = interpret(request, response, warnings);
     return "cause" in result ? result : { cause: "the stream ended" };
   } catch (error) {
-    if (!response.status && !signal.aborted) router.report(attempt, { cause: messageOf(error) });
+    if (!begun && !signal.aborted) router.report(attempt, { cause: messageOf(error) });
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
     if (error.code !== "revision_gone" && !isOtherCluster(error)) throw error;
     position.historyGone();
@@ -172,7 +178,7 @@ async function* follow(keeper: Keeper, position: Position, stop: AbortSignal | u
   try {
     for (const again = new Reconnects(); !signal.aborted; ) {
       const attempt = nodes.router.begin("wait");
-      const setback = yield* stream(nodes.router, attempt, position, signal);
+      const setback = yield* stream(nodes, attempt, position, signal);
       if (signal.aborted) break;
       nodes.failOver(attempt, setback);
       const [{ node, sent: opened }, { cause, pause = 0 }] = [attempt, setback];

@@ -1,0 +1,124 @@
+// Checks how the library reads echoes, keepalives and warnings. Most cases use a server that plays a node.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { it } from "node:test";
+import { Coordd } from "coordd";
+import { Envelope } from "./node_modules/coordd/dist/envelope.js";
+import { Warnings } from "./node_modules/coordd/dist/warnings.js";
+
+const HEAD = "HTTP/1.1 200 OK\r\nCoord-Node: n1\r\nCoord-Keepalive-Ms: 3000\r\n";
+const CHUNKED = `${HEAD}Transfer-Encoding: chunked\r\n\r\n`;
+const END = "0\r\n\r\n";
+
+const chunk = (text) => `${Buffer.byteLength(text).toString(16)}\r\n${text}\r\n`;
+
+function message(status, value, headers = "") {
+  const body = JSON.stringify(value);
+  return `HTTP/1.1 ${status} X\r\nCoord-Node: n1\r\n${headers}Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+}
+
+function connect(t, endpoint) {
+  const warnings = [];
+  const c = new Coordd(endpoint, { timeout: "100s", onWarning: (text) => warnings.push(text) });
+  t.after(() => c.close());
+  return { c, warnings };
+}
+
+/** `respond(request, number)` returns the bytes of the response. */
+async function play(t, respond) {
+  const requests = [];
+  const server = createServer(async (request) => {
+    request.body = Buffer.concat(await request.toArray()).toString();
+    request.socket.write(respond(request, requests.push(request)));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return { requests, ...connect(t, `http://127.0.0.1:${server.address().port}`) };
+}
+
+it("unwraps a response however it is framed and split, and rejects damaged ones", () => {
+  const parse = (text, step) => {
+    const [envelope, bytes] = [new Envelope(), Buffer.from(text)];
+    for (let start = 0; start < bytes.length; start += step) envelope.feed(bytes.subarray(start, start + step));
+    if (!envelope.outer.complete) envelope.feed(null);
+    return [envelope.response.status, envelope.response.take().toString(), envelope.reusable];
+  };
+  const inner = "HTTP/1.1 423 Locked\r\nContent-Length: 4\r\n\r\n\nä\n";
+  const valid = [
+    [CHUNKED + chunk("\n") + chunk("\n") + chunk(inner) + END, 423, "\nä\n", true],
+    [`${HEAD}Content-Length: ${Buffer.byteLength(inner) + 1}\r\n\r\n\n${inner}`, 423, "\nä\n", true],
+    [`${HEAD}\r\n\n\n${inner}`, 423, "\nä\n", false],
+    [CHUNKED + chunk("\nHTTP/1.1 304 Not Modified\r\n\r\n") + END, 304, "", true],
+    [CHUNKED + chunk(`\n${inner}more`) + END, 423, "\nä\n", false],
+  ];
+  const bodies = ["\n", "\n{}", `\n${inner.slice(0, -1)}`, "\nHTTP/1.1 200 OK\r\n\r\n{}", `\n${HEAD}Content-Length: 0\r\n\r\n`];
+  const damaged = [CHUNKED, CHUNKED + END, ...bodies.flatMap((body) => [CHUNKED + chunk(body) + END, `${HEAD}\r\n${body}`])];
+  for (const step of [1, 2, 3, 7, 1000]) {
+    for (const [text, ...expected] of valid) assert.deepEqual(parse(text, step), expected);
+    for (const text of damaged) assert.throws(() => parse(text, step), /not valid HTTP|closed before|not followed/, text);
+  }
+});
+
+it("repeats a request whose response has a different echo", async (t) => {
+  const wrong = message(200, { value: 1 }, "Coord-Echo: other\r\n");
+  const { c, requests, warnings } = await play(t, ({ headers }, number) =>
+    [wrong, CHUNKED + chunk(wrong) + END][number - 1] ?? message(200, { value: 2 }, `Coord-Echo: ${headers["coord-echo"]}\r\n`));
+  assert.equal((await c.call("counter.add", { name: "a" })).value, 2);
+  const distinct = (field) => new Set(requests.map(field)).size;
+  assert.equal(distinct(({ headers }) => headers["coord-echo"]), 3);
+  assert.equal(distinct(({ socket }) => socket), 3);
+  assert.equal(distinct(({ headers }) => headers["idempotency-key"]), 1);
+  assert.deepEqual(warnings.map((text) => /different request/.test(text)), [true, true]);
+});
+
+it("reads no events from a stream with a different echo", async (t) => {
+  const event = (revision) => chunk(`${JSON.stringify({ type: "put", path: "/kv/a", revision })}\n`);
+  const { c, warnings } = await play(t, ({ headers }, number) => "HTTP/1.1 200 OK\r\nCoord-Node: n1\r\nCoord-Warning: Odd\r\n"
+    + `Coord-Echo: ${number === 1 ? "other" : headers["coord-echo"]}\r\nTransfer-Encoding: chunked\r\n\r\n${event(number)}`);
+  const watch = c.watch({ prefix: "/kv/" });
+  assert.equal((await watch.next()).value.revision, 2);
+  await watch.return();
+  assert.deepEqual(warnings.slice(1), ["watch: Odd"]);
+});
+
+it("accepts a complete response although the outer one never ends", async (t) => {
+  const { c, requests } = await play(t, () => CHUNKED + chunk(`\n${message(200, { count: 1 })}`));
+  assert.equal((await c.call("group.wait", { group: "g", count: 1, wait: "60s" })).count, 1);
+  assert.deepEqual(requests.map(({ headers }) => headers["coord-keepalive"]), ["true"]);
+});
+
+it("logs a node's warning once, and also returns it", async (t) => {
+  const { c, warnings } = connect(t);
+  const put = () => c.call("schedule.put", { schedule: "weekdays", queue: "q", cron: "0 0 9 ? * 2-6" });
+  const { warning } = await put();
+  await put();
+  assert.match(warning, /Quartz/);
+  assert.deepEqual(warnings, [`schedule.put: ${warning}`]);
+});
+
+it("logs the warnings of errors and of a batch's items", async (t) => {
+  const item = { status: 200, body: { warning: "in an item" } };
+  const { c, warnings } = await play(t, ({ url, body }) => {
+    if (url === "/v1/batch") return message(200, { responses: JSON.parse(body).requests.map(() => item) });
+    return url.includes("missing") ? message(404, { code: "not_found", warning: "in an error" }) : message(200, {});
+  });
+  await assert.rejects(c.call("counter.add", { name: "missing" }), { code: "not_found" });
+  await Promise.all(Array.from({ length: 20 }, () => c.call("counter.add", { name: "a" })));
+  assert.deepEqual(warnings, ["counter.add: in an error", "counter.add: in an item"]);
+});
+
+it("does not flood the log with warnings", () => {
+  const lines = [];
+  let time = 0;
+  const warnings = new Warnings((line) => lines.push(line), () => time);
+  for (const text of ["a\n\x1b[0m\u2028b", "5 was read as 5 ms", "60 was read as 60 ms"]) warnings.notice("op", text);
+  for (const body of [null, "text", { warning: 1 }]) warnings.notice("op", "", body);
+  assert.deepEqual(lines, ["op: a  [0m b", "op: 5 was read as 5 ms"]);
+  for (const [at, expected] of [[0, 100], [3_599_999, 100], [3_600_000, 200]]) {
+    time = at;
+    for (let length = 1; length <= 150; length++) warnings.notice("op", "x".repeat(length));
+    assert.equal(lines.length, expected);
+  }
+});
