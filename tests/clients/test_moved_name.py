@@ -1,6 +1,7 @@
 """A holder with the default TTL keeps its lock when its only endpoint's name moves, and the old address is silent."""
 
 import functools
+import os
 import socket
 import subprocess
 import time
@@ -74,6 +75,18 @@ def test_a_library_follows_the_name(drivers: list[Driver], names: Callable[[str]
             held.finish().result()
 
     together(*(functools.partial(hold, driver.command, name) for driver in drivers for name in names(driver.name)))
+
+
+def test_the_standby_thread_of_typescript_follows_the_name(drivers: list[Driver], names: Callable[[str], list[Name]]) -> None:
+    for command in (driver.command for driver in drivers if driver.name == "typescript"):
+        name = names("blocked")[0]
+        with Driver("blocked", [*name.prefix, *command], name.directory) as driver:
+            os.mkfifo(pipe := name.directory / "pipe")
+            held = (client := driver.client([name.url])).hold(name=driver.name)
+            client.send("saturate", file=pipe).next("saturated")
+            name.move(lambda: driver.ended)
+            pipe.write_text("")
+            held.tell("check").result()
 
 
 def test_the_command_line_follows_the_name(names: Callable[[str], list[Name]]) -> None:
