@@ -15,7 +15,7 @@ export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const PROBE_INTERVAL = 3000;
 const QUIET_LIMIT = 5500; // Renewals or bookmarks that arrive every 5 s make probes unnecessary.
 const QUIET_PROBE_LIMIT = 3500;
-const TCP_KEEPALIVE_AFTER = 5000;
+const TCP_KEEPALIVE_AFTER = 2000; // Node.js then sends 10 at intervals of 1 s, and a wait must recover within 15 s.
 const SLOW_AFTER = 500;
 
 export interface Failure {
@@ -189,7 +189,6 @@ export class Exchange {
     return time + quiet;
   }
 
-  /** Node.js repeats an unanswered TCP keepalive each second, 10 times. */
   #useTcpKeepalives(wanted: boolean): void {
     if (wanted !== this.#tcpKeepalives) this.link.socket.setKeepAlive(wanted, TCP_KEEPALIVE_AFTER);
     this.#tcpKeepalives = wanted;
