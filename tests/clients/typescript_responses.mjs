@@ -89,6 +89,19 @@ it("accepts a complete response although the outer one never ends", async (t) =>
   assert.deepEqual(requests.map(({ headers }) => headers["coord-keepalive"]), ["true"]);
 });
 
+it("reads the keepalives that arrived while the event loop was blocked", async (t) => {
+  const { c, requests } = await play(t, ({ socket }) => {
+    setTimeout(() => {
+      socket.write(chunk("\n"));
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4000);
+      setTimeout(() => socket.write(chunk(message(200, { count: 1 })) + END), 50);
+    }, 500);
+    return CHUNKED.replace("3000", "100") + chunk("\n");
+  });
+  assert.equal((await c.call("group.wait", { group: "g", count: 1, wait: "60s" })).count, 1);
+  assert.equal(requests.length, 1);
+});
+
 it("logs a node's warning once, and also returns it", async (t) => {
   const { c, warnings } = connect(t);
   const put = () => c.call("schedule.put", { schedule: "weekdays", queue: "q", cron: "0 0 9 ? * 2-6" });
