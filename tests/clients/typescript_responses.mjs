@@ -107,6 +107,7 @@ it("logs a node's warning once, and also returns it", async (t) => {
   const put = () => c.call("schedule.put", { schedule: "weekdays", queue: "q", cron: "0 0 9 ? * 2-6" });
   const { warning } = await put();
   await put();
+  await c.enqueue("q"); // A task needs no payload.
   assert.match(warning, /Quartz/);
   assert.deepEqual(warnings, [`schedule.put: ${warning}`]);
 });

@@ -272,6 +272,7 @@ export class Request {
         target += `${target.includes("?") ? "&" : "?"}${encodeURIComponent(name)}=${text}`;
       }
     }
+    if (this.operation === "queue.enqueue") fields ??= {}; // A node warns of an empty body.
     const json = this.operation === ENQUEUE_BATCH ? fields?.tasks : fields;
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : json ? stringify(json) : "";
     const streams = this.#row === WATCH || this.#row === DISCOVER;
