@@ -241,11 +241,16 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
     }
     args->has_command = argc > 1;
     args->command = args->has_command ? argv + 1 : NULL;
+    args->pipe = cli_option(args, "pipe") != NULL;
     bool empty = false; /* an empty operand usually comes from an unset shell variable */
     for (int i = 0; i < args->usage->min_operands && i < operands; i++) empty |= !*args->operands[i];
     if (operands < args->usage->min_operands || empty)
         cli_message(args, "%s is %s", args->usage->operands, empty ? "empty" : "missing");
-    else if (!args->has_command && args->usage->runs_command && (argc || !args->usage->optional_command))
+    else if (args->pipe && argc)
+        cli_message(args,
+                    "--pipe takes the place of a command; remove either --pipe, or -- and what follows it");
+    else if (!args->has_command && !args->pipe && args->usage->runs_command &&
+             (argc || !args->usage->optional_command))
         cli_message(args, "the command to run is missing; write it after --");
     else
         return true;

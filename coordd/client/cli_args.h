@@ -55,6 +55,7 @@ struct cli_args {
     const char *values[OPTIONS_MAX]; /* indexed like usage->options; "true" for a switch */
     char **command;
     bool has_command; /* remains true after cli_hide */
+    bool pipe;        /* A wrapper serves a program instead of running a command; see supervision/pipe.h. */
     char *argv_end;   /* the end of the last argument */
 };
 

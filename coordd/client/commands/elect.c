@@ -7,7 +7,7 @@ static const char help[] =
     "status of COMMAND. COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in\n"
     "COORD_LEASE. If the lease cannot be renewed, COMMAND is stopped before the lease can expire.\n\n"
     "The leader stops COMMAND and resigns if it is asked to yield while another candidate waits, or if two\n"
-    "health checks in a row fail. Checks run three times per TTL.\n\n"
+    "health checks in a row fail. Checks run three times per TTL.\n\n" PIPE_HELP_HOLDER "\n\n"
     "Other exit codes: 120 the leadership was lost, 124 --wait expired, 125 the request failed,\n"
     "126 COMMAND cannot be executed, 127 COMMAND was not found.";
 

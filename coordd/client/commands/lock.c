@@ -7,7 +7,7 @@ static const char help[] =
     "COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in COORD_LEASE.\n"
     "If the lease cannot be renewed, COMMAND is stopped before the lease can expire.\n\n"
     "If two health checks in a row fail, COMMAND is stopped and the lock is released. Checks run three\n"
-    "times per TTL.\n\n"
+    "times per TTL.\n\n" PIPE_HELP_HOLDER "\n\n"
     "Other exit codes: 120 the lock was lost, 124 --wait expired, 125 the request failed,\n"
     "126 COMMAND cannot be executed, 127 COMMAND was not found.";
 

@@ -22,7 +22,8 @@ static const struct usage usage = {
             "until\n"
             "it is stopped. Health checks run before each heartbeat.\n\n"
             "COMMAND keeps running if no node responds, and the member rejoins if it was marked as failed.\n"
-            "If another process joins with the same ID, COMMAND is stopped and the exit code is 120.",
+            "If another process joins with the same ID, COMMAND is stopped and the exit code is "
+            "120.\n\n" PIPE_HELP_HOLDER,
     .options = {{"address", "HOST:PORT", "Address at which clients reach this member", false},
                 {"zone", "TEXT", "Availability zone of this member", false},
                 {"version", "TEXT", "Software version of this member", false},
@@ -43,7 +44,8 @@ static const struct usage usage = {
                  "back. The default of --wait becomes 0s",
                  true},
                 {"on-conflict", "reject",
-                 "Fail if a live member has the same ID (default: replace that member)", false}}};
+                 "Fail if a live member has the same ID (default: replace that member)", false},
+                PIPE_OPTION}};
 
 enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2, ASSUMED_TTL_MS = 15000 };
 enum { RESUME_LEVEL = 7 }; /* the cluster level that has the parameters `resume` and `failed` */
@@ -367,6 +369,7 @@ int member_command(int argc, char **argv)
     if (join_at_start(&run, wait_ms)) {
         /* The token of an enclosing lock or election is the one that protects the command's writes. */
         if (*member.token && !getenv("COORD_TOKEN")) run_export_token(&run, member.token);
+        run.pipe_line = slice_text(*member.token ? member.token : "0");
         struct run_result result = run_command(&run);
         code = run_exit_code(&run, &result, "the group membership");
     }

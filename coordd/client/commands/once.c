@@ -7,6 +7,8 @@ static const char help[] =
     "COMMAND. If another client is running the job, waits and takes over if that client fails or dies.\n"
     "If the job is already done, prints which client completed it and exits with 0.\n"
     "COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in COORD_LEASE.\n\n"
+    "With --pipe, the first line of output is the fencing token, and the line done or fail ends the "
+    "run.\n" PIPE_HELP_ASK "\n\n"
     "Other exit codes: 120 the lease was lost, 121 COMMAND succeeded but may not be recorded as done,\n"
     "124 --wait expired, 125 the request failed, 126 COMMAND cannot be executed, 127 it was not found.";
 
@@ -28,7 +30,8 @@ static const struct hold once = {
                           {"wait", "DURATION",
                            "Give up after this long, e.g. 10m (default: wait until the job is done)", true},
                           {"owner", "NAME",
-                           "Name that identifies this client to other clients (default: HOST:PID)", false}}},
+                           "Name that identifies this client to other clients (default: HOST:PID)", false},
+                          PIPE_OPTION}},
     .noun = "the job",
     .path = "/v1/once/",
     .acquire_action = "begin",

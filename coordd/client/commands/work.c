@@ -27,15 +27,18 @@ static const struct usage usage = {
     .max_operands = OPERANDS_MAX - 1,
     .runs_command = true,
     .json = true,
-    .text = "Claims tasks from the queues one at a time, and runs COMMAND for each with the payload on\n"
-            "standard input. Several queues require cluster feature level 7.\n"
-            "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
-            "Otherwise the task fails, and the queue's retry settings apply.\n\n"
-            "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
-            "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
-            "results of its dependencies.\n\n"
-            "COMMAND is stopped if the task is cancelled or the claim is about to expire. SIGTERM stops the\n"
-            "worker, and an unfinished task returns to the queue.",
+    .text =
+        "Claims tasks from the queues one at a time, and runs COMMAND for each with the payload on\n"
+        "standard input. Several queues require cluster feature level 7.\n"
+        "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
+        "Otherwise the task fails, and the queue's retry settings apply.\n\n"
+        "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
+        "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
+        "results of its dependencies.\n\n"
+        "COMMAND is stopped if the task is cancelled or the claim is about to expire. SIGTERM stops the\n"
+        "worker, and an unfinished task returns to the queue.\n\n"
+        "With --pipe, each task is one line of JSON. Answer it with done RESULT, with fail ERROR, or with\n"
+        "permanent ERROR to prevent a retry.\n" PIPE_HELP_ASK,
     .options = {
         {"worker", "NAME", "Name that identifies this worker to other clients (default: HOST:PID)", false},
         {"order", "ORDER",
@@ -45,7 +48,8 @@ static const struct usage usage = {
         {"wait", "DURATION", "Exit if no task arrives for this long (default: wait indefinitely)", true},
         {"tasks", "N", "Exit after N tasks (default: no limit)", true},
         {"grace", "DURATION", "At SIGTERM, let the running task finish for up to this long (default: 0s)",
-         true}}};
+         true},
+        PIPE_OPTION}};
 
 struct work {
     struct cli_args *args;
@@ -57,7 +61,8 @@ struct work {
     uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
     uint64_t limit_ms;    /* the task's timeout does not end the attempt before this time */
     uint64_t grace_ms;
-    int signal; /* the termination signal that this process received, or 0 */
+    bool permanent; /* in the supervisor: the task's failure must not be retried */
+    int signal;     /* the termination signal that this process received, or 0 */
 };
 
 static bool has_task(const struct response *response)
@@ -147,6 +152,7 @@ static enum report_status report_error(struct run *run, struct client *client, c
 {
     char reason[1024];
     json_t *fields = json_pack("{s:s}", "error", error);
+    if (((struct work *)run->context)->permanent) json_object_set_new(fields, "permanent", json_true());
     char *body = json_dumps(fields, JSON_COMPACT);
     enum report_status report = report_task(run, client, "fail", slice_text(body), reason);
     free(body);
@@ -175,7 +181,8 @@ static const char *describe_failure(struct buffer *error, const struct run *run,
     bool truncated = run->output->size > tail.size;
     while (truncated && tail.size && (*tail.data & 0xc0) == 0x80) tail = slice_skip(tail, 1);
     while (tail.size && isspace(tail.data[tail.size - 1])) tail.size--;
-    buffer_printf(error, "%s%s%s", cause, tail.size ? "; output: " : "", tail.size && truncated ? "..." : "");
+    buffer_printf(error, "%s%s%s", cause, tail.size && *cause ? "; output: " : "",
+                  tail.size && truncated ? "..." : "");
     text_add_printable(error, tail);
     buffer_add_byte(error, 0);
     return (const char *)error->data;
@@ -246,13 +253,19 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
          * retried forever. */
         return false;
     }
-    if (result->lost) {
+    if (result->lost && !result->malformed) {
         snprintf(reason, sizeof reason, "task %s", task_id(run->context));
         run_report_loss(run, result, reason);
     }
-    if (result->error || result->lost || result->orphaned || (result->signal && !result->in_grace && status))
+    bool interrupted = result->signal && !result->in_grace && status && result->answer != PIPE_PERMANENT;
+    bool unused = result->error || result->answer == PIPE_UNREAD || result->malformed;
+    if (unused || result->lost || result->orphaned || interrupted)
         return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
     if (status == 0) return complete(run, client);
+    ((struct work *)run->context)->permanent = result->answer == PIPE_PERMANENT;
+    if (result->answer == PIPE_CLOSED)
+        return fail_with_output(run, client, "the program ended without an answer");
+    if (run->args->pipe) return fail_with_output(run, client, run->output->size ? "" : "no error was given");
     signals_describe_status(status, reason, sizeof reason);
     return fail_with_output(run, client, reason);
 }
@@ -302,9 +315,23 @@ static int payload_file(const struct work *work)
     return file;
 }
 
+/* The claim names the queue outside the task. */
+static void add_task_line(struct buffer *line, const struct work *work)
+{
+    struct arena arena = {0};
+    json_copy_text(work->task_text, JSON_ONE_LINE, &arena, line);
+    arena_free(&arena);
+    if (json_object_get(work->task, "queue")) return;
+    line->size--;
+    buffer_add_text(line, ",\"queue\":");
+    json_text(&(struct json){.out = line}, slice_text(work->queue));
+    buffer_add_byte(line, '}');
+}
+
 static struct run_result run_task(struct work *work)
 {
-    struct buffer output = {0}, output_tail = {0};
+    struct buffer output = {0}, output_tail = {0}, line = {0};
+    if (work->args->pipe) add_task_line(&line, work);
     struct run run = {.args = work->args,
                       .lease = work->waiting.lease,
                       .input = payload_file(work),
@@ -313,6 +340,8 @@ static struct run_result run_task(struct work *work)
                       .output_tail = &output_tail,
                       .grace_ms = work->grace_ms,
                       .exits_after_signal = true,
+                      .pipe_use = PIPE_FOR_TASK,
+                      .pipe_line = buffer_slice(&line),
                       .context = work,
                       .renew = extend,
                       .finish = finish};
@@ -328,6 +357,9 @@ static struct run_result run_task(struct work *work)
     if (result.lost || result.release_failed) *work->waiting.lease.id = 0;
     close(run.input);
     close(task_file);
+    buffer_free(&line);
+    buffer_free(&output);
+    buffer_free(&output_tail);
     return result;
 }
 
@@ -397,7 +429,9 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
     if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
     response_free(&response);
     work->signal = result.signal;
-    return !result.error && !result.signal;
+    bool is_ready = !work->args->pipe || result.error || result.signal || pipe_is_ready(work->args);
+    if (pipe_is_malformed()) *code = EXIT_FAILED;
+    return is_ready && !result.error && !result.signal;
 }
 
 static bool check_order(const struct cli_args *args)
@@ -452,6 +486,7 @@ int work_command(int argc, char **argv)
                         .waiting = {.args = &args,
                                     .owner = worker ? worker : waiting_default_owner(),
                                     .description = "a task",
+                                    .may_idle = true,
                                     .pacing = RETRY_AT_ANY_PLACE,
                                     .is_granted = has_task,
                                     .retry_code = "queue_not_found",

@@ -77,9 +77,10 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     const char *description = held->hold->noun, *name = run->args->operands[0];
     struct buffer target = {0};
     struct response response = {0};
-    bool failed = held->hold->fail_action && (result->status || result->error || result->lost);
+    bool failed =
+        held->hold->fail_action && (result->status || result->error || result->lost || result->malformed);
     bool completes = held->hold->fail_action && !failed;
-    if (failed && !result->error && cli_option(held->args, "at-most-once")) {
+    if (failed && !result->error && result->answer != PIPE_UNREAD && cli_option(held->args, "at-most-once")) {
         /* The run started but did not complete, so no client may start it again. */
         client_lease_revoke(&run->lease, client);
         return true;
@@ -147,6 +148,8 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
         run.started_ms = run.lease.limit_ms - run.timeout_ms;
     }
     keep_token(held, response);
+    run.pipe_use = held->hold->fail_action ? PIPE_FOR_ONCE : PIPE_FOR_HOLDER;
+    run.pipe_line = slice_text(held->token);
     run_export_token(&run, held->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     nesting_export(run.lease.id, waiting->path);

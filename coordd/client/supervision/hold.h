@@ -4,6 +4,7 @@
 #define COORDD_CLIENT_HOLD_H
 
 #include "coordd/client/supervision/health_check.h"
+#include "coordd/client/supervision/pipe.h"
 
 /* The options that `lock` and `elect` share. */
 /* clang-format off */
@@ -12,7 +13,7 @@
                           "(default: 10s, and no limit after a signal to this process)", true},              \
     {"check-start-period", "DURATION", "Time for COMMAND to pass its first health check (default and "       \
                                        "minimum: one TTL)", true},                                           \
-    HEALTH_CHECK_OPTIONS
+    HEALTH_CHECK_OPTIONS, PIPE_OPTION
 /* clang-format on */
 
 struct hold {

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -73,13 +74,53 @@ static _Noreturn void exit_after_release(pid_t supervisor, int number)
     signals_exit(number);
 }
 
+/* The supervisor sets `stopping` before it removes the deadlines, so they are read first. A member may work during
+ * an outage, and has no deadline. */
+static uint64_t left_ms(const struct run *run, struct shared *shared)
+{
+    uint64_t stop_ms = atomic_load(&shared->stop_ms), now = boot_ms();
+    if (atomic_load(&shared->stopping) || atomic_load(&shared->interrupted) || now >= stop_ms) return 0;
+    return lesser(stop_ms - now, run->lease.ttl_ms);
+}
+
+/* This process may have been stopped, or the machine suspended, since the grant was received. */
+static void lend_grant(const struct run *run, struct shared *shared, pid_t supervisor)
+{
+    if (left_ms(run, shared)) {
+        pipe_begin(run->pipe_use, run->pipe_line);
+        return;
+    }
+    shared->result.lost = true;
+    atomic_store(&shared->answer, PIPE_UNREAD);
+    kill(supervisor, SIGCHLD);
+}
+
+/* Serves the program for up to `ms`, or until a signal is pending, and passes its answer to the supervisor. */
+static void serve_program(const struct run *run, struct shared *shared, pid_t supervisor, int signals, int ms)
+{
+    pipe_wait(signals, ms);
+    enum pipe_answer answer = pipe_serve(run->args, left_ms(run, shared));
+    if (atomic_load(&shared->answer) != PIPE_WORKING) return;
+    bool changed = atomic_exchange(&shared->malformed, pipe_is_malformed()) != pipe_is_malformed();
+    shared->text_size = pipe_text().size;
+    if (shared->text_size) memcpy(shared->text, pipe_text().data, shared->text_size);
+    atomic_store(&shared->answer, answer);
+    if (changed || answer != PIPE_WORKING) kill(supervisor, SIGCHLD);
+}
+
 static void wait_for(const struct run *run, pid_t supervisor, struct shared *shared, const sigset_t *signals)
 {
     uint64_t exit_ms = UINT64_MAX;
+    int pending = run->args->pipe ? signalfd(-1, signals, SFD_CLOEXEC) : -1;
+    if (run->args->pipe) lend_grant(run, shared, supervisor);
     do {
         siginfo_t info;
         int ms = shared_enforce_deadlines(shared, supervisor);
         if (is_stuck(shared)) kill(supervisor, SIGKILL);
+        if (run->args->pipe) {
+            serve_program(run, shared, supervisor, pending, ms);
+            ms = 0;
+        }
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
         if (shared->ended && signals_is_termination(number)) exit_after_release(supervisor, number);
@@ -89,6 +130,29 @@ static void wait_for(const struct run *run, pid_t supervisor, struct shared *sha
             exit_ms = lesser(exit_ms, boot_ms() + (number == SIGTERM ? run->grace_ms : 0));
         if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
     } while (!reap(supervisor));
+    if (pending >= 0) close(pending);
+}
+
+/* The answer to an abandoned task must not be taken for the next task's. Returns a termination signal, or 0. */
+static int discard_late_answer(const struct run *run)
+{
+    int pending = signalfd(-1, signals_block(), SFD_CLOEXEC), number = 0;
+    while (!signals_is_termination(number) && pipe_serve(run->args, 0) == PIPE_WORKING &&
+           !pipe_is_malformed()) {
+        pipe_wait(pending, -1);
+        number = sigtimedwait(signals_block(), NULL, &(struct timespec){0});
+    }
+    close(pending);
+    return signals_is_termination(number) ? number : 0;
+}
+
+static void report_abandonment(const struct run *run, struct run_result *result)
+{
+    pipe_serve(run->args, 0);
+    if (run->pipe_use == PIPE_FOR_TASK) run_report_loss(run, result, "the task");
+    cli_message(run->args, "the program has not %s in time, so the grant is left to expire",
+                run->pipe_use == PIPE_FOR_HOLDER ? "closed the pipe" : "answered");
+    if (run->pipe_use == PIPE_FOR_TASK && !result->signal) result->signal = discard_late_answer(run);
 }
 
 static void finish_for_supervisor(struct run *run, struct shared *shared)
@@ -97,8 +161,9 @@ static void finish_for_supervisor(struct run *run, struct shared *shared)
     shared->result.orphaned = true;
     if (!shared->result.error && !shared->ended) shared->result.lost = true;
     if (!shared->ended) kill_descendants();
+    if (!shared->ended && run->args->pipe) shared_take_answer(shared, run);
     struct client *client = client_open(&run->args->cluster, error, sizeof error);
-    shared->result.release_failed = !client || !run->finish(run, client, &shared->result);
+    shared->result.release_failed = !client || !shared_finish(shared, run, client);
     client_close(client);
 }
 
@@ -139,6 +204,7 @@ struct run_result run_command(struct run *run)
     struct run_result result = shared->result;
     munmap(shared, sizeof *shared);
     if (result.killed && run->args->has_command) report_kill(run, &result);
+    if (run->args->pipe && !result.error && result.answer == PIPE_WORKING) report_abandonment(run, &result);
     return result;
 }
 
@@ -175,6 +241,7 @@ int run_exit_code(const struct run *run, const struct run_result *result, const 
                     strerror(result->error));
         return result->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
     }
+    if (result->malformed) return EXIT_FAILED;
     if (result->lost) {
         run_report_loss(run, result, description);
         return EXIT_LOST;

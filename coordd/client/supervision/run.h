@@ -16,28 +16,34 @@
  * - If the supervisor is killed, the kernel kills the command (PR_SET_PDEATHSIG) and the main process kills
  *   the command's descendants.
  * - If both are killed, the kernel kills the command, but its descendants may keep running.
- * The surviving process, if there is one, releases the grant. */
+ * The surviving process, if there is one, releases the grant.
+ *
+ * With --pipe there is no COMMAND, and the main process serves a program instead (pipe.h). The reply 0 takes the place
+ * of SIGTERM. Where a command would be killed, the wrapper abandons the grant, which then expires. */
 #ifndef COORDD_CLIENT_RUN_H
 #define COORDD_CLIENT_RUN_H
 
 #include "coordd/client/supervision/health_check.h"
 #include "coordd/client/supervision/lease.h"
+#include "coordd/client/supervision/pipe.h"
 
 enum { RUN_TAIL_MAX = 16000 };
 
 struct run_result {
-    int status;          /* wait status, as from waitpid */
-    int error;           /* errno if the command could not be started */
-    bool lost;           /* the command was stopped because its grant was lost or about to end */
-    int signal;          /* the termination signal received during the run, or 0 */
-    bool in_grace;       /* that signal was held back, so the command has not been interrupted */
-    bool rejected;       /* the grant has ended or must be given up, as `failure` explains */
-    char failure[512];   /* why the last renewal failed; empty if it succeeded */
-    bool killed;         /* the command was sent SIGKILL */
-    bool grace_expired;  /* that SIGKILL ended a voluntary stop */
-    bool orphaned;       /* the supervisor was killed, so the captured output is lost */
-    bool main_killed;    /* the main process died before the command did */
-    bool release_failed; /* the grant could not be released and will end with its lease */
+    int status;              /* wait status, as from waitpid */
+    int error;               /* errno if the command could not be started */
+    bool lost;               /* the command was stopped because its grant was lost or about to end */
+    int signal;              /* the termination signal received during the run, or 0 */
+    bool in_grace;           /* that signal was held back, so the command has not been interrupted */
+    bool rejected;           /* the grant has ended or must be given up, as `failure` explains */
+    char failure[512];       /* why the last renewal failed; empty if it succeeded */
+    bool killed;             /* the command was sent SIGKILL */
+    bool grace_expired;      /* that SIGKILL ended a voluntary stop */
+    bool orphaned;           /* the supervisor was killed, so the captured output is lost */
+    bool main_killed;        /* the main process died before the command did */
+    bool release_failed;     /* the grant could not be released and will end with its lease */
+    enum pipe_answer answer; /* with --pipe; PIPE_WORKING means that the grant was abandoned */
+    bool malformed;          /* the program has violated the protocol of --pipe */
 };
 
 struct run {
@@ -61,9 +67,12 @@ struct run {
     struct health_check check;
     bool
         shutting_down; /* SIGTERM, SIGINT or SIGQUIT has arrived; with outlives_lease, `renew` is called next */
+    enum pipe_use
+        pipe_use; /* With --pipe, the program gets `pipe_line`, and its answer's text is the output. */
+    struct slice pipe_line;
     void *context;
     /* Both callbacks run in the supervisor, so the main process does not see what they change in memory.
-     * If the supervisor was killed, the main process calls `finish` instead. `finish` returns false if it
+     * If the supervisor was killed, the main process calls `finish` instead. An abandoned grant gets no such call. `finish` returns false if it
      * could not release the grant (see run_result.release_failed). */
     enum renewal_result (*renew)(struct run *run, struct client *client, uint64_t until_ms);
     bool (*finish)(struct run *run, struct client *client, const struct run_result *result);

@@ -88,6 +88,33 @@ int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
     return next - now < 1000 ? (int)(next - now) : 1000;
 }
 
+static void capture(struct run *run, const char *data, size_t size)
+{
+    struct buffer *tail = run->output_tail;
+    size_t capacity = run->output_max + 1 - run->output->size;
+    buffer_add(run->output, data, size < capacity ? size : capacity);
+    buffer_add(tail, data, size);
+    if (tail->size <= RUN_TAIL_MAX) return;
+    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
+    tail->size = RUN_TAIL_MAX;
+}
+
+bool shared_take_answer(struct shared *shared, struct run *run)
+{
+    enum pipe_answer answer = shared->result.answer = atomic_load(&shared->answer);
+    bool succeeded = answer == PIPE_DONE || run->pipe_use == PIPE_FOR_HOLDER;
+    shared->result.malformed = atomic_load(&shared->malformed);
+    shared->result.status = W_EXITCODE(succeeded ? 0 : 1, 0);
+    if (answer != PIPE_WORKING && run->output) capture(run, shared->text, shared->text_size);
+    return answer != PIPE_WORKING;
+}
+
+bool shared_finish(struct shared *shared, struct run *run, struct client *client)
+{
+    bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
+    return !abandoned && run->finish(run, client, &shared->result);
+}
+
 /* --- in the supervisor --- */
 
 struct supervisor {
@@ -147,17 +174,6 @@ static void start_command(struct supervisor *supervisor)
     supervisor->fds[1] = ends[0];
 }
 
-static void capture(struct run *run, const char *data, size_t size)
-{
-    struct buffer *tail = run->output_tail;
-    size_t capacity = run->output_max + 1 - run->output->size;
-    buffer_add(run->output, data, size < capacity ? size : capacity);
-    buffer_add(tail, data, size);
-    if (tail->size <= RUN_TAIL_MAX) return;
-    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
-    tail->size = RUN_TAIL_MAX;
-}
-
 /* Captures the command's output. Output above the limit is read and discarded, so that the command never
  * blocks on a full pipe. */
 static void read_output(struct supervisor *supervisor)
@@ -201,7 +217,9 @@ static void note_termination(struct supervisor *supervisor, int number)
 /* A run without a command ends as if a command had handled the signal and exited with status 0. */
 static void signal_command(struct supervisor *supervisor, int number)
 {
-    if (!supervisor->command)
+    if (supervisor->run->args->pipe)
+        supervisor->shared->interrupted |= signals_is_termination(number);
+    else if (!supervisor->command)
         supervisor->exited |= signals_is_termination(number);
     else if (!supervisor->exited)
         kill(supervisor->command, number);
@@ -310,6 +328,21 @@ static void end_without_command(struct supervisor *supervisor)
     supervisor->exited |= result->main_killed || result->lost;
 }
 
+/* Ends a run with --pipe when the program has answered, or when it can no longer be waited for. */
+static void follow_program(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    if (supervisor->exited) return;
+    if (shared_take_answer(shared, supervisor->run)) {
+        supervisor->exited = true;
+    } else if (shared->result.main_killed || boot_ms() >= atomic_load(&shared->kill_ms)) {
+        atomic_store(&shared->stopping, true);
+        supervisor->exited = shared->result.lost = true;
+    } else if (shared->result.malformed && !atomic_load(&shared->stopping)) {
+        stop_voluntarily(supervisor);
+    }
+}
+
 /* A renewal ends the grant of a cluster that the client has left, because the new cluster rejects it. */
 static void notice_new_cluster(struct supervisor *supervisor)
 {
@@ -333,7 +366,10 @@ static int poll_hook(void *context)
     while (read_signals(supervisor));
     uint64_t wake_ms = lesser(end_drain(supervisor), health_check_enforce_timeout(check));
     if (!supervisor->exited && getppid() != supervisor->parent) supervisor->shared->result.main_killed = true;
-    if (!supervisor->command) end_without_command(supervisor);
+    if (supervisor->run->args->pipe)
+        follow_program(supervisor);
+    else if (!supervisor->command)
+        end_without_command(supervisor);
     if (supervisor->exited || supervisor->run->shutting_down || atomic_load(&supervisor->shared->stopping))
         health_check_cancel(check);
     notice_new_cluster(supervisor);
@@ -343,7 +379,8 @@ static int poll_hook(void *context)
     bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
     bool grace_expired = !supervisor->exited && now >= grace_end_ms;
     if (grace_expired) result->in_grace = false;
-    if (!supervisor->childless && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
+    bool has_work = !supervisor->childless || supervisor->run->args->pipe;
+    if (has_work && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
         stop_descendants(supervisor);
     if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
     int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
@@ -417,6 +454,10 @@ static void apply_renewal(struct supervisor *supervisor, enum renewal_result ren
     }
     if (renewed && (!stopping || (supervisor->voluntary && !shared->result.killed)))
         shared_set_deadlines(shared, run);
+    /* A program cannot be killed, so by default it keeps its term for as long as it needs to yield. */
+    if (renewal == RENEWAL_YIELD && run->args->pipe && !run->stop_grace_ms && !run->check.enabled &&
+        !stopping)
+        atomic_store(&shared->stop_end_ms, UINT64_MAX);
     if (renewal == RENEWAL_YIELD && !stopping) stop_voluntarily(supervisor);
     if (renewal == RENEWAL_LOST) stop_soon(supervisor);
 }
@@ -462,8 +503,9 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     supervisor.fds[0] = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     /* clears the inherited list, since every future descendant belongs to the command */
     tree_exclude_existing();
-    start_command(&supervisor);    /* before any connection exists that the command could inherit */
-    cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
+    if (run->args->pipe) pipe_detach(); /* The program must notice when the main process dies. */
+    start_command(&supervisor);         /* before any connection exists that the command could inherit */
+    cli_hide(run->args, "keeper");      /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
     client_hold(supervisor.client);
@@ -483,7 +525,7 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     read_output(&supervisor);
     supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
     client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
-    shared->result.release_failed = !run->finish(run, supervisor.client, &shared->result);
+    shared->result.release_failed = !shared_finish(shared, run, supervisor.client);
     client_close(supervisor.client);
     shared->finished = true;
     _exit(0);

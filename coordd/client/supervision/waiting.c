@@ -2,6 +2,7 @@
 
 #include "coordd/client/http/crowd.h"
 #include "coordd/client/supervision/nesting.h"
+#include "coordd/client/supervision/pipe.h"
 #include "coordd/client/signals.h"
 #include "coordd/client/wording.h"
 
@@ -31,12 +32,14 @@ const char *waiting_default_owner(void)
 
 /* --- the lease --- */
 
-/* Signals that do not terminate are meant for the command, and are dropped while none is running. */
+/* Signals that do not terminate are meant for the command, and are dropped while none is running. A program that
+ * has closed its pipe counts as SIGPIPE. */
 static void read_signals(struct waiting *waiting)
 {
     struct signalfd_siginfo info;
     while (read(waiting->fds[0], &info, sizeof info) == sizeof info)
         if (signals_is_termination((int)info.ssi_signo)) waiting->signal = (int)info.ssi_signo;
+    if (waiting->fds[1] >= 0 && !pipe_is_ready(waiting->args)) waiting->signal = SIGPIPE;
     /* This process adopts what earlier commands left running and, as process 1, every orphan. */
     while (waitpid(-1, NULL, WNOHANG) > 0) continue;
 }
@@ -90,7 +93,7 @@ bool waiting_open(struct waiting *waiting)
     waiting->renewer = waiting->client ? cli_client(waiting->args) : NULL;
     if (!waiting->renewer) return false;
     waiting->fds[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
-    waiting->fds[1] = -1;
+    waiting->fds[1] = waiting->args->pipe ? STDIN_FILENO : -1;
     client_set_poll_hook(waiting->renewer, waiting->fds, interruption_hook, waiting);
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
     return true;
@@ -124,7 +127,11 @@ static _Noreturn void end_by_signal(struct waiting *waiting)
 {
     int number = waiting->signal;
     waiting_end(waiting);
-    signals_exit(number);
+    if (number != SIGPIPE) signals_exit(number);
+    if (waiting->may_idle && !pipe_is_malformed()) exit(EXIT_DONE);
+    if (!pipe_is_malformed())
+        cli_message(waiting->args, "the program has closed the pipe before it got the grant");
+    exit(EXIT_FAILED);
 }
 
 static const char *holder_in(const struct waiting *waiting, const struct response *response)

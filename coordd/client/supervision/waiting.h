@@ -15,6 +15,7 @@ struct waiting {
     const char *retry_code;   /* an error code after which the wait starts again, or NULL */
     struct slice body;        /* JSON arguments in addition to those of the target, if any */
     bool idempotent;          /* as in struct request */
+    bool may_idle;            /* A program that closes its pipe meanwhile has not missed anything. */
     enum retry_pacing pacing; /* likewise */
     bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
     struct client_lease lease;                           /* the lease to which the grant is attached */
@@ -36,8 +37,8 @@ struct waiting {
 /* Opens the HTTP clients. Prints an error and returns false on failure. */
 bool waiting_open(struct waiting *waiting);
 /* Returns 0 if `response` holds a grant or the settled_code error. Otherwise returns an exit code, after
- * printing the error unless the code is EXIT_TIMEOUT. On a signal, it revokes the lease and terminates the
- * process. */
+ * printing the error unless the code is EXIT_TIMEOUT. On a signal or a closed pipe, it revokes the lease and
+ * terminates the process. */
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
 /* Prints `prefix`, what the client waits for, and the holder or other obstacle that `response` reports. */
 void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response);
