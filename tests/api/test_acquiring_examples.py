@@ -20,7 +20,7 @@ HIDES_RESPONSE = re.compile(r"\$\(curl|<\(curl| >|-o |\| tee|\| jq (-\w+ )?\.tok
 # A command continues over indented lines, and up to the end of a compound command or a here-document.
 COMMAND = re.compile(r"(?m)^(?:.*<<'?(\w+)'?\n(?s:.*?)^\1|\S.*(?:\n(?:[ \t].*|(?:else|fi|done)\b.*))*)$")
 # The arguments of the scripts in deploy/examples that acquire something.
-SCRIPTS = {"fencing/writer.sh": "alice text", "clients/lock.sh": '"$COORDD" script true', "wordcount/worker.sh": "worker"}
+SCRIPTS = {"fencing/writer.sh": "alice text", "wordcount/worker.sh": "worker"}
 
 
 @dataclass
