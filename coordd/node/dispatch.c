@@ -15,7 +15,6 @@
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/leadership.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/member_loads.h"
 #include "coordd/node/request/batching.h"
 #include "coordd/node/request/follower_streams.h"

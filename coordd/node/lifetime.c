@@ -71,7 +71,6 @@ void node_close(struct node *node)
     arena_free(&node->arena);
     arena_free(&node->turn);
     buffer_free(&node->payload);
-    lease_handoff_free(node);
     contacts_discard(node);
     free(node);
 }

@@ -26,7 +26,6 @@
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/member_loads.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/readiness.h"
 #include "coordd/node/request/authorize.h"
@@ -152,7 +151,6 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     snapshot_sender_send(node);
     snapshot_receiver_tick(node);
     supply_entries(node);
-    lease_handoff_tick(node);
     saving_take_output(node);
 }
 

@@ -241,22 +241,6 @@ static const struct field restored_fields[] = {
 };
 static const struct record restored_record = RECORD("wire_restored", wire_restored, restored_fields);
 
-static const struct field remaining_ttl_fields[] = {
-    FIELD(1, LEASE, lease_silent_item, lease, "lease"),
-    FIELD(2, UINT, lease_silent_item, generation, "generation"),
-    FIELD(3, UINT, lease_silent_item, left_ms, "left_ms"),
-};
-static const struct record remaining_ttl_record =
-    RECORD("wire_left", lease_silent_item, remaining_ttl_fields);
-
-static const struct field remaining_ttls_fields[] = {
-    FIELD(1, UINT, wire_remaining_ttls, last, "last"),
-    FIELD(2, UINT, wire_remaining_ttls, last_term, "last_term"),
-    FIELD(3, LIST, wire_remaining_ttls, items, "items", .record = &remaining_ttl_record),
-};
-static const struct record remaining_ttls_record =
-    RECORD("wire_lefts", wire_remaining_ttls, remaining_ttls_fields);
-
 static const struct field renewals_fields[] = {
     FIELD(1, UINT, wire_renewals, term, "term"),
     FIELD(2, UINT, wire_renewals, previous, "previous"),

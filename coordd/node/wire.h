@@ -233,11 +233,6 @@ struct wire_clock {
     uint64_t back_ms, kept_ms;
 };
 
-struct wire_remaining_ttls {
-    uint64_t last, last_term; /* The index and term of the last entry in the sender's log. */
-    struct list items;        /* struct lease_silent_item */
-};
-
 struct wire_renewals {
     uint64_t term, previous, round; /* `previous` is the round of the last announcement in this term, or 0. */
     struct list leases;             /* uint64_t */

@@ -48,8 +48,7 @@ FRAME(WIRE_FOUNDING, 19, founding_record, URGENT, ANY_NODE, members_send_configu
 
 /* --- from feature level 3 on --- */
 
-/* A leader that transfers leadership sends the remaining TTLs of the leases. */
-FRAME(WIRE_REMAINING_TTLS, 20, remaining_ttls_record, URGENT, MEMBERS, lease_handoff_receive(node, data))
+/* The number 20 is reserved. Versions up to 0.9 send it during a leadership transfer, and it is ignored. */
 FRAME(WIRE_CLOCK, 21, clock_record, URGENT, MEMBERS, wall_clocks_receive(node, from, data))
 
 /* --- from feature level 5 on --- */

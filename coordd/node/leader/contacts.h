@@ -1,5 +1,5 @@
 /* Every node's copy of when each lease was last renewed, so that a new leader need not give every lease its
- * full TTL again. This is step 9 of lib/coord/lease/README.md, which has the argument for its
+ * full TTL again. This is step 8 of lib/coord/lease/README.md, which has the argument for its
  * safety.
  *
  * The copy is kept in memory only. It is either complete or empty: a node that may have missed a renewal

@@ -38,15 +38,6 @@ bool deferred_work_is_due(struct node *node)
            !must_wait(node, operation_deferred);
 }
 
-void deferred_work_propose_one(struct node *node)
-{
-    /* No request waits in the first entry, so cancelling its wait changes nothing. */
-    if (suspension_covers(node, operation_deferred, NULL))
-        node_propose(node, operation_wait_cancel, &(struct wait_cancel_args){1, END_TIMEOUT, false}, 0, 0);
-    else if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
-        node->leader.deferred.in_flight++;
-}
-
 void deferred_work_applied(struct node *node)
 {
     if (node->leader.deferred.in_flight) node->leader.deferred.in_flight--;
@@ -68,7 +59,9 @@ void deferred_work_propose(struct node *node)
     }
     if (node->leader.deferred.spent_ms > BURST_BUDGET_MS)
         node->leader.deferred.burst = (node->leader.deferred.burst + 1) / 2;
-    for (size_t i = 0; i < node->leader.deferred.burst; i++) deferred_work_propose_one(node);
+    for (size_t i = 0; i < node->leader.deferred.burst; i++)
+        if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
+            node->leader.deferred.in_flight++;
     if (node->leader.deferred.burst < DEFERRED_BURST_MAX &&
         node->leader.deferred.spent_ms <= BURST_BUDGET_MS / 2)
         node->leader.deferred.burst *= 2;

@@ -28,8 +28,6 @@ void deferred_work_reset(struct node *node);
 /* Whether deferred_work_propose would propose an entry now. */
 bool deferred_work_is_due(struct node *node);
 void deferred_work_propose(struct node *node);
-/* Proposes one entry even if there is no work, in which case the entry changes nothing. */
-void deferred_work_propose_one(struct node *node);
 /* applying.c calls these two for each entry of deferred work. */
 void deferred_work_took(struct node *node, uint64_t ms);
 void deferred_work_applied(struct node *node);

@@ -44,7 +44,6 @@ static void start_leading(struct node *node, uint64_t term)
     node->view.leaderships++;
     deferred_work_reset(node);
     lease_clock_start_leading(node->leases, node->rows, &node->arena, term, node->now_ms);
-    lease_handoff_start_leading(node);
     bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
     heartbeats_start_leading(node->heartbeats);

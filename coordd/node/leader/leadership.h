@@ -6,7 +6,6 @@
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/leader_tasks.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/leader/zone_updates.h"
@@ -36,7 +35,6 @@ struct leadership {
     struct observations observations;
     struct deferred_work deferred;
     struct zone_updates zone_updates;
-    struct lease_handoff lease_handoff;
     struct contacts contacts;
 };
 

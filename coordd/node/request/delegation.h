@@ -1,4 +1,4 @@
-/* Keeps renewals independent of a follower's backlog (step 10 in lib/coord/lease/README.md).
+/* Keeps renewals independent of a follower's backlog (step 9 in lib/coord/lease/README.md).
  *
  * A follower normally checks a renewal against its own rows, which spreads that work over the nodes. It must
  * first apply the leader's read index. A follower that is behind sends the whole call instead. The leader runs

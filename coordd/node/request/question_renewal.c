@@ -4,7 +4,6 @@
 #include "base/min_max.h"
 #include "coord/lease/lease.h"
 #include "coordd/node/context.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/delegation.h"
 #include "coordd/node/request/pending.h"
 
@@ -235,7 +234,7 @@ static bool renew_session(struct node *node, struct question *question)
 {
     uint64_t session = node->request.session.id;
     if (!renewals_may_renew(node, lease_question_of(question), 0, session) ||
-        lease_handoff_delays_renewal(node, session, question->arrived_ms))
+        renewals_await_entry(node, session, question->arrived_ms))
         return false;
     if (lease_clock_renew(node->leases, session, question->arrived_ms))
         session_renewed(node, session, question->arrived_ms + SESSION_TTL_MS);

@@ -9,7 +9,6 @@
 #include "coordd/process/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
-#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
@@ -131,11 +130,18 @@ bool renewals_may_renew(struct node *node, struct lease_question *request, size_
     return false;
 }
 
+bool renewals_await_entry(struct node *node, uint64_t lease, uint64_t arrived_ms)
+{
+    bool is_checkpointed = lease_clock_hear(node->leases, lease, arrived_ms);
+    if (is_checkpointed && lease_clock_any_heard(node->leases)) node_run_again(node);
+    return is_checkpointed || lease_clock_state(node->leases, lease) == LEASE_EXPIRING;
+}
+
 static bool any_is_delayed(struct node *node, const struct apply *apply, uint64_t arrived_ms)
 {
     bool waits = false;
     for (size_t i = 0; i < apply->renewal_count; i++)
-        waits |= lease_handoff_delays_renewal(node, apply->renewals[i].lease, arrived_ms);
+        waits |= renewals_await_entry(node, apply->renewals[i].lease, arrived_ms);
     return waits;
 }
 
@@ -204,7 +210,7 @@ bool renewals_serve_remote(struct node *node, struct lease_question *request)
     for (size_t i = 0; request->renews && i < request->count; i++)
         if (!renewals_may_renew(node, request, i, request->leases[i])) return false;
     for (size_t i = 0; request->renews && i < request->count; i++)
-        waits |= lease_handoff_delays_renewal(node, request->leases[i], arrived_ms);
+        waits |= renewals_await_entry(node, request->leases[i], arrived_ms);
     if (waits) return false;
     for (size_t i = 0; i < request->count; i++) {
         bool holds = !request->renews || lease_clock_renew(node->leases, request->leases[i], arrived_ms);

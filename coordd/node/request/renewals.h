@@ -49,6 +49,9 @@ void renewals_prepare_round(struct node *node, struct lease_question *request, c
  * If not, the request gets another round. That happens when an entry has changed the leases since the round
  * began. A single node needs no announcement. */
 bool renewals_may_renew(struct node *node, struct lease_question *request, size_t position, uint64_t lease);
+/* Whether a renewal that a quorum has confirmed must still wait for a log entry, because the lease is checkpointed
+ * or its expiry is in the log (steps 7 and 2a of lib/coord/lease/README.md). */
+bool renewals_await_entry(struct node *node, uint64_t lease, uint64_t arrived_ms);
 /* The leader runs a client's renewal. Returns the response in node->arena, or NULL if the renewal must wait for a
  * log entry or for another round. */
 const struct answer *renewals_run(struct node *node, struct lease_question *request, const struct call *call,

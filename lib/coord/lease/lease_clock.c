@@ -150,12 +150,9 @@ static void forget(struct lease_clock *clock, uint64_t lease)
     free(timed);
 }
 
-/* What it was told to have left, if anybody was, it has now. */
-static void go_on_silent(struct lease_clock *clock, struct timed_lease *timed, uint64_t left_ms,
-                         uint64_t now_ms)
+static void shorten(struct lease_clock *clock, struct timed_lease *timed, uint64_t over_ms)
 {
-    timed->noted = true;
-    timed->over_ms = now_ms + left_ms;
+    timed->over_ms = over_ms;
     heap_set(&clock->deadlines, &timed->deadline, deadline_of(clock, timed));
 }
 
@@ -173,7 +170,8 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
         start(clock, row.id, row.ttl_ms, row.generation, now_ms);
         struct timed_lease *timed = map_get(&clock->leases, row.id);
         timed->first = true;
-        if (row.left_ms) go_on_silent(clock, timed, row.left_ms, now_ms);
+        timed->noted = row.left_ms != 0;
+        if (row.left_ms) shorten(clock, timed, now_ms + row.left_ms);
         look_later(clock, timed, now_ms);
         uint64_t second = timed->deadline.at_ms / 1000 + 1;
         uintptr_t count = (uintptr_t)map_get(&per_second, second) + 1;
@@ -320,29 +318,6 @@ void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases, si
     buffer_add(&clock->heard, leases, count * sizeof *leases);
 }
 
-/* --- handing over --- */
-
-size_t lease_clock_remaining_ttls(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
-                                  struct lease_silent_item *items, size_t max)
-{
-    size_t count = 0;
-    for (; count < max && *place < clock->leases.capacity; ++*place) {
-        const struct timed_lease *timed = clock->leases.slots[*place].value;
-        if (!timed) continue;
-        uint64_t left_ms = timed->over_ms > now_ms ? timed->over_ms - now_ms : 0;
-        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
-    }
-    return count;
-}
-
-void lease_clock_shorten(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms)
-{
-    struct timed_lease *timed = map_get(&clock->leases, lease);
-    if (!timed || timed->expiring || timed->generation != generation || timed->over_ms <= over_ms) return;
-    timed->over_ms = over_ms;
-    heap_set(&clock->deadlines, &timed->deadline, deadline_of(clock, timed));
-}
-
 /* --- the times that all nodes keep --- */
 
 uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease)
@@ -358,7 +333,8 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
     int64_t over_ms = at_ms + (int64_t)timed->ttl_ms,
             silent_ms = at_ms + (int64_t)(lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2);
     uint64_t earliest_ms = lesser(timed->deadline.at_ms, now_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms);
-    lease_clock_shorten(clock, lease, timed->generation, over_ms > 0 ? (uint64_t)over_ms : 0);
+    if (!timed->expiring && over_ms < (int64_t)timed->over_ms)
+        shorten(clock, timed, over_ms > 0 ? (uint64_t)over_ms : 0);
     if (timed->deadline.at_ms < earliest_ms) heap_set(&clock->deadlines, &timed->deadline, earliest_ms);
     if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
         heap_set(&clock->looks, &timed->look, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);

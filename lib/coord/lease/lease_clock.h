@@ -3,7 +3,7 @@
  * of the leader's CLOCK_BOOTTIME.
  *
  * A deadline is last contact + ttl * (1 + r) + d, where r is 1% and d is one heartbeat interval. Deadlines
- * only move later, except when a new leader learns that less time was promised (steps 8 and 9). */
+ * only move later, except when a new leader learns that less time was promised (steps 7 and 8). */
 #ifndef COORDD_COORD_LEASE_CLOCK_H
 #define COORDD_COORD_LEASE_CLOCK_H
 
@@ -69,16 +69,9 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
  * a leader whose iterations are all slow still expires leases. */
 void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 
-/* Step 8. The old leader calls lease_clock_remaining_ttls to export the remaining times, at most `max` per call.
- * *place is a cursor that starts at 0, and the function returns 0 at the end. Once the next leader leads,
- * it calls lease_clock_shorten to make a lease run out at over_ms, provided that the generation matches. */
-size_t lease_clock_remaining_ttls(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
-                                  struct lease_silent_item *items, size_t max);
-void lease_clock_shorten(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
-
 /* The index of the entry that created or last touched the lease, or 0 if the lease is unknown. */
 uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);
-/* Step 9. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
+/* Step 8. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
 /* Visits every lease that is not expiring, with the time from which its TTL counts. */
 void lease_clock_each_contact(const struct lease_clock *clock,

@@ -268,21 +268,6 @@ static void a_silent_lease_is_checkpointed_after_each_eighth_of_its_ttl(void **s
     }
 }
 
-/* The lease is between the end of its TTL and its deadline, or its expiry is not yet committed. */
-static void a_transfer_also_reports_a_lease_with_no_time_left(void **state)
-{
-    struct world *world = *state;
-    struct lease_silent_item items[4];
-    uint64_t lease = make(world, 8000);
-    start_leading(world, 0);
-    for (uint64_t now_ms = 8050; now_ms < 9000; now_ms += 500) {
-        size_t place = 0;
-        due(world, now_ms, &(struct lease_expire_item){0}, 1);
-        assert_int_equal(lease_clock_remaining_ttls(world->clock, &place, now_ms, items, 4), 1);
-        assert_true(items[0].lease == lease && items[0].left_ms == 0);
-    }
-}
-
 /* Whoever leads next must not go by what was written down. */
 static void its_renewal_is_written_down_before_it_is_answered(void **state)
 {
@@ -356,14 +341,14 @@ static void what_is_silent_since_before_the_machine_began_is_seen(void **state)
     size_t seen = 0;
     for (uint64_t term = 1; term <= 64; term++) {
         lease_clock_start_leading(world->clock, world->rows, &world->arena, term, 1000);
-        lease_clock_shorten(world->clock, lease, world->index, 1000 + 16000);
+        lease_clock_set_last_contact(world->clock, lease, 1000 - 16000, 1000);
         seen += lease_clock_silent(world->clock, 1000 + 8000, items, 4);
         lease_clock_stop_leading(world->clock);
     }
-    assert_in_range(seen, 16, 48);
+    assert_int_equal(seen, 64);
 }
 
-/* --- step 9 --- */
+/* --- step 8 --- */
 
 static void a_leader_with_a_backlog_promises_only_what_its_followers_know(void **state)
 {
@@ -410,7 +395,6 @@ int main(void)
         TEST(renewals_in_rhythm_are_never_written_down),
         TEST(a_silent_lease_keeps_what_it_had_left),
         TEST(a_silent_lease_is_checkpointed_after_each_eighth_of_its_ttl),
-        TEST(a_transfer_also_reports_a_lease_with_no_time_left),
         TEST(its_renewal_is_written_down_before_it_is_answered),
         TEST(some_terms_look_early),
         TEST(a_lease_of_a_month_ends_in_time_though_leaders_change_daily),

@@ -54,7 +54,6 @@ void fake_node_close(struct node *node)
     reads_free(node);
     proposals_free(node);
     jwt_callers_free(node);
-    lease_handoff_free(node);
     contacts_discard(node);
     bootstrap_close(node);
     watches_free(node->watches);
