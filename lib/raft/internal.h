@@ -45,7 +45,8 @@ struct raft {
     /* The newest read round that was opened, sent in a heartbeat, and confirmed (see
      * raft_round_confirmed). */
     uint64_t round, round_sent, round_confirmed;
-    bool round_open; /* `round` is open and has not been sent in a heartbeat yet */
+    uint64_t round_at_change; /* round_confirmed when this leader last changed the voters */
+    bool round_open;          /* `round` is open and has not been sent in a heartbeat yet */
 
     struct ring queued_now, queued_after; /* struct raft_message: messages for the next output */
     struct ring output_now, output_after; /* messages that were returned in an output */
@@ -101,6 +102,8 @@ void raft_match_rejected(struct raft *raft, struct peer *peer, uint64_t round);
 
 /* read.c */
 void raft_confirm_rounds(struct raft *raft);
+/* Whether a quorum of the current voters has acknowledged every round that earlier voters confirmed. */
+bool raft_rounds_carried_over(const struct raft *raft);
 void raft_forget_rounds(struct raft *raft);
 
 /* config.c */

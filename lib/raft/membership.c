@@ -93,6 +93,8 @@ static enum raft_refusal consider(const struct raft *raft, const struct raft_con
         return RAFT_INVALID_CHANGE; /* it would be promoted */
     if (votes && !voted && !has_caught_up(raft, raft_peer_of(raft, after->node))) return RAFT_BEHIND;
     if (votes != voted && !quorum_answers(raft, next)) return RAFT_NO_QUORUM;
+    /* Quorums overlap across only one change, and the lease protocol needs a witness of every confirmed round. */
+    if (votes != voted && !raft_rounds_carried_over(raft)) return RAFT_CHANGE_PENDING;
     return RAFT_ACCEPTED;
 }
 
@@ -100,6 +102,8 @@ uint64_t raft_change(struct raft *raft, const struct raft_config *next, enum raf
 {
     *why = consider(raft, next);
     if (*why != RAFT_ACCEPTED) return 0;
+    if (voters_of(next) != voters_of(raft_config_in_force(raft)))
+        raft->round_at_change = raft->round_confirmed;
     struct buffer payload = {0};
     raft_config_encode(next, &payload);
     uint64_t index = raft_append_own(raft, RAFT_CONFIG, buffer_slice(&payload));

@@ -192,6 +192,9 @@ enum raft_refusal {
  * added (as a learner or observer), promoted, demoted to observer, removed, replaced by a non-voting node,
  * or given a different name or address. Returns the entry's index, or 0 with the reason in *why.
  *
+ * A change of the voters counts as pending for the next such change until a quorum of the new voters has
+ * acknowledged the read rounds that were confirmed before it. That takes at most one heartbeat.
+ *
  * A leader that removes or demotes itself steps down once the change is committed, and asks the most
  * up-to-date voter to start an election. A removed node receives the log for two more election timeouts so
  * that it learns of its removal. Messages can therefore be addressed to a node that is not a member. */

@@ -24,9 +24,15 @@ void raft_confirm_rounds(struct raft *raft)
     if (reached > raft->round_confirmed) raft->round_confirmed = reached;
 }
 
+bool raft_rounds_carried_over(const struct raft *raft)
+{
+    return raft_quorum_reached(raft, raft->round_sent, round_of) >= raft->round_at_change;
+}
+
 void raft_forget_rounds(struct raft *raft)
 {
     raft->round_confirmed = 0;
+    raft->round_at_change = 0;
     raft->round_sent = 0;
     raft->round_open = false;
     for (size_t i = 0; i < raft->peer_count; i++) raft->peers[i].round = 0;

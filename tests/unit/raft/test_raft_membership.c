@@ -211,6 +211,49 @@ static void a_member_is_replaced(void **state)
     net_free(net);
 }
 
+/* Delivers the entries and their acknowledgments, and loses all heartbeats. */
+static void deliver_only_entries(struct net *net)
+{
+    while (net->queued) {
+        const struct raft_message *message = &net->queue[0]->raft;
+        if (message->kind == RAFT_APPEND && !message->in_stream)
+            net_drop(net, 0);
+        else
+            net_deliver(net, 0);
+    }
+}
+
+/* Nodes 1 to 3 of five confirm a round, and 2 is removed. If 3 were replaced now, 4 and 5 would be a quorum. */
+static void a_second_change_waits_until_the_new_voters_have_seen_the_confirmed_rounds(void **state)
+{
+    (void)state;
+    struct net *net = elected(5, 4);
+    uint64_t leader = net_leader(net), removed = leader % 5 + 1, lost = removed % 5 + 1;
+    uint64_t fourth = lost % 5 + 1, fifth = fourth % 5 + 1, newcomer = net_add(net);
+    net->cut[leader][fourth] = net->cut[leader][fifth] = true;
+    uint64_t round = net_read(net, leader);
+    net_turn(net, leader);
+    net_deliver_all(net);
+    assert_int_equal(raft_round_confirmed(net->nodes[leader].raft), round);
+    net->cut[leader][fourth] = net->cut[leader][fifth] = false;
+
+    assert_int_equal(net_change(net, leader, removed, 0), RAFT_ACCEPTED);
+    net_turn(net, leader);
+    deliver_only_entries(net);
+    assert_true(net_status(net, leader).change_index <= net_status(net, leader).commit);
+
+    struct raft_config next = *raft_config_in_force(net->nodes[leader].raft);
+    for (size_t i = 0; i < next.member_count; i++)
+        if (next.members[i].node == lost)
+            next.members[i] = (struct raft_member){.node = newcomer, .membership = RAFT_LEARNER};
+    enum raft_refusal why;
+    raft_change(net->nodes[leader].raft, &next, &why);
+    assert_int_equal(why, RAFT_CHANGE_PENDING);
+    net_pass(net, NET_HEARTBEAT_MS);
+    assert_int_not_equal(raft_change(net->nodes[leader].raft, &next, &why), 0);
+    net_free(net);
+}
+
 static void there_are_at_most_nine_members_and_seven_voters(void **state)
 {
     (void)state;
@@ -509,6 +552,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_is_a_stranger_hears_the_term),
         cmocka_unit_test(an_uncommitted_removal_stops_nobody),
         cmocka_unit_test(a_truncated_change_is_undone),
+        cmocka_unit_test(a_second_change_waits_until_the_new_voters_have_seen_the_confirmed_rounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
