@@ -25,6 +25,8 @@ enum notice_kind {
     NOTICE_ADMIN,    /* The admin tokens were loaded, and `admins` are the ones that this node now accepts. */
     /* The response to the backup call `number` is complete, and has `bytes`. That is 0 for a HEAD request. */
     NOTICE_BACKUP_SENT,
+    /* The API thread has ended the hold stream `number`. Its client may still rely on the last keepalive. */
+    NOTICE_HOLD_DROPPED,
 };
 
 struct notice {

@@ -328,6 +328,7 @@ static void end_with_event(struct stream *stream, const char *type, struct slice
     push(stream, chunk);
     chunk_release(chunk);
     stream->lost = true;
+    notify_node(stream->dispatcher, &(struct notice){.kind = NOTICE_HOLD_DROPPED, .number = stream->number});
     flush(stream);
 }
 

@@ -174,7 +174,7 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 
 /* During a shutdown, waits are cancelled through the log, so that no client is granted a lock after it was
  * notified that the node is stopping. Proposed commands get their responses when they are applied. A
- * leader then transfers its leadership. The time limit of this sequence must stay below the watchdog's. */
+ * leader then transfers its leadership, and the holders of streams get the remaining time to close them. The time limit of this sequence must stay below the watchdog's. */
 static bool still_has_work(struct node *node)
 {
     bool others = !node_is_alone(node);
@@ -183,7 +183,8 @@ static bool still_has_work(struct node *node)
     uint64_t limit_ms = lesser(node_hold_ms(node) / 2, CALL_TIMEOUT_MS);
     if (node->now_ms >= node->stopping_ms + limit_ms && (others || !in_flight)) return false;
     if (in_flight || raft_transferring(node->raft)) return true;
-    if (!others || !node->leader.term || node->leader.succession.tried_at_shutdown) return false;
+    if (!others || !node->leader.term || node->leader.succession.tried_at_shutdown)
+        return watches_have_holders(node->watches);
     succession_at_shutdown(node);
     node_run_again(node);
     return true;

@@ -45,6 +45,8 @@ void watches_free(struct watches *watches)
     for (size_t i = 0; i < WATCHER_STATES; i++)
         CHAIN_EACH (watcher, &watches->states[i], of_state) free_watcher(watches, watcher);
     CHAIN_EACH (parcel, &watches->batches, link) stream_batch_free(parcel);
+    holds_end_lingering(watches, UINT64_MAX);
+    heap_free(&watches->lingering);
     for (struct held *held = watches_ended(watches), *next; held; held = next) {
         next = held->next;
         held_free(held);
@@ -167,7 +169,7 @@ void watches_end_streams(struct watches *watches, enum patience patience, const 
     struct chunk *ends[STREAM_FORMS] = {0};
     for (size_t i = 0; i < WATCHER_STATES; i++)
         CHAIN_EACH (watcher, &watches->states[i], of_state) {
-            if (watcher->patience != patience || (watcher->held && !watches->stopped)) continue;
+            if (watcher->patience != patience || watcher->held) continue;
             const char *text = watcher->keys ? cause : why; /* etcd's requests have no `since`. */
             struct chunk **end = &ends[watcher->form];
             if (!*end) *end = watch_control("end", watches->view.applied, false, text, watcher->form);
@@ -339,6 +341,7 @@ void watches_open(struct watches *watches, struct call *call)
 void watches_gone(struct watches *watches, uint64_t number)
 {
     struct watcher *watcher = map_get(&watches->watchers, number);
+    if (watcher && watcher->held) watcher->held->reported_until_ms = 0;
     if (watcher)
         watcher_end(watches, watcher, NULL);
     else
@@ -475,6 +478,8 @@ uint64_t watches_next_ms(const struct watches *watches)
     uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
     if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;
     if (watches->holders.first && watches->session_until_ms < until_ms) until_ms = watches->session_until_ms;
+    const struct timer *release = heap_first(&watches->lingering);
+    if (release && release->at_ms < until_ms) until_ms = release->at_ms;
     const struct timer *first = heap_first(&watches->deadlines);
     return first && first->at_ms < until_ms ? first->at_ms : until_ms;
 }
@@ -482,6 +487,7 @@ uint64_t watches_next_ms(const struct watches *watches)
 void watches_stop(struct watches *watches)
 {
     watches->stopped = true;
+    holds_stop(watches);
     polls_refuse(watches, OUTCOME_SHUTTING_DOWN, "", false);
     for (enum patience patience = PATIENCE_NONE; patience <= PATIENCE_DOUBT; patience++)
         watches_end_streams(watches, patience, "the node is shutting down");

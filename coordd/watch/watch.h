@@ -50,8 +50,8 @@ void watches_open(struct watches *watches, struct call *call);
  * which it is valid. Hold streams end as lost after that time, or immediately if the session has changed.
  * Returns true if this call has ended any. */
 bool watches_session(struct watches *watches, uint64_t session, uint64_t until_ms);
-/* Returns a list of the grants whose streams have ended since the previous call. The caller undoes and
- * frees them. */
+/* Returns a list of the grants whose streams have ended, and on which no holder can rely any more: it has closed the
+ * stream, or the time in its last keepalive has passed. The caller undoes and frees them. */
 struct held *watches_ended(struct watches *watches);
 /* Decides whether a QUERY that has just run in `apply` must wait. Returns true if nothing has changed
  * since the client's revision, or if its condition does not hold yet; the call is then kept until that
@@ -74,6 +74,9 @@ void watches_admins(struct watches *watches, const struct admin_ids *admins);
 void watches_expire(struct watches *watches, uint64_t time_ms);
 
 void watches_gone(struct watches *watches, uint64_t number);
+/* Ends a hold stream that its client has not closed. */
+void watches_drop_hold(struct watches *watches, uint64_t number);
+bool watches_have_holders(const struct watches *watches);
 void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes);
 /* Sends the stream a "progress" message with the applied revision, now or as soon as the stream is live. */
 void watches_progress(struct watches *watches, uint64_t number);
@@ -88,12 +91,13 @@ struct call_chain watches_due(struct watches *watches);
 void watches_post(struct watches *watches);
 /* Returns when watches_turn must run next, or UINT64_MAX. */
 uint64_t watches_next_ms(const struct watches *watches);
-/* Ends every stream with a final event, and rejects every call that is kept. */
+/* Ends every stream with a final event, and rejects every call that is kept. Hold streams stay open until a
+ * second call, so that their clients can close them when they have stopped working. */
 void watches_stop(struct watches *watches);
 /* Does the same while the node cannot keep up with the cluster. Hold streams remain until their session ends, and with
  * `keeps_stale` so do the long polls that accept stale data. Patient streams remain too. */
 void watches_withdraw(struct watches *watches, enum outcome outcome, const char *cause, bool keeps_stale);
-/* Ends the streams that have exactly this patience. */
+/* Ends the streams that have exactly this patience, except for hold streams. */
 void watches_end_streams(struct watches *watches, enum patience patience, const char *cause);
 
 struct watches_counts {

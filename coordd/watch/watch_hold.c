@@ -2,7 +2,9 @@
  *
  * A frozen or disconnected node cannot tell its clients to stop. So each stream gets a keepalive event with
  * the grant, with each heartbeat, and whenever a leader has confirmed a renewal of the node's session. A
- * client stops when the time in its last keepalive has passed (api/guide/clients.md has the rule). */
+ * client stops when the time in its last keepalive has passed (api/guide/clients.md has the rule).
+ *
+ * That time is a promise. Unless the client closes the stream, the node does not release the grant before it. */
 #include "coord/level.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -32,6 +34,19 @@ static void add_ended(struct watches *watches, struct held *held)
 {
     held->next = watches->ended;
     watches->ended = held;
+}
+
+static bool is_promised(const struct watches *watches, const struct held *held)
+{
+    return held->reported_until_ms > watches->view.now_ms;
+}
+
+void holds_end_lingering(struct watches *watches, uint64_t by_ms)
+{
+    for (struct timer *first; (first = heap_first(&watches->lingering)) && first->at_ms <= by_ms;) {
+        heap_remove(&watches->lingering, first);
+        add_ended(watches, CONTAINER_OF(first, struct held, release));
+    }
 }
 
 struct held *watches_ended(struct watches *watches)
@@ -105,8 +120,46 @@ void hold_let_go(struct watches *watches, struct watcher *watcher)
     CHAIN_REMOVE(watcher->over ? &watches->over : &watches->holders, watcher, of_holders);
     if (watcher->over)
         held_free(watcher->held);
+    else if (is_promised(watches, watcher->held))
+        heap_set(&watches->lingering, &watcher->held->release, watcher->held->reported_until_ms);
     else
         add_ended(watches, watcher->held);
+}
+
+void watches_drop_hold(struct watches *watches, uint64_t number)
+{
+    struct watcher *watcher = map_get(&watches->watchers, number);
+    if (watcher) watcher_end(watches, watcher, NULL);
+}
+
+bool watches_have_holders(const struct watches *watches)
+{
+    return watches->holders.first;
+}
+
+static void dismiss(struct watches *watches, struct watcher *watcher)
+{
+    struct chunk *chunk = watch_control(
+        "end", watches->view.applied, false,
+        "the node is shutting down; stop working, and then close this stream to release the grant",
+        watcher->form);
+    watcher->held->dismissed = true;
+    if (is_promised(watches, watcher->held))
+        send_chunk(watches, watcher, chunk, false);
+    else
+        watcher_end(watches, watcher, chunk);
+    chunk_release(chunk);
+}
+
+void holds_stop(struct watches *watches)
+{
+    while (watches->over.first) watcher_end(watches, watches->over.first, NULL);
+    CHAIN_EACH (watcher, &watches->holders, of_holders) {
+        if (watcher->held->dismissed)
+            watcher_end(watches, watcher, NULL);
+        else
+            dismiss(watches, watcher);
+    }
 }
 
 static bool lose_all(struct watches *watches)
@@ -142,6 +195,7 @@ static void send_keepalive(struct watches *watches, struct watcher *watcher, str
 
 bool hold_heartbeat(struct watches *watches, struct watcher *watcher)
 {
+    if (watcher->held && watcher->held->dismissed) return true;
     if (!watcher->held || watcher->state != WATCHER_LIVE || !sends_keepalives(watches)) return false;
     struct buffer text = {0};
     stream_heartbeat(watches->view.applied, watcher->form, &text);
@@ -154,7 +208,7 @@ bool hold_heartbeat(struct watches *watches, struct watcher *watcher)
 static void send_keepalives(struct watches *watches)
 {
     watches->keepalives_due = false;
-    if (!watches->holders.first || !sends_keepalives(watches)) return;
+    if (!watches->holders.first || watches->stopped || !sends_keepalives(watches)) return;
     CHAIN_EACH (watcher, &watches->holders, of_holders) {
         if (watcher->held->reported_until_ms >= watches->session_until_ms) continue;
         watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CATCHING_UP;
@@ -168,4 +222,5 @@ void holds_step(struct watches *watches)
     while (watches->over.first) watcher_end(watches, watches->over.first, NULL);
     if (watches->view.now_ms >= watches->session_until_ms) lose_all(watches);
     if (watches->keepalives_due) send_keepalives(watches);
+    holds_end_lingering(watches, watches->view.now_ms);
 }

@@ -251,6 +251,8 @@ struct watches {
     uint64_t session, session_until_ms;
     bool keepalives_due; /* The session was renewed, and some hold streams have not been told yet. */
     struct held *ended;
+    struct heap
+        lingering; /* The grants whose streams the node has ended before the time in their last keepalive. */
     uint64_t jwt_expires_ms; /* No reader's JWT expires before this wall-clock time; 0 if there is none. */
     bool stopped;
 };
@@ -341,6 +343,10 @@ void holds_step(struct watches *watches);
 bool hold_heartbeat(struct watches *watches, struct watcher *watcher);
 bool hold_wants(const struct watcher *watcher, const struct event *event);
 void hold_seen(struct watches *watches, struct watcher *watcher, const struct event *event);
+/* Asks the holders to stop. A second call closes their streams. */
+void holds_stop(struct watches *watches);
+/* Makes watches_ended return the lingering grants that are promised until `by_ms` at most. */
+void holds_end_lingering(struct watches *watches, uint64_t by_ms);
 /* Call this before the watcher is freed. */
 void hold_let_go(struct watches *watches, struct watcher *watcher);
 

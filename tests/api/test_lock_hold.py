@@ -1,5 +1,7 @@
 """The connection is the lease: a stream that holds a lock as long as it is open."""
 
+import signal
+
 import pytest
 
 from conftest import Raw
@@ -138,16 +140,28 @@ def test_what_is_asked_for_must_make_sense(node, client, hold, name):
     assert look(client, name)["holders"] == []
 
 
-def test_a_node_that_stops_gives_back_what_its_connections_hold(own_node, hold):
+def test_a_node_that_stops_does_not_end_a_hold_before_its_deadline(own_node, hold):
     node = own_node()
     stream = hold("?owner=me", at=node, lock="a")
-    assert stream.event()["type"] == "held"
+    token = stream.event()["data"]["token"]
     node.stop()
     events, clean = stream.rest()
     assert clean and events[-1]["type"] == "end"
     node.start()
-    history = node.request("GET", "/v1/locks/a")[2]["history"]
-    assert [past["reason"] for past in history] == ["client_gone"]
+    lock = node.request("GET", "/v1/locks/a")[2]
+    assert [holder["token"] for holder in lock["holders"]] == [token] or lock["history"][0]["reason"] == "expired"
+
+
+def test_a_node_that_stops_releases_a_hold_whose_stream_is_closed(own_node, hold):
+    node = own_node("--election-timeout-ms", "10000")  # The node then waits longer for its holders.
+    stream = hold("?owner=me", at=node, lock="a")
+    assert stream.event()["type"] == "held"
+    node.signal(signal.SIGTERM)
+    assert stream.event()["type"] == "end"
+    stream.close()
+    assert node.wait_exit() == 0
+    node.start()
+    assert [past["reason"] for past in node.request("GET", "/v1/locks/a")[2]["history"]] == ["client_gone"]
 
 
 def test_a_restart_does_not_end_a_hold_before_its_deadline(own_node, hold):

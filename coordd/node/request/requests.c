@@ -170,12 +170,13 @@ static void request_session(struct node *node)
         node_send(node, node->status.leader, WIRE_SESSION, &request);
 }
 
+/* A stopping node does not renew its session, because that would prolong the grants that its streams leave behind. */
 void requests_keep_session(struct node *node)
 {
     if (!node_open_term(node)) return;
     if (!node->request.session.id) {
         if (session_begin_request(node)) request_session(node);
-    } else if (session_begin_renewal(node)) {
+    } else if (!node->stopping && session_begin_renewal(node)) {
         question_renewal_add_session(node);
     }
 }
@@ -296,6 +297,9 @@ struct notice_chain requests_notices(struct node *node, struct notice_chain noti
             break;
         case NOTICE_CREDIT:
             watches_credit(node->watches, notice->number, notice->bytes);
+            break;
+        case NOTICE_HOLD_DROPPED:
+            watches_drop_hold(node->watches, notice->number);
             break;
         case NOTICE_PROGRESS:
             watches_progress(node->watches, notice->number);

@@ -496,6 +496,7 @@ static void hold_streams_end_as_lost_if_the_node_hangs(void **state)
     dispatcher_expire(&world.dispatcher, 1999);
     assert_false(world.rpcs[0].ended);
     dispatcher_expire(&world.dispatcher, 2000);
+    assert_true(take_notice(NOTICE_HOLD_DROPPED, hold_number));
     assert_true(world.rpcs[0].ended && !world.rpcs[1].ended && take_notice(NOTICE_GONE, hold_number));
     assert_non_null(memmem(world.rpcs[0].received.data, world.rpcs[0].received.size, "\"lost\"", 6));
     node_send(held, (struct slice){0}, true);

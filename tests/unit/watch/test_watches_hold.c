@@ -191,6 +191,8 @@ static void a_stream_ends_with_the_session_it_holds_by(void **state)
     turn(world, 1020);
     assert_true(stream.last);
     says(&stream, "\"lost\"");
+    assert_null(watches_ended(world->watches));
+    turn(world, 9000); /* The time in its keepalive has passed. */
     is_given_back(world);
     /* No hold stream is left to end. */
     assert_false(watches_session(world->watches, open_session(world), 20000));
@@ -316,6 +318,67 @@ static void keepalives_begin_when_the_level_rises(void **state)
     says(&stream, "keepalive");
 }
 
+/* Returns the number of the stream. Its keepalive lasts until the time 9000. */
+static uint64_t hold_and_stop(struct world *world, struct stream *stream)
+{
+    struct call *call = hold(world, "a", stream);
+    uint64_t number = call->number;
+    turn(world, 1010);
+    is_answered(call, OUTCOME_OK);
+    buffer_free(&stream->text);
+    watches_stop(world->watches);
+    turn(world, 1020);
+    says(stream, "\"end\"");
+    return number;
+}
+
+static void a_stopping_node_releases_a_grant_when_the_holder_closes_its_stream(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    uint64_t number = hold_and_stop(world, &stream);
+    watches_session(world->watches, world->session, 13000);
+    for (uint64_t now_ms = 1250; now_ms < 9000; now_ms += 250) turn(world, now_ms);
+    assert_false(stream.text.size || stream.last || watches_ended(world->watches));
+    watches_gone(world->watches, number);
+    is_given_back(world);
+    assert_false(watches_have_holders(world->watches));
+}
+
+static void a_grant_outlasts_a_stream_that_the_node_closes(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    hold_and_stop(world, &stream);
+    watches_stop(world->watches);
+    turn(world, 8999);
+    assert_true(stream.last);
+    assert_null(watches_ended(world->watches));
+    assert_int_equal(watches_next_ms(world->watches), 9000);
+    turn(world, 9000);
+    is_given_back(world);
+}
+
+static void a_grant_outlasts_a_stream_that_the_api_thread_ends(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    uint64_t number = hold_and_stop(world, &stream);
+    watches_drop_hold(world->watches, number);
+    watches_gone(world->watches, number); /* The API thread closes the connection. */
+    assert_null(watches_ended(world->watches));
+}
+
+static void a_stopping_node_releases_a_grant_that_had_no_keepalive(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    level_begin(world->rows, WATCH_KEEPALIVE_LEVEL - 1);
+    hold_and_stop(world, &stream);
+    assert_true(stream.last);
+    is_given_back(world);
+}
+
 static void *arguments_of(struct world *world, const struct operation *operation, const char *key)
 {
     void *args = arena_alloc(&world->arena, operation->args->size);
@@ -370,6 +433,10 @@ int main(void)
         TEST(a_stream_ends_with_the_session_it_holds_by),
         TEST(what_another_session_was_granted_begins_no_stream),
         TEST(what_is_granted_when_the_session_may_be_over_begins_no_stream),
+        TEST(a_stopping_node_releases_a_grant_when_the_holder_closes_its_stream),
+        TEST(a_grant_outlasts_a_stream_that_the_node_closes),
+        TEST(a_grant_outlasts_a_stream_that_the_api_thread_ends),
+        TEST(a_stopping_node_releases_a_grant_that_had_no_keepalive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
