@@ -5,15 +5,14 @@
 
 #include "base/memory.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/lease/lease.h"
+#include "coord/lease/lease_clock.h"
 
 #include <stdlib.h>
 
 enum {
-    TTL_MIN_S = 2,          /* etcd raises a shorter TTL to this one too. */
-    NO_SUCH_LEASE = 1,      /* A valid ID that no lease has, because no log entry has the index 0. */
-    DELAY_IGNORED_MS = 250, /* A shorter wait of a response is like a delay in the network. */
-    RENEWALS_MAX = 4096,    /* in flight for one stream */
+    TTL_MIN_S = 2,       /* etcd raises a shorter TTL to this one too. */
+    NO_SUCH_LEASE = 1,   /* A valid ID that no lease has, because no log entry has the index 0. */
+    RENEWALS_MAX = 4096, /* in flight for one stream */
     CREDENTIAL_BYTES_MAX = 512 * 1024, /* the copies of a JWT in those renewals */
 };
 
@@ -89,7 +88,8 @@ static void revoke_lease(struct rpc *rpc, const void *message)
  * those of the earlier requests have been sent. */
 struct queued_renewal {
     struct queued_renewal *next;
-    uint64_t completed_ms; /* 0 while it is in flight */
+    bool complete;
+    uint64_t arrived_ms; /* The lease counts from this time. */
     struct etcd_lease_keep_alive_response response;
 };
 
@@ -118,21 +118,22 @@ static void drop_first(struct keep_alive *stream)
     free(first);
 }
 
-/* Clients count the TTL from the response, so the time behind a slow renewal is subtracted. */
+/* Clients count the TTL from the response, so the renewal's read round and its wait in the queue are deducted. */
 static void send_renewal(struct rpc *rpc, struct queued_renewal *renewal)
 {
-    uint64_t waited_ms = dispatcher_now_ms(rpc_dispatcher(rpc)) - renewal->completed_ms;
-    if (renewal->response.ttl && waited_ms > DELAY_IGNORED_MS) {
-        renewal->response.ttl -= seconds(waited_ms + 999);
-        if (renewal->response.ttl <= 0) rpc_finish(rpc, ETCD_TIMED_OUT);
-    }
+    struct dispatcher *dispatcher = rpc_dispatcher(rpc);
+    uint64_t ttl_ms = (uint64_t)renewal->response.ttl * 1000;
+    uint64_t delay_ms = dispatcher_now_ms(dispatcher) - renewal->arrived_ms;
+    renewal->response.ttl =
+        seconds(lease_ttl_at_response(ttl_ms, delay_ms, dispatcher_view(dispatcher)->heartbeat_ms));
+    if (ttl_ms && !renewal->response.ttl) rpc_finish(rpc, ETCD_TIMED_OUT);
     rpc_send(rpc, &renewal->response);
 }
 
 static void send_complete_renewals(struct rpc *rpc)
 {
     struct keep_alive *stream = rpc_state(rpc);
-    while (stream->first && stream->first->completed_ms) {
+    while (stream->first && stream->first->complete) {
         send_renewal(rpc, stream->first);
         drop_first(stream);
     }
@@ -157,7 +158,8 @@ static void renewed(struct rpc *rpc, const struct call *call, void *context)
         rpc_fail_call(rpc, call);
     }
     renewal->response.header = rpc_header(rpc, call->response.revision);
-    renewal->completed_ms = dispatcher_now_ms(rpc_dispatcher(rpc));
+    renewal->complete = true;
+    renewal->arrived_ms = call->request.arrived_ms;
     send_complete_renewals(rpc); /* This sends nothing if the RPC has failed. */
 }
 

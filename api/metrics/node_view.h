@@ -52,6 +52,7 @@ struct node_view {
     uint64_t certificate_ends_ms;  /* when the peer certificates expire, in Unix time; 0 if there are none */
     /* the CLOCK_BOOTTIME at which the latest iteration began; updated at least once a second */
     uint64_t turn_ms;
+    uint64_t heartbeat_ms;  /* Raft's heartbeat interval */
     uint64_t held_until_ms; /* The grants of hold streams are certainly valid until this CLOCK_BOOTTIME. */
     /* The metrics of primitives (api/metrics/figures.h), or NULL. They outlive the node and the API
      * threads. */

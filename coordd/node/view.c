@@ -67,6 +67,7 @@ void view_publish(struct node *node)
                   : view->phase == NODE_RUNNING             ? NODE_RUNNING
                                                             : NODE_STARTING;
     view->role = role(node);
+    view->heartbeat_ms = node->settings.heartbeat_ms;
     const char *leader = node_member_name(node, status->leader);
     if (strcmp(view->leader, leader) != 0) snprintf(view->leader, sizeof view->leader, "%s", leader);
     view->cluster = node->identity.cluster;

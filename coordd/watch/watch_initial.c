@@ -134,7 +134,7 @@ static uint64_t remaining(void *context, uint64_t lease)
 {
     const struct watches *watches = context;
     if (!lease_clock_is_leading(watches->leases)) return RECORD_UNKNOWN;
-    return lease_clock_remaining(watches->leases, lease, watches->view.now_ms);
+    return lease_clock_remaining_unconfirmed(watches->leases, lease, watches->view.now_ms);
 }
 
 static const struct answer *query(struct watches *watches, const struct watcher *watcher,

@@ -10,7 +10,7 @@
  * The arguments are the threads, the connection limit, the byte limit, an etcd address, and the files of a
  * certificate and its key for that address. Renewals through the etcd API are counted. That of lease 1
  * fails for lack of a leader, that of lease 3 waits for "answer", and leases 4 to 99 have their ID as their TTL
- * in seconds. No other lease exists. */
+ * in seconds. Lease 100 has a TTL of 10 s, and its renewal waits too. No other lease exists. */
 #include "api/api.h"
 #include "api/etcd/etcd_front_end.h"
 #include "api/http/http_front_end.h"
@@ -78,10 +78,10 @@ static void renew(struct call *call)
 {
     uint64_t id = lease_of(call);
     struct lease_result *result = arena_alloc(&call->arena, sizeof *result);
-    *result = (struct lease_result){.lease = id, .expires_in_ms = id * 1000};
-    call->response.outcome = id == 1               ? OUTCOME_NO_LEADER
-                             : id >= 4 && id <= 99 ? OUTCOME_OK
-                                                   : OUTCOME_LEASE_NOT_FOUND;
+    *result = (struct lease_result){.lease = id, .expires_in_ms = (id == 100 ? 10 : id) * 1000};
+    call->response.outcome = id == 1                ? OUTCOME_NO_LEADER
+                             : id >= 4 && id <= 100 ? OUTCOME_OK
+                                                    : OUTCOME_LEASE_NOT_FOUND;
     call->response.result = result;
     mailbox_deliver(one_call(call));
 }
@@ -104,7 +104,8 @@ static void take_calls(struct call_chain list)
     CHAIN_EACH (call, &list, link) {
         calls++;
         bool renewal = call->request.operation == operation_lease_renew;
-        if (renewal ? lease_of(call) != 3 : slice_starts_with(name_of(call), SLICE("now"))) {
+        if (renewal ? lease_of(call) != 3 && lease_of(call) != 100
+                    : slice_starts_with(name_of(call), SLICE("now"))) {
             (renewal ? renew : grant)(call);
             continue;
         }

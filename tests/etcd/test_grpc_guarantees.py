@@ -321,13 +321,23 @@ def test_a_client_that_reads_no_responses_cannot_prevent_expiry():
 
 
 def test_a_ttl_is_reduced_by_the_time_behind_a_slow_renewal():
-    """Clients count the TTL from the response. The renewal of lease 3 is slow, and the other lease lasts 99 s."""
+    """Clients count the TTL from the response. The renewal of lease 3 is slow, and the other lease lasts 19 s."""
     with fake_node() as (fake, port), Connection(port) as raw:
-        stream = raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=3) + message("LeaseKeepAlive", ID=99), end=False)
-        assert raw.call("LeaseKeepAlive", ID=2) == OK  # The node responds in order, so lease 99 has been renewed.
+        stream = raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=3) + message("LeaseKeepAlive", ID=19), end=False)
+        assert raw.call("LeaseKeepAlive", ID=2) == OK  # The node responds in order, so lease 19 has been renewed.
         assert raw.call("LeaseKeepAlive", {"grpc-timeout": "300m"}, ID=3)[0] == "DEADLINE_EXCEEDED"
         fake.stdin.write("answer\n")
-        assert 90 < raw.receive(stream, "LeaseKeepAlive", 2)[1].TTL < 99
+        assert 10 < raw.receive(stream, "LeaseKeepAlive", 2)[1].TTL < 19
+
+
+def test_a_ttl_is_reduced_by_the_time_that_its_own_renewal_took():
+    """The renewal of lease 100 is slow. It lasts 10 s, so its margin is 100 ms."""
+    with fake_node() as (fake, port), Connection(port) as raw:
+        stream = raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=100), end=False)
+        assert fake.stdout.readline() == "call renewal\n"
+        assert raw.call("LeaseKeepAlive", {"grpc-timeout": "200m"}, ID=3)[0] == "DEADLINE_EXCEEDED"
+        fake.stdin.write("answer\n")
+        assert 0 < raw.receive(stream, "LeaseKeepAlive", 1)[0].TTL < 10
 
 
 def test_flow_control_does_not_hold_back_a_burst_of_renewals(own_node):

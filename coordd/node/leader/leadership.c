@@ -44,6 +44,7 @@ static void start_leading(struct node *node, uint64_t term)
     node->view.leaderships++;
     deferred_work_reset(node);
     lease_clock_start_leading(node->leases, node->rows, &node->arena, term, node->now_ms);
+    lease_clock_confirm(node->leases, node->leader.elected_ms);
     bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
     heartbeats_start_leading(node->heartbeats);
@@ -134,6 +135,7 @@ void leadership_refresh(struct node *node)
     const struct raft_status *status = &node->status;
     bool leads = status->role == RAFT_LEADER;
     if (node->leader.seen_role == RAFT_FOLLOWER && status->role != RAFT_FOLLOWER) record_election(node);
+    if (leads && node->leader.seen_role != RAFT_LEADER) node->leader.elected_ms = node->now_ms;
     node->leader.seen_role = status->role;
     if (node->leader.term && (!leads || status->term != node->leader.term)) step_down(node);
     if (!node->leader.term && leads && status->ready && node->apply.index >= status->ready_index)

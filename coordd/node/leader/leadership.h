@@ -25,6 +25,7 @@ struct leadership {
     uint64_t unknown_since_ms;       /* Since when no leader has been known; 0 if one is. */
     uint64_t seen_leader, seen_term; /* The previous Raft status, to detect changes. */
     uint64_t changed_ms;             /* When seen_leader or seen_term last changed. */
+    uint64_t elected_ms;             /* When this node last won an election. */
     enum raft_role seen_role;
     uint64_t exited_leader; /* A leader whose process has ended; 0 once a leader is known again. */
     struct last_election last_election;

@@ -183,6 +183,7 @@ void known_ttls_push(struct node *node, const struct apply *apply, uint64_t orig
     const struct known_ttls *known = &node->request.known_ttls;
     const struct proposed_entry *proposed = &known->proposed[apply->index % KNOWN_TTLS_SLOTS];
     if (proposed->index != apply->index || proposed->term != node->leader.term) return;
+    lease_clock_confirm(node->leases, proposed->at_ms);
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         struct wire_ttls ttls = {.index = apply->index};
         if (!answer->shape || answer->offered || pending_call_at(node->pending, answer->to_index)) continue;

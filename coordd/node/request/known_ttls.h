@@ -52,7 +52,8 @@ bool known_ttls_find(struct node *node, const struct unresolved *unresolved, uin
 
 void known_ttls_receive_wanted(struct node *node, uint64_t from, const struct wire_ttls *wanted);
 void known_ttls_proposed(struct node *node, uint64_t index);
-/* The leader calls this when its lease clock has followed an entry of the session `origin`. */
+/* The leader calls this when its lease clock has followed an entry of the session `origin`. The commit also
+ * confirms to the lease clock that this node led when it appended the entry. */
 void known_ttls_push(struct node *node, const struct apply *apply, uint64_t origin);
 
 #endif

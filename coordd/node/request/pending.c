@@ -177,10 +177,11 @@ void pending_resolve(struct pending *pending, struct unresolved *unresolved,
     queue_response(pending, unresolved->call);
 }
 
-static uint64_t unknown_remaining(void *context, uint64_t lease)
+static uint64_t unconfirmed_remaining(void *context, uint64_t lease)
 {
-    (void)context, (void)lease;
-    return RECORD_UNKNOWN;
+    const struct pending *pending = context;
+    if (!lease_clock_is_leading(pending->clock)) return RECORD_UNKNOWN;
+    return lease_clock_remaining_unconfirmed(pending->clock, lease, pending->now_ms);
 }
 
 static void set_response(const struct pending *pending, struct call *call, const struct answer *answer,
@@ -202,11 +203,9 @@ void pending_reply_stale(struct pending *pending, struct call *call, const struc
                          uint64_t revision)
 {
     set_response(pending, call, answer, revision);
-    if (call->response.shape && !lease_clock_is_leading(pending->clock))
-        call->response.result =
-            record_copy(call->response.shape, call->response.result, &call->arena, unknown_remaining, NULL);
-    else if (call->response.shape)
-        CHECK(resolve_here(pending, call, NULL));
+    if (call->response.shape)
+        call->response.result = record_copy(call->response.shape, call->response.result, &call->arena,
+                                            unconfirmed_remaining, pending);
     queue_response(pending, call);
 }
 

@@ -34,7 +34,9 @@ struct timed_lease {
 
 struct lease_clock {
     uint64_t heartbeat_ms;
-    uint64_t backlog_ms; /* See lease_clock_set_backlog. */
+    uint64_t backlog_ms;   /* See lease_clock_set_backlog. */
+    uint64_t started_ms;   /* The latest time at which a TTL began without a read round. */
+    uint64_t confirmed_ms; /* See lease_clock_confirm. */
     bool leading;
     unsigned haste; /* see silence_of */
     struct map leases;
@@ -73,9 +75,20 @@ bool lease_clock_is_leading(const struct lease_clock *clock)
     return clock->leading;
 }
 
+uint64_t lease_margin_ms(uint64_t ttl_ms, uint64_t heartbeat_ms)
+{
+    return ttl_ms / 100 + heartbeat_ms;
+}
+
+uint64_t lease_ttl_at_response(uint64_t ttl_ms, uint64_t delay_ms, uint64_t heartbeat_ms)
+{
+    if (delay_ms <= lease_margin_ms(ttl_ms, heartbeat_ms)) return ttl_ms;
+    return ttl_ms - lesser(ttl_ms, delay_ms);
+}
+
 static uint64_t deadline_of(const struct lease_clock *clock, const struct timed_lease *timed)
 {
-    return timed->over_ms + timed->ttl_ms / 100 + clock->heartbeat_ms;
+    return timed->over_ms + lease_margin_ms(timed->ttl_ms, clock->heartbeat_ms);
 }
 
 /* How long a lease is silent before that is written down. Renewals in rhythm are more frequent; those of
@@ -132,6 +145,7 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
     struct timed_lease *timed = add(clock, lease);
     timed->ttl_ms = ttl_ms;
     timed->generation = generation;
+    clock->started_ms = now_ms;
     timed->expiring = timed->noted = timed->heard =
         false; /* what was said of the generation before is void */
     timed->first = false;
@@ -150,9 +164,11 @@ static void forget(struct lease_clock *clock, uint64_t lease)
     free(timed);
 }
 
+/* A renewal that waits for lease.heard raises over_ms again, and must not uncover the earlier promised_ms. */
 static void shorten(struct lease_clock *clock, struct timed_lease *timed, uint64_t over_ms)
 {
     timed->over_ms = over_ms;
+    timed->promised_ms = lesser(timed->promised_ms, over_ms);
     heap_set(&clock->deadlines, &timed->deadline, deadline_of(clock, timed));
 }
 
@@ -214,6 +230,7 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
     contact(clock, timed, arrived_ms);
     record_pace(timed, arrived_ms);
     allow_promise(timed, arrived_ms);
+    lease_clock_confirm(clock, arrived_ms);
     return true;
 }
 
@@ -223,6 +240,17 @@ uint64_t lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, 
     if (!timed || timed->expiring) return 0;
     uint64_t until_ms = lesser(timed->over_ms, timed->promised_ms);
     return until_ms > now_ms ? until_ms - now_ms : 0;
+}
+
+void lease_clock_confirm(struct lease_clock *clock, uint64_t at_ms)
+{
+    clock->confirmed_ms = larger(clock->confirmed_ms, at_ms);
+}
+
+uint64_t lease_clock_remaining_unconfirmed(const struct lease_clock *clock, uint64_t lease, uint64_t now_ms)
+{
+    uint64_t doubt_ms = clock->started_ms - lesser(clock->started_ms, clock->confirmed_ms);
+    return lease_clock_remaining(clock, lease, now_ms + doubt_ms);
 }
 
 uint64_t lease_clock_next_ms(const struct lease_clock *clock)

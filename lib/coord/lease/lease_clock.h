@@ -10,6 +10,12 @@
 #include "base/map.h"
 #include "coord/lease/lease.h"
 
+/* How much later than the end of its TTL a lease is due. */
+uint64_t lease_margin_ms(uint64_t ttl_ms, uint64_t heartbeat_ms);
+/* The time to report, `delay_ms` after a renewal arrived, to a client that counts from the response. A delay that the
+ * margin covers is not deducted. */
+uint64_t lease_ttl_at_response(uint64_t ttl_ms, uint64_t delay_ms, uint64_t heartbeat_ms);
+
 struct lease_clock;
 
 struct lease_clock *lease_clock_new(uint64_t heartbeat_ms);
@@ -53,6 +59,11 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
 /* Returns how many milliseconds the leader may still promise, which is the TTL minus the time since the
  * last contact. Returns 0 if the lease has expired or is unknown. */
 uint64_t lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
+/* Like lease_clock_remaining, for a report that no quorum has confirmed, such as a stale read. A deposed leader may have
+ * started a TTL later than its successor did, so this deducts the time from the last confirmation to the last start. */
+uint64_t lease_clock_remaining_unconfirmed(const struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
+/* Records that a quorum has acknowledged something that this leader sent at or after at_ms. */
+void lease_clock_confirm(struct lease_clock *clock, uint64_t at_ms);
 
 /* Step 4. lease_clock_next_ms returns the earliest deadline, or UINT64_MAX if there is none.
  * lease_clock_due marks at most `max` leases that were due by `by_ms` as expiring, and returns them for

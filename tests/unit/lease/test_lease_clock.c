@@ -379,6 +379,66 @@ static void a_known_last_contact_shortens_a_lease_and_never_extends_it(void **st
     assert_int_equal(lease_clock_next_ms(world->clock), 1000 + 5 * 100);
 }
 
+/* --- reported times --- */
+
+/* Returns a lease that a new leader has inherited at the time 8000, with a checkpoint of 5000 ms. */
+static uint64_t inherit_checkpoint(struct world *world)
+{
+    uint64_t lease = make(world, 10000);
+    write_down(world, &(struct lease_silent_item){lease, 1, 5000}, 1);
+    start_leading(world, 8000);
+    return lease;
+}
+
+static void a_renewal_of_an_inherited_checkpoint_is_logged(void **state)
+{
+    struct world *world = *state;
+    assert_true(lease_clock_hear(world->clock, inherit_checkpoint(world), 8100));
+}
+
+static void a_read_does_not_report_a_renewal_that_waits_for_its_entry(void **state)
+{
+    struct world *world = *state;
+    uint64_t lease = make(world, 10000);
+    start_leading(world, 0);
+    assert_int_equal(lease_clock_silent(world->clock, 6000, &(struct lease_silent_item){0}, 1), 1);
+    assert_true(lease_clock_hear(world->clock, lease, 6000));
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 6000), 4000);
+}
+
+static void a_read_does_not_outlast_an_inherited_checkpoint(void **state)
+{
+    struct world *world = *state;
+    uint64_t lease = inherit_checkpoint(world);
+    lease_clock_hear(world->clock, lease, 9000);
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 9000), 4000);
+    follow(world, lease, 10000, 3, 9100);
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 9100), 10000);
+}
+
+static void a_report_without_a_round_counts_from_the_last_confirmation(void **state)
+{
+    struct world *world = *state;
+    uint64_t lease = make(world, 10000), other = make(world, 10000);
+    start_leading(world, 4000);
+    lease_clock_confirm(world->clock, 1000);
+    assert_int_equal(lease_clock_remaining_unconfirmed(world->clock, lease, 4000), 7000);
+    assert_true(lease_clock_renew(world->clock, other, 5000));
+    assert_int_equal(lease_clock_remaining_unconfirmed(world->clock, lease, 5000), 9000);
+}
+
+static void a_ttl_that_counts_from_the_response_ends_by_the_deadline(void **state)
+{
+    struct world *world = *state;
+    make(world, 6000);
+    start_leading(world, 0);
+    for (uint64_t delay_ms = 0; delay_ms < 6000; delay_ms++)
+        assert_true(delay_ms + lease_ttl_at_response(6000, delay_ms, 100) <=
+                    lease_clock_next_ms(world->clock));
+    assert_int_equal(lease_ttl_at_response(6000, 160, 100), 6000);
+    assert_int_equal(lease_ttl_at_response(6000, 7000, 100), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +461,11 @@ int main(void)
         TEST(what_is_silent_since_before_the_machine_began_is_seen),
         TEST(a_leader_with_a_backlog_promises_only_what_its_followers_know),
         TEST(a_known_last_contact_shortens_a_lease_and_never_extends_it),
+        TEST(a_renewal_of_an_inherited_checkpoint_is_logged),
+        TEST(a_read_does_not_report_a_renewal_that_waits_for_its_entry),
+        TEST(a_read_does_not_outlast_an_inherited_checkpoint),
+        TEST(a_report_without_a_round_counts_from_the_last_confirmation),
+        TEST(a_ttl_that_counts_from_the_response_ends_by_the_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

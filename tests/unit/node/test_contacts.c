@@ -327,6 +327,33 @@ static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
     assert_false(contacts_add_renewal(old_leader, lease + 1));
 }
 
+static void the_old_leader_knows_a_renewal_that_the_winner_missed(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    receive_round(voter);
+    assert_int_equal(elect(candidate, old_leader), TTL_MS);
+}
+
+/* The voter stays in its term, so it can still acknowledge a renewal that such a copy would lack. */
+static void no_copy_accompanies_a_pre_vote(void **state)
+{
+    (void)state;
+    contacts_send_message(voter, &(struct raft_message){
+                                     .kind = RAFT_PRE_VOTE_REPLY, .to = candidate->identity.node, .term = 2});
+    assert_null(fake_take_frame(candidate->identity.node, WIRE_CONTACTS));
+}
+
+/* The leader may have reported the full TTL by then. */
+static void a_copy_that_arrives_after_the_leader_began_is_ignored(void **state)
+{
+    (void)state;
+    fake.raft.status.term++;
+    assert_int_equal(lead(candidate), TTL_MS);
+    vote(voter, candidate);
+    assert_int_equal(lease_clock_remaining(candidate->leases, lease, candidate->now_ms), TTL_MS);
+}
+
 /* --- tests in which the old leader has restarted and takes part in the election --- */
 
 static void restart_old_leader(void)
@@ -423,6 +450,9 @@ int main(void)
         TEST(a_restarted_winner_uses_the_copies_of_a_quorum),
         TEST(a_restarted_winner_does_not_count_itself),
         TEST(a_restarted_winner_does_not_shorten_a_lease_that_a_later_entry_touched),
+        TEST(the_old_leader_knows_a_renewal_that_the_winner_missed),
+        TEST(no_copy_accompanies_a_pre_vote),
+        TEST(a_copy_that_arrives_after_the_leader_began_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

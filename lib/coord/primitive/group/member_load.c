@@ -64,8 +64,9 @@ struct member_loads member_loads_read(const struct heartbeats *heartbeats, const
     for (size_t bytes = 0; count < query->members.count && bytes < RESPONSE_BYTES; count++) {
         const struct member_status *status =
             heartbeats_status(heartbeats, query->selection.group, wanted[count].id);
-        found[count] = status ? load_of(status, lease_clock_remaining(leases, status->lease, now_ms), arena)
-                              : (struct member_load){.id = wanted[count].id};
+        found[count] =
+            status ? load_of(status, lease_clock_remaining_unconfirmed(leases, status->lease, now_ms), arena)
+                   : (struct member_load){.id = wanted[count].id};
         bytes += member_load_bytes(&found[count]);
     }
     return (struct member_loads){

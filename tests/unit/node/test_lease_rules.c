@@ -1,0 +1,113 @@
+// links: node_fake support
+/* The safety rules of lib/coord/lease/README.md that concern log entries and the beginning of a term. */
+#include "tests/unit/node/leader_world.h"
+
+enum { TTL_MS = 60000 };
+
+static uint64_t create_lease(void)
+{
+    return commit(operation_lease_create, words_args(&world.arena, operation_lease_create, "ttl=60s"));
+}
+
+/* Returns a row with the ID 0 if the lease has ended. */
+static struct lease_row row_of(uint64_t lease)
+{
+    struct lease_row row;
+    return lease_next(world.leader.rows, &world.arena, lease - 1, &row) && row.id == lease
+               ? row
+               : (struct lease_row){0};
+}
+
+/* Returns the generation that the lease had before. */
+static uint64_t touch(uint64_t lease)
+{
+    uint64_t generation = row_of(lease).generation;
+    commit(operation_lease_heard, &(struct lease_heard_args){{&lease, 1}});
+    return generation;
+}
+
+static void checkpoint(uint64_t lease, uint64_t generation)
+{
+    struct lease_silent_item item = {lease, generation, TTL_MS / 4};
+    commit(operation_lease_silent, &(struct lease_silent_args){world.leader.leader.term, {&item, 1}});
+}
+
+static void expire(uint64_t lease, uint64_t generation)
+{
+    struct lease_expire_item item = {lease, generation};
+    commit(operation_lease_expire, &(struct lease_expire_args){world.leader.leader.term, {&item, 1}});
+}
+
+static void a_checkpoint_of_an_earlier_generation_has_no_effect(void **state)
+{
+    (void)state;
+    uint64_t lease = create_lease();
+    checkpoint(lease, touch(lease));
+    assert_int_equal(row_of(lease).left_ms, 0);
+    checkpoint(lease, row_of(lease).generation);
+    assert_int_equal(row_of(lease).left_ms, TTL_MS / 4);
+}
+
+static void an_expiry_of_an_earlier_generation_has_no_effect(void **state)
+{
+    (void)state;
+    uint64_t lease = create_lease();
+    expire(lease, touch(lease));
+    assert_int_equal(row_of(lease).id, lease);
+    expire(lease, row_of(lease).generation);
+    assert_int_equal(row_of(lease).id, 0);
+}
+
+static void a_leader_serves_only_after_it_has_applied_an_entry_of_its_term(void **state)
+{
+    (void)state;
+    struct node *node = &world.leader;
+    lease_clock_stop_leading(node->leases);
+    heartbeats_stop_leading(node->heartbeats);
+    node->leader.term = 0;
+    node->apply.index = node->status.ready_index - 1;
+    leadership_refresh(node);
+    assert_int_equal(node->leader.term, 0);
+    node->apply.index++;
+    leadership_refresh(node);
+    assert_int_equal(node->leader.term, node->status.term);
+}
+
+static uint64_t read_stale(uint64_t lease)
+{
+    char arguments[32];
+    snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
+    struct call *call = new_call(&world.leader, "lease.get", arguments);
+    call->request.stale = true;
+    reads_add(&world.leader, call, false);
+    turn();
+    assert_int_equal(call->response.outcome, OUTCOME_OK);
+    return record_number(call->response.shape, call->response.result, "expires_in_ms");
+}
+
+/* While the acknowledgments were delayed, another leader may have applied the entry and started the TTL. */
+static void a_stale_read_does_not_count_from_a_late_commit(void **state)
+{
+    (void)state;
+    enum { DELAY_MS = 5000 };
+    const void *args = words_args(&world.arena, operation_lease_create, "ttl=60s");
+    uint64_t index = node_propose(&world.leader, operation_lease_create, args, 0, 0);
+    lease_clock_confirm(world.leader.leases, world.leader.now_ms);
+    run_delayed(DELAY_MS);
+    run_connected(2 * (uint64_t)TURN_MS);
+    assert_in_range(read_stale(index << LEASE_ENTRY_BITS), TTL_MS - DELAY_MS - 10 * TURN_MS,
+                    TTL_MS - DELAY_MS);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_checkpoint_of_an_earlier_generation_has_no_effect),
+        TEST(an_expiry_of_an_earlier_generation_has_no_effect),
+        TEST(a_leader_serves_only_after_it_has_applied_an_entry_of_its_term),
+        TEST(a_stale_read_does_not_count_from_a_late_commit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
