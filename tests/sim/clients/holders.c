@@ -23,6 +23,7 @@ struct holder {
     uint64_t deadline_ms;            /* UINT64_MAX: there was no keepalive yet */
     uint64_t token;                  /* of its grant */
     uint64_t session;                /* the lease to which its grant is attached */
+    struct grant *grant;             /* NULL until it is held */
     bool expects_keepalive, held;
     bool stopped; /* its deadline has passed, but it has not closed the connection yet */
 };
@@ -35,6 +36,7 @@ static void ended(struct listener *listener)
     struct holder *holder = (struct holder *)(void *)listener;
     holder->deadline_ms = UINT64_MAX;
     holder->held = holder->stopped = false;
+    holder->grant = NULL;
     holder->next_ms = world.now_ms + draw(schemes_hold() ? 150 : 1500);
 }
 
@@ -49,6 +51,20 @@ static uint64_t token_in(struct slice line)
     return number_after(line, "\"token\":");
 }
 
+static const char *path_of(const struct listener *listener, char path[LEDGER_NAME])
+{
+    const struct call *asked = listener->asked;
+    snprintf(path, LEDGER_NAME, "%s%.*s", believers_root(asked->request.operation),
+             SLICE_ARGS(view_text(asked->request.operation->args, asked->request.args, "name")));
+    return path;
+}
+
+static struct grant *grant_in(const struct listener *listener, struct slice line)
+{
+    char path[LEDGER_NAME];
+    return ledger_grant(ledger_thing(slice_text(path_of(listener, path))), token_in(line));
+}
+
 static void take_keepalive(struct holder *holder, struct slice line)
 {
     if (holder->stopped || world.now_ms >= holder->deadline_ms) return;
@@ -60,6 +76,7 @@ static void take_keepalive(struct holder *holder, struct slice line)
     holder->elapsed_ms = elapsed_ms;
     holder->deadline_ms = holder->written_ms + number_after(line, "\"expires_in_ms\":");
     judge_promise(holder->session, holder->deadline_ms);
+    holder->grant->streamed_until_ms = holder->deadline_ms;
     if (holder->deadline_ms > holder->written_ms)
         judge_max_hold_keepalive(holder->listener.asked, holder->token, holder->deadline_ms);
 }
@@ -86,6 +103,7 @@ static void take_line(struct listener *listener, struct slice line)
     mark(MARK_HOLD_GRANTED);
     holder->held = true;
     holder->token = token_in(line);
+    holder->grant = grant_in(listener, line);
     holder->session = ledger_asked(listener->asked->number)->session;
     holder->next_ms = world.now_ms + draw(hold_ms(listener));
 }
@@ -96,14 +114,11 @@ void holders_judge(const struct listener *listener, struct slice line)
 {
     char path[LEDGER_NAME];
     if (!memmem(line.data, line.size, "\"held\"", 6)) return;
-    int size = snprintf(path, sizeof path, "%s%.*s", believers_root(listener->asked->request.operation),
-                        SLICE_ARGS(view_text(listener->asked->request.operation->args,
-                                             listener->asked->request.args, "name")));
-    const struct grant *grant = ledger_grant(ledger_thing(slice_of(path, (size_t)size)), token_in(line));
+    const struct grant *grant = grant_in(listener, line);
     bool known = grant && (grant->over_index <= sim_current->node->apply.index || !world.faults.wild_clocks);
     if (known && grant->over && !grant->ordered && ledger_lease_over(grant->lease))
-        sim_fail("c%u is told that it holds %s, by a session of %s that is over", listener->who, path,
-                 sim_current->name);
+        sim_fail("c%u is told that it holds %s, by a session of %s that is over", listener->who,
+                 path_of(listener, path), sim_current->name);
 }
 
 /* Nobody else takes these: who waits does so for another of them. */
@@ -133,6 +148,7 @@ static void question(struct holder *holder)
 static void let_go(struct holder *holder)
 {
     bool dies = draw(4) == 0;
+    if (holder->grant) holder->grant->streamed_until_ms = 0;
     listener_close(&holder->listener);
     if (!dies) return;
     believers_died(holder->listener.who);

@@ -198,8 +198,8 @@ static bool has_ended(const struct reading *reading)
     return false;
 }
 
-/* A power cut closes no connection. The deadline promises nothing for a stream that the node ended on
- * purpose, or below the level that has keepalives, so those clients always see the connection close. */
+/* A power cut closes no connection. Clients always see it close if the node had ended the stream, or below the level
+ * that has keepalives. */
 static void break_connection(struct listener *listener)
 {
     struct reading *reading = listener->reading;
@@ -237,6 +237,7 @@ static void lose(struct listener *listener)
     static const char line[] = "{\"revision\":0,\"more\":true,\"type\":\"lost\"}";
     mark(MARK_HOLD_ENDED_BY_API);
     listener->line(listener, slice_text(line));
+    notify(listener->reading, NOTICE_HOLD_DROPPED, 0);
     listener_close(listener);
 }
 

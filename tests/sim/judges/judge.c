@@ -17,6 +17,7 @@
 #include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/judge_znodes.h"
 #include "tests/sim/judges/ledger.h"
+#include "tests/sim/judges/promises.h"
 #include "tests/sim/world/schemes.h"
 #include "tests/support/rows_memory.h"
 
@@ -43,7 +44,6 @@ static struct {
     struct map requests; /* index of the entry -> number of the request */
     struct map executed; /* number -> struct given */
     struct map denied;   /* numbers of which it was said that nothing was changed */
-    struct map promises; /* lease -> true time until which it must not expire, + 1 */
     struct map leaders;  /* term -> node */
 } judge;
 
@@ -94,10 +94,9 @@ const struct answer *judge_ask(const char *name, const char *line)
 
 void judge_promise(uint64_t lease, uint64_t until_ms)
 {
-    uint64_t before_ms = (uint64_t)(uintptr_t)map_get(&judge.promises, lease);
     if (world.faults.wild_clocks) return;
     believers_promise(lease, until_ms);
-    if (lease && until_ms + 1 > before_ms) map_put(&judge.promises, lease, (void *)(uintptr_t)(until_ms + 1));
+    promises_add(lease, until_ms);
 }
 
 /* What is done when it expires may end others. */
@@ -118,11 +117,7 @@ static void check_expiry(const struct apply *apply, const struct command *comman
         if (change->ttl_ms || !is_to_expire(command, change->lease)) continue;
         mark(MARK_LEASE_EXPIRED);
         if (++ended == STORM) mark(MARK_LEASE_STORM);
-        uint64_t until_ms = (uint64_t)(uintptr_t)map_get(&judge.promises, change->lease);
-        if (until_ms && world.now_ms < until_ms - 1)
-            sim_fail("lease L%llx expired at entry %llu, %llu ms before what a client was promised",
-                     (unsigned long long)change->lease, (unsigned long long)apply->index,
-                     (unsigned long long)(until_ms - 1 - world.now_ms));
+        promises_check_expiry(change->lease, apply->index);
     }
 }
 
@@ -378,6 +373,7 @@ void judge_node(struct sim_node *sim)
     }
     note_situations(sim, node);
     judge_applied(sim);
+    promises_check_leader(sim);
     if (status.change_index != sim->seen_change) {
         if (status.change_index < sim->seen_change) mark(MARK_CHANGE_UNDONE);
         sim->seen_change = status.change_index;

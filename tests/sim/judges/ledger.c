@@ -238,6 +238,9 @@ static void end(const struct apply *apply, struct thing *thing, uint64_t token, 
         sim_fail("%s: the end of token %llu is told, which does not hold it", thing->path, (number)token);
     sim_trace("  %llu: %s is free of %llu%s", (number)apply->index, thing->path, (number)token,
               ordered ? ", as ordered" : "");
+    if (!ordered && !world.faults.wild_clocks && world.now_ms < grant->streamed_until_ms)
+        sim_fail("%s: token %llu has ended %llu ms before the deadline of its hold stream", thing->path,
+                 (number)token, (number)(grant->streamed_until_ms - world.now_ms));
     grant->over = true;
     grant->ordered = ordered;
     grant->over_index = apply->index;

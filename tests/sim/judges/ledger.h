@@ -42,6 +42,7 @@ struct grant {
     bool over, ordered;              /* ordered: somebody asked for its end, or its time had come */
     uint64_t over_index;
     uint64_t promised_ms, max_hold_ended_ms; /* See judge_max_hold.c. */
+    uint64_t streamed_until_ms; /* The deadline of its hold stream, unless the holder has closed that. */
     struct grant *next_held, *previous_held;
 };
 

@@ -9,6 +9,7 @@
 #include "coord/txn/txn.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ledger.h"
+#include "tests/sim/judges/promises.h"
 #include "tests/sim/world/schemes.h"
 #include "tests/support/calls.h"
 
@@ -274,6 +275,7 @@ static void judge_answer(struct connection *connection, const struct call *call)
         if (!call->request.stale && call->response.revision > world.acked)
             world.acked = call->response.revision;
     }
+    if (call->response.shape) promises_add_response(call, connection->sent_ms);
     if (!outcome_is_good(call->response.outcome)) return;
     note_success(connection, call);
     believe(connection, call);
