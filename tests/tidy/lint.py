@@ -29,7 +29,7 @@ LANGUAGES = {".c": "c", ".h": "c", ".sh": "shell", ".bash": "shell", ".py": "pyt
 INTERPRETERS = {"sh": "shell", "bash": "shell", "python3": "python"}
 # Documents, settings and test inputs need no linter.
 NOT_SOURCE = re.compile(r"\.(md|txt|html|css|svg|png|json|ya?ml|xml|toml|ini|conf|env|service|timer|tpl"
-                        r"|imports|mod|sum|typed|patch|script|xz)$"
+                        r"|imports|mod|sum|typed|patch|pml|script|xz)$"
                         r"|(^|/)(\.clang-\w+|\.\w+ignore|LICENSE|SHA256SUMS|Dockerfile|Kustomization)$|^tests/fuzz/seeds-")
 
 

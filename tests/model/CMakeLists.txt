@@ -1,0 +1,3 @@
+if(NOT COORDD_SANITIZE) # The plain build runs these tests.
+  add_pytests(model full compute)
+endif()
