@@ -144,6 +144,7 @@ static struct model_task *make(const struct apply *apply, uint64_t id, struct sl
     copy_name(task->key, view_text(shape, answer->data, "key"));
     task->on_dep_fail = view_number(shape, answer->data, "on_dep_fail");
     task->scheduled = slice_starts_with(view_text(shape, answer->data, "origin"), SLICE("@"));
+    task->is_copy = !task->scheduled && view_text(shape, answer->data, "origin").size;
     struct list after = view_list(shape, answer->data, "after");
     for (size_t i = 0; i < after.count && i < MODEL_AFTER; i++) {
         char digits[24];
@@ -400,7 +401,9 @@ static void judge_backlog(const struct apply *apply, struct model_task *task, ui
 static void judge_change(const struct apply *apply, const struct command *command, struct model_task *task,
                          uint64_t state)
 {
-    if (!(allowed[task->state] & TO(state)) || (!task->state && task->last_state))
+    bool returns_dead_copy = task->is_copy && task->state == TASK_DEAD && state == TASK_CANCELLED &&
+                             strcmp(model_operation(command)->name, "queue.redrive") == 0;
+    if (!(returns_dead_copy || (allowed[task->state] & TO(state))) || (!task->state && task->last_state))
         sim_fail("task %llu goes from state %llu to %llu", (number)task->id, (number)task->state,
                  (number)state);
     if (task->state == TASK_SCHEDULED && state == TASK_READY && apply->time_ms < task->starts_ms &&
@@ -422,7 +425,7 @@ static void judge_change(const struct apply *apply, const struct command *comman
     if (state == TASK_DONE)
         task->queue->lost[0] = task->queue->lost[task->worker] =
             (struct model_lost){.done_index = apply->index};
-    if (task->state == TASK_DEAD) redriven(task);
+    if (task->state == TASK_DEAD && !returns_dead_copy) redriven(task);
     if (state == TASK_CLAIMED) hand_out(apply, command, task);
 }
 

@@ -34,6 +34,7 @@ struct model_task {
     bool replaced; /* its limits may have been lowered behind its attempts */
     uint64_t made_index;
     bool scheduled;                  /* a schedule made it */
+    bool is_copy;                    /* It is the dead-letter copy of another task. */
     uint64_t left_index, left_lease; /* its last claim was over then; on what it hung */
     uint64_t left_token, left_state; /* its token; what it became */
     bool lanes_passed;        /* Its last claim reached no worker, so it need not wait for its lanes again. */
