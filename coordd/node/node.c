@@ -174,7 +174,8 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 
 /* During a shutdown, waits are cancelled through the log, so that no client is granted a lock after it was
  * notified that the node is stopping. Proposed commands get their responses when they are applied. A
- * leader then transfers its leadership, and the holders of streams get the remaining time to close them. The time limit of this sequence must stay below the watchdog's. */
+ * leader then transfers its leadership, and the holders of streams get the remaining time to close them.
+ * The time limit of this sequence must stay below the watchdog's. */
 static bool still_has_work(struct node *node)
 {
     bool others = !node_is_alone(node);

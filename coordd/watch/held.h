@@ -1,6 +1,6 @@
 /* Hold streams, which keep a grant for as long as they are open (lock.hold). Until the grant arrives, the
  * stream's call is treated as the command that acquires it. Then the watches feed the stream (watch.h),
- * and the command is undone if the stream ends before the grant does. */
+ * and the command is undone if the stream ends before the grant does (watches_ended). */
 #ifndef COORDD_HELD_H
 #define COORDD_HELD_H
 
@@ -24,8 +24,8 @@ struct held {
     uint64_t token;
     uint64_t arrived_ms;        /* when the node received the request */
     uint64_t max_hold_until_ms; /* the earliest time at which max_hold may end the grant, or UINT64_MAX */
-    uint64_t
-        reported_until_ms; /* the end of the session that the last keepalive was based on, or 0 once the holder has closed the stream */
+    /* The end of the session that the last keepalive was based on, or 0 once the holder has closed the stream. */
+    uint64_t reported_until_ms;
     struct timer release; /* in watches->lingering */
     bool dismissed;       /* The holder has been sent `end`, and gets no further keepalive. */
 };

@@ -251,8 +251,8 @@ struct watches {
     uint64_t session, session_until_ms;
     bool keepalives_due; /* The session was renewed, and some hold streams have not been told yet. */
     struct held *ended;
-    struct heap
-        lingering; /* The grants whose streams the node has ended before the time in their last keepalive. */
+    /* The grants whose streams the node has ended before the time in their last keepalive. */
+    struct heap lingering;
     uint64_t jwt_expires_ms; /* No reader's JWT expires before this wall-clock time; 0 if there is none. */
     bool stopped;
 };
