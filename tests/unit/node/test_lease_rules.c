@@ -99,6 +99,14 @@ static void a_stale_read_does_not_count_from_a_late_commit(void **state)
                     TTL_MS - DELAY_MS);
 }
 
+/* A leader of version 0.9 sends this frame during a transfer, so no other kind may ever get its number. */
+static void the_remaining_ttls_of_an_older_leader_are_ignored(void **state)
+{
+    (void)state;
+    struct slice frame = SLICE("\x14");
+    assert_int_equal(wire_take_kind(&frame), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -108,6 +116,7 @@ int main(void)
         TEST(an_expiry_of_an_earlier_generation_has_no_effect),
         TEST(a_leader_serves_only_after_it_has_applied_an_entry_of_its_term),
         TEST(a_stale_read_does_not_count_from_a_late_commit),
+        TEST(the_remaining_ttls_of_an_older_leader_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
