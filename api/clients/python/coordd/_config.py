@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 from ._choice import Node
+from ._keepalives import Keepalives
 from ._signals import reraise_signal, suppress
 from ._time import Duration, seconds
 
@@ -29,6 +30,8 @@ class Endpoint(Node):
         self.authority, self.prefix = parts.netloc, parts.path.rstrip("/")
         self.last_response = 0.0  # When this node last responded to any request, or sent data on a stream.
         self.probe_failed = 0.0
+        self.keepalives = Keepalives()
+        self.stale_before = 0.0  # A firewall may have forgotten the connections that have been idle since before this time.
         self.address, self.lookup_error = self.socket_path, "the lookup timed out"  # A host name has no address.
         with suppress(ValueError):
             self.address = str(ipaddress.ip_address(self.host))

@@ -129,7 +129,8 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure], route: Route) -> Flow[bool]:
     """Makes one attempt to renew a single grant, or a batch of grants that own their leases. Returns whether it has decided.
 
     The outcome is ignored if another attempt has decided first."""
-    first, limit = tenures[0], renewal_limit(nodes, tenures)
+    first = tenures[0]
+    limit = renewal_limit(nodes, tenures) if route.kind == "renewal" else confirmation_limit(first) + nodes.router.crowd.slack
     ids, pin = [tenure.lease for tenure in tenures], joint(tenure.pin for tenure in tenures)
     try:
         requests = first.renewals() if len(tenures) == 1 else [Request("lease.renew_many", {"ids": ids}, pin=pin)]

@@ -110,6 +110,8 @@ class Renewer(Streams):
                 route, busy = self._nodes.route("renewal"), [each.node for each in flying.values()]
                 if routes and not route.redirected:
                     route.node = self._next_node(routes, busy)
+                    if len(routes) > 1 or route.node is routes[0].node:  # A firewall may have forgotten all idle connections.
+                        route.fresh_from = routes[0].sent
                 if not (route.node in busy and self._router.crowd.window and self._nodes.count > 1):
                     routes.append(route)
                     flying[self._detach(self.run(attempt(self._nodes, tenures, route)))] = route

@@ -8,26 +8,27 @@ import math
 import random
 import ssl
 from collections.abc import Container, Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, ClassVar, TypeVar
 
 from . import _enqueue_groups as enqueue_groups
+from . import _pauses as pauses
 from ._batches import GROUP_PAUSE, Call, Lane
 from ._choice import Kind
 from ._config import Config, Endpoint
 from ._crowd import CLAIM_WAIT, PLACE_LIMIT, Crowd
+from ._pauses import ESTABLISHED
 from ._pin import OTHER_CLUSTER, Pin, joint
 from ._routing import PROBE_INTERVAL, RESPONSE_LIMIT, Route, Router
 from ._signals import reraise_signal, suppress
 from ._time import now
-from ._wire import RENEWALS, Json, Request, Response, encode_batch, probe, with_lowest_priority
+from ._wire import RENEWALS, Json, Request, Response, encode_batch, probe, stamped, with_lowest_priority
 from .errors import Closed, Held, Refused, Unavailable, Unknown
 
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
 REPLAY_LIMIT = 0.25  # How long the first repetition of an earlier wait may take when no wait is left.
 SANDBOX_REPLAY_LIMIT = 0.05  # It delays each test that stops a worker.
 QUIET_LIMIT, PROBE_LIMIT = 5.5, 3.5  # Renewals or bookmarks arrive every 5 s by default, and then a wait needs no probe.
-ESTABLISHED = 1.0  # A wait or stream that fails after this time has probably failed for the node's other clients, too.
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 CONNECTIONS = {False: 32, True: 16}  # For requests that do not wait, by whether they are urgent.
 IDLE_CONNECTIONS = sum(CONNECTIONS.values())
@@ -35,24 +36,75 @@ MANY_WAITS = 256  # Further waits and watches do not get the last connections of
 NO_ROUTE = (403, 404, 405, 413)  # The responses of an older node, or of a proxy that does not forward a kind of request.
 # These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 OBJECT_STATES = {"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
+draw = random.SystemRandom().random  # Forked workers, and programs that seed `random`, must not all pause alike.
+
+
+class Silence(TimeoutError):
+    """A wait has missed its keepalives."""
+
+
+def may_reuse(node: Endpoint, since: float) -> bool:
+    """Whether a connection that has been idle since then is worth keeping."""
+    return since >= node.stale_before and now() - since < IDLE_LIMIT
 
 
 @dataclass(slots=True)
 class Exchange:
+    """One attempt. The driver reports its progress here, and learns when to give it up."""
+
     route: Route
     data: bytes
-    wait: float  # How long the node may keep the request waiting. The driver probes the node meanwhile.
+    wait: float  # How long the node may keep the request waiting.
     limit: float  # How long the node may take to accept a connection, and to respond after the wait.
+    response: Response = field(init=False)
+    reused: bool = False  # Its connection was idle before.
+    received: bool = False
+    quiet_since: float = math.inf  # When the request was written, or the latest bytes arrived.
+
+    def __post_init__(self) -> None:
+        self.data, self.response = stamped(self.data, self.wait > 0)
+
+    def takes(self, since: float) -> bool:
+        """Whether it uses a connection that has been idle since then. If not, the driver closes that one and dials."""
+        self.reused = since >= self.route.fresh_from and (
+            not self.wait or self.route.node.keepalives.reuses((time := now()) - since, time))
+        return self.reused
+
+    def feed(self, data: bytes) -> None:
+        self.quiet_since, self.received = now(), self.received or bool(data)
+        self.response.feed(data)
+
+    def note_failure(self, error: OSError) -> None:
+        """A firewall forgets all idle connections together, so the retry must not find the next dead one."""
+        node, stale = self.route.node, self.reused and not self.received
+        if stale:
+            node.stale_before = max(node.stale_before, self.route.sent)
+        if isinstance(error, Silence):
+            node.keepalives.silent(self.response.interval > 0, not self.reused, now())
+        if stale or isinstance(error, Silence):
+            self.route.broken_at = now()
+
+    def _silence_limit(self, crowd: Crowd) -> float | None:
+        return self.route.node.keepalives.allows(self.response.interval, self.limit, crowd.slack, now())
+
+    def lacks_keepalives(self, crowd: Crowd) -> bool:
+        """Such a wait needs probes to notice a frozen node, and TCP keepalives to notice a dead connection."""
+        return self.wait > 0 and self._silence_limit(crowd) is None
+
+    def until_silent(self, crowd: Crowd) -> float:
+        limit = self._silence_limit(crowd) if self.wait else None
+        return math.inf if limit is None else self.quiet_since + limit - now()
 
     def until_probe(self, crowd: Crowd, left: float) -> float:
         """Returns the time until a probe of the wait's node is due. None is due when little time is `left`."""
-        if not self.wait or left <= self.limit:
+        if left <= self.limit or not self.lacks_keepalives(crowd):
             return math.inf
         quiet_limit = PROBE_INTERVAL if self.limit < RESPONSE_LIMIT else QUIET_LIMIT
         return max(self.route.sent, self.route.node.last_response) + quiet_limit + crowd.slack - now()
 
     def until_check(self, router: Router, left: float) -> float:
-        return min(left, router.until_check(self.route), max(self.until_probe(router.crowd, left), 0.001))
+        due = min(self.until_probe(router.crowd, left), self.until_silent(router.crowd)) if self.wait else math.inf
+        return min(left, router.until_check(self.route), max(due, 0.001))
 
 
 @dataclass(slots=True)
@@ -195,20 +247,6 @@ def interpret_batch(outcome: Response | Failure, count: int) -> list[Json] | Set
     return Setback("the response does not match the batch", True)
 
 
-def search_pause(nodes: int, left: float) -> float:
-    """Returns the pause of an established wait after duplicate_in_flight.
-
-    Below level 9, all waiters of a dead node repeat their requests until its session has ended, and each attempt is a write."""
-    return min(random.SystemRandom().uniform(3, 6) / max(nodes, 3), left / 4)
-
-
-def stagger(lasted: float, left: float = math.inf) -> float:
-    """Returns an additional pause for a wait or stream that was established when it failed.
-
-    All clients of a node lose theirs together, and the pause lets their renewals reach the next node first."""
-    return max(0, min(random.SystemRandom().uniform(0.1, 0.5), left / 4)) if lasted >= ESTABLISHED else 0
-
-
 def exhausted(request: Request, causes: dict[str, str]) -> Unknown | Unavailable:
     details = "; ".join(f"{url}: {cause}" for url, cause in causes.items())
     if request.doubtful_waits and request.method != "GET":
@@ -283,8 +321,7 @@ class Nodes:
         return setback.pause if setback.stay or setback.doubtful or self.route(route.kind).node in tried else 0.0
 
     def backoff(self, failures: int) -> float:
-        """The pause is short until every node has been tried, and then grows to at most one second."""
-        return random.uniform(0.5, 1) * min(0.01 * 4.0 ** min(failures // self.count, 4), 1.0)
+        return pauses.backoff(failures, self.count, draw())
 
     def count_wait(self, request: Request, data: bytes) -> bytes:
         """Lowers the priority of a wait or watch if many are open. The caller must afterwards remove it from `waits`."""
@@ -406,6 +443,7 @@ class Nodes:
             setback = setback_of(part["status"], part.get("body", part), part.get("retry_after", 0))
         if setback.doubtful:
             request.doubtful_waits.append(0)
+        request.fresh_from = call.route.broken_at
         self.note_setback(call.route, setback)
         pause = self._demanded_pause(call.route, setback, [call.route.node])
         if now() + pause >= give_up and not call.route.excused:
@@ -478,6 +516,7 @@ class Nodes:
             if self.closings > closings:
                 raise Closed
             route = self.route("wait" if wait else "release" if request.urgent else "call")
+            route.fresh_from = request.fresh_from
             try:
                 result, outcome = yield from self._attempt(request, route, wait, crowd.extend(limit, give_up - sent), failures)
             except (Held, Refused) as error:
@@ -492,7 +531,7 @@ class Nodes:
                 return Reply(result, sent, request.pin)
             if self.closings > closings:
                 raise Closed
-            failures, lasted = failures + 1, now() - sent
+            failures, lasted, request.fresh_from = failures + 1, now() - sent, max(request.fresh_from, route.broken_at)
             causes[route.node.url] = result.cause
             tried.add(route.node)
             if isinstance(outcome, Failure) and outcome.tls_rejected:
@@ -500,18 +539,19 @@ class Nodes:
             self.note_setback(route, result)
             if result.doubtful and request.key:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
-            if lasted > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
+            silent = isinstance(outcome, Failure) and isinstance(outcome.error, Silence)
+            if (silent or lasted > limit + PROBE_INTERVAL) and sent < wait_end and request.can_shorten_wait:
                 give_up = now() + patience  # The request was waiting normally until now.
             pause = max(self._demanded_pause(route, result, tried), self.backoff(failures))
             if request.idle_claim and not (isinstance(outcome, Response) and outcome.from_node):
                 crowd.note_broken_claim(lasted)
                 wait_end = min(wait_end, now() + CLAIM_WAIT)
             if result.full and result.doubtful and request.can_shorten_wait and sent - start >= ESTABLISHED:
-                pause = max(pause, search_pause(self.count, min(wait_end, give_up, key_end) - now()))
+                pause = max(pause, pauses.search(self.count, min(wait_end, give_up, key_end) - now(), draw()))
             rerouted = (result.rerouted or route.excused) and failures <= self.count
             if now() + pause >= min(math.inf if rerouted else give_up, key_end) or len(rejected) == self.count:
                 break
-            pause += stagger(lasted, min(wait_end, give_up, key_end) - now() - pause)
+            pause += pauses.stagger(lasted, min(wait_end, give_up, key_end) - now() - pause, draw())
             yield pause
             if wait and crowd.window and result.needs_pacing(lasted):
                 give_up += yield from self._pace(request, min(wait_end, key_end) - now(), pause, closings)

@@ -12,7 +12,7 @@ from ._crowd import Crowd
 from ._names import Host
 from ._threads import log
 from ._time import now
-from ._wire import Response
+from ._wire import Misdelivered, Response
 
 RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 PROBE_INTERVAL = 3.0
@@ -32,6 +32,8 @@ class Route:
     redirected: bool = False  # It goes to the node of a test fixture, about which the client keeps no knowledge.
     has_fallback: bool = False  # A proxy may reject this kind of request, which does not count against the node.
     probes_for: "Route | None" = None  # The wait that is blocked until this attempt ends.
+    fresh_from: float = 0.0  # The attempt takes no connection that has been idle since before this time.
+    broken_at: float = 0.0  # When its connection turned out to be dead. This is the `fresh_from` of the retry.
 
 
 class Router:
@@ -110,6 +112,10 @@ class Router:
             self.choice.cancelled(route.node, route.kind, route.sent, now())
 
     def record(self, route: Route, outcome: Response | OSError) -> None:
+        if isinstance(outcome, Misdelivered):
+            log.warning("closing a connection to %s: %s", route.node.url, outcome)
+        elif isinstance(outcome, Response) and outcome.from_node:
+            route.node.keepalives.responded(outcome.echoed)
         if route.redirected:
             return
         if isinstance(outcome, Response) and (outcome.status < 500 if route.kind == "probe" else outcome.from_node):

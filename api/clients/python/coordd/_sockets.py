@@ -14,11 +14,14 @@ from typing import Any
 from . import _threads as threads
 from ._batches import Call, Lane
 from ._config import Endpoint
-from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, T, Together, Turn, probe_node,
-                     responds)
+from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, Exchange, Failure, Flow, Nodes, Silence, T, Together, Turn, may_reuse,
+                     probe_node, responds)
 from ._signals import reraise_signal, suppress
+from ._tcp import keep_alive
 from ._time import now
 from ._wire import Response
+
+LAST_LOOK = 0.001
 
 
 def _readable(sock: socket.socket) -> bool:
@@ -156,33 +159,50 @@ class Sockets:
             while not (only_unused and self._router.in_use(endpoint)) and (sock := self._reuse(endpoint)):
                 sock.close()
 
-    def _reuse(self, endpoint: Endpoint) -> socket.socket | None:
+    def _reuse(self, endpoint: Endpoint, step: Exchange | None = None) -> socket.socket | None:
         while True:
             try:
                 sock, since = self._idle[endpoint].pop()
             except IndexError:
                 return None
-            if now() - since < IDLE_LIMIT and not _readable(sock):
+            usable = may_reuse(endpoint, since) and not _readable(sock)
+            if usable and (not step or step.takes(since)):
                 return sock
             sock.close()
+            if usable:
+                return None
 
-    def _await(self, step: Exchange, sock: socket.socket, deadline: float, action: Callable[[], T], begun: bool = False) -> T:
-        """Repeats a blocking action until the deadline, or until the client gives up on the node.
+    def _await(self, step: Exchange, sock: socket.socket, deadline: float, action: Callable[[], T]) -> T:
+        """Repeats a blocking action until the deadline, or until the client gives up on the node or the connection.
 
-        A response that has `begun` is not abandoned."""
+        A response that has begun is not abandoned."""
+        crowd = self._router.crowd
+        failure: type[TimeoutError] | None = None
         while (left := deadline - now()) > 0:
-            sock.settimeout(step.until_check(self._router, left))
+            sock.settimeout(LAST_LOOK if failure else step.until_check(self._router, left))
             try:
                 return action()
             except TimeoutError as error:
                 reraise_signal()
                 if error.errno:  # The kernel has given up the connection.
                     raise
-            if not begun and self._router.abandons(step.route, self._start_probes):
+            if failure:
+                raise failure
+            if self._abandons(step):
                 break
-            if step.until_probe(self._router.crowd, deadline - now()) <= 0 and not self._responds(step):
-                break
+            if step.lacks_keepalives(crowd):
+                keep_alive(sock)
+            # Bytes may have arrived while the process was paused, or during the probe, so one more read follows.
+            if step.until_silent(crowd) <= 0:
+                failure = Silence
+            elif step.until_probe(crowd, deadline - now()) <= 0 and not self._responds(step):
+                if step.route.excused:
+                    break
+                failure = TimeoutError
         raise TimeoutError
+
+    def _abandons(self, step: Exchange) -> bool:
+        return not step.response.begun and self._router.abandons(step.route, self._start_probes)
 
     def _connect(self, step: Exchange) -> socket.socket:
         endpoint = step.route.node
@@ -229,11 +249,11 @@ class Sockets:
     def _exchange(self, step: Exchange, waiting: set[socket.socket]) -> Response | Failure:
         node = step.route.node
         try:
-            sock = self._reuse(node) or self._connect(step)
+            sock = self._reuse(node, step) or self._connect(step)
         except OSError as error:
             reraise_signal()
             return Failure(error, sent=False)
-        response, keep = Response(), False
+        response, keep = step.response, False
         try:
             if step.wait:
                 waiting.add(sock)
@@ -243,13 +263,17 @@ class Sockets:
             with suppress(ConnectionError, ssl.SSLEOFError):  # A proxy may have responded with 413 before it closed.
                 while unsent:
                     unsent = unsent[self._await(step, sock, deadline, functools.partial(sock.send, unsent)):]
+            step.quiet_since = now()
             while not response.complete:
-                response.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536), response.status > 0))
+                if response.interval and self._abandons(step):  # Keepalives can prevent every timeout of the socket.
+                    raise TimeoutError
+                step.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536)))
             node.last_response = now()
             keep = response.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             reraise_signal()
+            step.note_failure(error)
             return Failure(error, sent=True)
         finally:
             waiting.discard(sock)

@@ -7,19 +7,23 @@ from collections.abc import AsyncGenerator, AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
 from typing import Any
 
+from . import _pauses as pauses
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
 from ._pin import OTHER_CLUSTER
-from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T, Together, Turn,
-                     interpret, probe_node, responds, stagger)
+from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, IDLE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, Silence, T, Together,
+                     Turn, draw, interpret, may_reuse, probe_node, responds)
 from ._routing import RESPONSE_LIMIT, Route
 from ._signals import reraise_signal, suppress
+from ._tcp import keep_alive
 from ._threads import log
 from ._time import now
 from ._watch import SILENCE_LIMIT, STARTED, Batch, Reader
 from ._wire import Response
 from .errors import Refused
+
+LAST_LOOK = 0.002
 
 
 def _complete(future: asyncio.Future[None]) -> None:
@@ -153,7 +157,8 @@ class Streams:
             self._idle[endpoint].append((connection, now()))
 
     def has_reserve(self, endpoint: Endpoint, idle_limit: float = IDLE_LIMIT) -> bool:
-        return any(now() - since < idle_limit and connection.reusable for connection, since in self._idle[endpoint])
+        return any(now() - since < idle_limit and may_reuse(endpoint, since) and connection.reusable
+                   for connection, since in self._idle[endpoint])
 
     def end_waits(self) -> None:
         self._ended = True
@@ -180,12 +185,15 @@ class Streams:
             while (self._ended or not self._needs(node)) and (connection := self._reuse(node)):
                 connection.abort()
 
-    def _reuse(self, endpoint: Endpoint) -> Connection | None:
+    def _reuse(self, endpoint: Endpoint, step: Exchange | None = None) -> Connection | None:
         while self._idle[endpoint]:
             connection, since = self._idle[endpoint].pop()
-            if now() - since < IDLE_LIMIT and connection.reusable:
+            usable = may_reuse(endpoint, since) and connection.reusable
+            if usable and (not step or step.takes(since)):
                 return connection
             connection.abort()
+            if usable:
+                break
         return None
 
     async def _connect(self, route: Route, limit: float) -> Connection:
@@ -250,27 +258,28 @@ class Streams:
     async def _exchange(self, step: Exchange) -> Response | Failure:
         node = step.route.node
         try:
-            connection = self._reuse(node) or await self._connect(step.route, step.limit)
+            connection = self._reuse(node, step) or await self._connect(step.route, step.limit)
         except OSError as error:
             reraise_signal()
             return Failure(error, sent=False)
         connection.transport.write(step.data)  # The read reports its errors. The next lines run while the node works.
-        response, keep = Response(), False
-        loop, deadline = connection.loop, now() + step.wait + step.limit
+        response, keep, step.quiet_since = step.response, False, now()
+        loop, deadline = connection.loop, step.quiet_since + step.wait + step.limit
         # Most responses arrive long before the alarm, so they need no supervisor.
         supervisors: list[asyncio.Task[None]] = []
         connection.alarm.set(step.until_check(self._router, step.wait + step.limit),
-                             lambda: supervisors.append(loop.create_task(self._supervise(step, connection, response, deadline))))
+                             lambda: supervisors.append(loop.create_task(self._supervise(step, connection, deadline))))
         if step.wait:
             self._add_wait(connection)
         try:
             while not response.complete:
-                response.feed(await connection.read())
+                step.feed(await connection.read())
             node.last_response = now()
             keep = response.reusable and connection.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             reraise_signal()
+            step.note_failure(error)
             return Failure(error, sent=True)
         finally:
             self._waiting.discard(connection)
@@ -282,38 +291,55 @@ class Streams:
             else:
                 connection.abort()
 
-    async def _supervise(self, step: Exchange, connection: Connection, response: Response, deadline: float) -> None:
-        """Makes the read of a slow response fail at the deadline, or when the client gives up on the node."""
+    async def _supervise(self, step: Exchange, connection: Connection, deadline: float) -> None:
+        """Makes the read of a slow response fail at the deadline, or when the client gives up on the node or the connection."""
+        crowd = self._router.crowd
         with suppress(Exception):
             while (left := deadline - now()) > 0:
-                if not response.status and self._router.abandons(step.route, self._start_probes):
+                if not step.response.begun and self._router.abandons(step.route, self._start_probes):
                     break
-                if step.until_probe(self._router.crowd, left) <= 0 and not await self._responds(step):
-                    break
+                if step.lacks_keepalives(crowd):
+                    keep_alive(connection.transport.get_extra_info("socket"))
+                if await self._is_silent(step):
+                    connection.end(Silence())
+                    return
+                if step.until_probe(crowd, left) <= 0 and not await self._responds(step):
+                    if step.route.excused or not step.response.interval:  # The head may have arrived during the probe.
+                        break
                 await asyncio.sleep(step.until_check(self._router, deadline - now()))
         connection.end(TimeoutError())
+
+    async def _is_silent(self, step: Exchange) -> bool:
+        """The loop may have been blocked. After two pauses, it has delivered the unread bytes even if it runs timers first."""
+        for _ in range(2):
+            if step.until_silent(self._router.crowd) <= 0:
+                await asyncio.sleep(LAST_LOOK)
+        return step.until_silent(self._router.crowd) <= -LAST_LOOK
 
     async def _responds(self, step: Exchange) -> bool:
         start = now()
         async with self._probing[step.route.node]:
             return await self.run(responds(step, start, self._router.crowd))
 
-    async def _open_stream(self, route: Route, data: bytes, response: Response) -> Connection:
+    async def _open_stream(self, step: Exchange) -> Connection:
         """Returns when the head of the response has arrived. The caller must pass the connection to `_close_stream`."""
-        route.sent, connection, slack = now(), None, self._router.crowd.slack
+        route, response, connection = step.route, step.response, None
+        route.sent = now()
         try:
-            connection = (self._reuse(route.node) if slack else None) or await self._connect(route, RESPONSE_LIMIT + slack)
+            connection = self._reuse(route.node, step) if self._router.crowd.slack else None
+            connection = connection or await self._connect(route, step.limit)
             self._add_wait(connection)
-            connection.transport.write(data)
-            async with self._limited(route, RESPONSE_LIMIT + slack):
+            connection.transport.write(step.data)
+            async with self._limited(route, step.limit):
                 while response.status < 200:
-                    response.feed(await connection.read())
+                    step.feed(await connection.read())
             self._router.record(route, response)
             return connection
         except BaseException as error:
             self._close_stream(connection)
             route.excused |= self._ended
             if isinstance(error, OSError):
+                step.note_failure(error)
                 self._router.record(route, error)
             else:
                 self._router.cancelled(route)
@@ -328,18 +354,19 @@ class Streams:
         """Reconnects until the caller stops reading, the client is closed, or a node rejects the request.
 
         It first yields STARTED, as soon as its starting revision is fixed or each node has failed."""
-        failures, started = 0, False
+        failures, started, fresh_from = 0, False, 0.0
         unsteady = 0  # The streams in a row that have failed or ended within a second.
         while not self._ended:
             if not started and (started := position.fixed or failures >= nodes.count):
                 yield STARTED
             await self.run(nodes.resolve(RESPONSE_LIMIT))
             route, cluster = nodes.route("wait"), nodes.cluster
-            request, response, connection = position.request(), Response(), None
+            request, connection, route.fresh_from = position.request(), None, fresh_from
             data = nodes.count_wait(request, request.encode(route.node, nodes.token(), 0, cluster))
-            setback, opened = Setback("the stream ended", False), now()
+            step = Exchange(route, data, 0, RESPONSE_LIMIT + self._router.crowd.slack)
+            response, setback, opened = step.response, Setback("the stream ended", False), now()
             try:
-                connection = await self._open_stream(route, data, response)
+                connection = await self._open_stream(step)
                 while True:
                     if response.status == 200 and response.from_node:
                         route.node.last_response = now()
@@ -374,6 +401,7 @@ class Streams:
             except (OSError, ValueError) as error:
                 reraise_signal()
                 setback.cause = str(error) or "timed out"
+                fresh_from = now() if isinstance(error, TimeoutError) else route.broken_at
             finally:
                 nodes.waits.discard(request)
                 self._close_stream(connection)
@@ -384,6 +412,6 @@ class Streams:
             if failures == 3 * nodes.count:
                 log.warning("a watch cannot reach any node and keeps trying: %s: %s", route.node.url, setback.cause)
             backoff = nodes.backoff(unsteady) * min(1 + unsteady // 8, 4)
-            await asyncio.sleep(max(position.pause_after(setback), backoff) + stagger(lasted))
+            await asyncio.sleep(max(position.pause_after(setback), backoff) + pauses.stagger(lasted, math.inf, draw()))
             if setback.needs_pacing(lasted):
                 await self.run(self._router.crowd.pace(math.inf, lambda: self._ended))

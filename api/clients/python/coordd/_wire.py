@@ -18,6 +18,7 @@ from ._time import milliseconds, seconds
 
 Json = dict[str, Any]
 HEAD_MAX = 65536
+KEEPALIVE_MAX = 600.0
 BATCH_ITEM_BYTES = 16 * 1024  # A larger call gains nothing from a batch.
 BATCH_FIELDS = {"op", "idempotency_key", "fence"}
 # Claims are batches themselves. Renewals accept no key, so they are never batched.
@@ -86,6 +87,7 @@ class Request:
     abandoned: Call | None = None  # The attempt in a batch during which the request was interrupted.
     successful_wait: float | None = None  # The `wait` of the attempt that succeeded.
     attempts = 0
+    fresh_from = 0.0  # When an attempt last found its connection dead.
     idle_claim = False  # It is a worker's wait for tasks, whose duration does not matter.
 
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
@@ -217,25 +219,57 @@ def with_lowest_priority(request: bytes) -> bytes:
     return request.replace(b"\r\n", b"\r\nPriority: u=7\r\n", 1)
 
 
+def stamped(request: bytes, waits: bool) -> tuple[bytes, "Response"]:
+    """Returns the bytes of one attempt, and a parser that accepts only the response to that attempt."""
+    echo = new_key()
+    headers = f"\r\nCoord-Echo: {echo}\r\nCoord-Keepalive: true\r\n" if waits else f"\r\nCoord-Echo: {echo}\r\n"
+    return request.replace(b"\r\n", headers.encode(), 1), Response(echo.lower())
+
+
 def probe(endpoint: Endpoint) -> bytes:
     """A request that shows whether a node is running, and which cluster it belongs to."""
     return _head(endpoint, "", "GET", "/livez", "")
 
 
-class Response:
-    """An incremental parser. `feed` raises ConnectionError if the bytes are not a complete HTTP response."""
+class Misdelivered(ConnectionError):
+    """The response belongs to a different request."""
 
-    def __init__(self) -> None:
+
+class Response:
+    """An incremental parser. `feed` raises ConnectionError if the bytes are not a complete HTTP response.
+
+    A node wraps the response to a long wait in another one, whose body starts with newlines as keepalives. Once such a response
+    is complete, all attributes except `reusable` describe the inner one."""
+
+    interval = 0.0  # The time between keepalives, if the response is wrapped.
+    echoed = False
+
+    def __init__(self, echo: str = "") -> None:
         self.status = 0
         self.body = bytearray()
         self.complete = self.reusable = False
+        self._echo = echo
         self._pending = bytearray()
         self._head = ""  # The status line and the headers in lower case, each followed by CRLF.
         self._length: int | None = None
         self._chunked = False
 
+    @property
+    def begun(self) -> bool:
+        """Whether the node has begun to send the result. Keepalives do not count."""
+        return self.status > 0 and (not self.interval or self.body[-1:] not in (b"", b"\n"))
+
     def feed(self, data: bytes) -> None:
         """Empty `data` means that the connection has closed."""
+        self._parse(data)
+        if self.complete and self.interval:
+            inner = Response(self._echo)
+            inner._parse(bytes(self.body.lstrip(b"\n")))
+            if inner.interval or not inner.complete:
+                raise ConnectionError("the wait ended without a complete response")
+            self.status, self.body, self._head, self.echoed = inner.status, inner.body, inner._head, inner.echoed
+
+    def _parse(self, data: bytes) -> None:
         if not data:
             if not self.status or self._chunked or self._length is not None:
                 raise ConnectionError("the connection closed before the response was complete")
@@ -265,6 +299,12 @@ class Response:
         self._head = self._pending[:end + 2].decode("latin-1").lower()
         del self._pending[:end + 4]
         self.status = int(self._head.split(None, 2)[1])
+        if self._echo and (echo := self.header("coord-echo")):
+            if echo != self._echo:
+                raise Misdelivered("the response belongs to a different request")
+            self.echoed = True
+        if "\r\ncoord-keepalive-ms:" in self._head:
+            self.interval = min(max(int(self.header("coord-keepalive-ms")), 1), KEEPALIVE_MAX * 1000) / 1000
         self._chunked = "chunked" in self.header("transfer-encoding")
         length = "0" if self.status in (204, 304) else self.header("content-length")
         self._length = int(length) if length else None
