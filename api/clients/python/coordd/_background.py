@@ -1,12 +1,12 @@
 """The background threads of the clients."""
 
 import asyncio
-import os
 import socket
 import threading
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic
 
+from . import _forks as forks
 from . import _threads as threads
 from ._engine import Engine
 from ._grants import Signal
@@ -16,7 +16,7 @@ from ._time import monotonic
 from .errors import Closed, Error, Stopped
 
 STOP_POLL = 0.05  # An event loop cannot wait for a threading.Event.
-_renewal_loops: dict[int, asyncio.AbstractEventLoop] = {}  # By process ID.
+_renewal_loops: dict[int, asyncio.AbstractEventLoop] = {}  # By generation.
 
 
 async def until_set(stop: Signal | None) -> None:
@@ -165,21 +165,21 @@ def start_loop(name: str, create: Callable[[], asyncio.AbstractEventLoop] = _Loo
 
 def renewal_loop() -> asyncio.AbstractEventLoop:
     """All asyncio clients of a process share this loop. Its thread does not survive a fork, so a child gets a new one."""
-    if (process := os.getpid()) not in _renewal_loops:
+    if (generation := forks.generation()) not in _renewal_loops:
         loop = start_loop("coordd-renewals")
-        if _renewal_loops.setdefault(process, loop) is not loop:  # Another thread was faster.
+        if _renewal_loops.setdefault(generation, loop) is not loop:  # Another thread was faster.
             stop_loop(loop)
-    return _renewal_loops[process]
+    return _renewal_loops[generation]
 
 
 def stop_loop(loop: asyncio.AbstractEventLoop) -> None:
     loop.call_soon_threadsafe(loop.stop)
 
 
-def stop_engine(engine: Engine, process: int, on_done: Callable[[], object] = lambda: None) -> None:
+def stop_engine(engine: Engine, on_done: Callable[[], object] = lambda: None) -> None:
     def closed() -> None:
         engine.loop.stop()
         on_done()
 
-    if process == os.getpid():
+    if not engine.inherited:
         Remote(engine.loop, engine.close(), closed).start()

@@ -1,7 +1,6 @@
 """The blocking client. Requests run in the caller's thread; renewals and long-running loops run in one background thread."""
 
 import asyncio
-import os
 import threading
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 from . import _background as background
 from . import _discovery as discovery
 from . import _flows as flows
+from . import _forks as forks
 from . import _keys as keys
 from . import _once
 from . import _producer as producer
@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 
 Grant = BaseGrant[threading.Event]
 OnLost = Callable[[Lost], object]
+_clients: "weakref.WeakSet[Client]" = weakref.WeakSet()  # The test fixture closes them.
 
 
 class _Bound(BaseGrant[threading.Event]):
@@ -221,7 +222,13 @@ class Client(BlockingCalls):
         self._sockets = Sockets(self._nodes)
         self._guard = threads.native_lock()
         self._started: Engine | None = None
+        forks.track(self)
         _clients.add(self)
+
+    def _after_fork(self) -> None:
+        self._guard, self._started = threads.native_lock(), None
+        self._sockets.close()
+        self._sockets = Sockets(self._nodes)  # The parent's threads never return their turns here.
 
     def __enter__(self) -> "Client":
         return self
@@ -236,7 +243,7 @@ class Client(BlockingCalls):
         self._sockets.end_waits()
         if engine:
             closed = threads.event()
-            background.stop_engine(engine, os.getpid(), closed.set)
+            background.stop_engine(engine, closed.set)
             closed.wait()
         self._sockets.close()
 
@@ -247,6 +254,7 @@ class Client(BlockingCalls):
 
     @property
     def _engine(self) -> Engine:
+        forks.generation()
         if engine := self._started:
             return engine
         threads.poster()  # Its first call can switch greenlets, which must not happen under a native lock.
@@ -256,12 +264,13 @@ class Client(BlockingCalls):
     def _start_engine(self) -> Engine:
         if self._started is None:
             engine = Engine(self._nodes, background.start_loop("coordd"))
-            self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, engine, os.getpid())
+            self._finalizer: weakref.finalize = weakref.finalize(self, background.stop_engine, engine)
             self._finalizer.atexit = False  # The application's exit handlers may still need the engine.
             self._started = engine
         return self._started
 
     def _run(self, flow: Flow[T]) -> T:
+        forks.generation()
         return self._sockets.run(flow)
 
     async def _run_async(self, flow: Flow[T]) -> T:
@@ -465,6 +474,9 @@ class Client(BlockingCalls):
         async def next_batch() -> Batch:
             return await anext(batches)
 
+        def read() -> Batch:
+            return background.wait(engine.loop, background.unless_stopped(next_batch(), stop) if stop else next_batch())
+
         async def close() -> None:
             while batches.ag_running:
                 await asyncio.sleep(0)
@@ -472,11 +484,15 @@ class Client(BlockingCalls):
 
         try:
             while not (stop and stop.is_set()):
-                yield background.wait(engine.loop, background.unless_stopped(next_batch(), stop) if stop else next_batch())
+                if engine.inherited:  # A forked child continues from the same position with its own stream.
+                    engine = self._engine
+                    batches = engine.streams.watch(self._nodes, position)
+                    read()  # The first item only reports the start.
+                yield read()
         except (Stopped, StopAsyncIteration):
             return
         finally:
-            if engine is self._started:
+            if not engine.inherited and engine is self._started:
                 background.Remote(engine.loop, close()).start()
 
     def get(self, key: str | bytes) -> keys.Entry | None:
@@ -504,26 +520,3 @@ class Client(BlockingCalls):
         """Atomically runs `then` if all conditions hold, and `else_` otherwise."""
         result: types.Txn = self._call("txn", {"if": if_, "then": then, "else": else_}, None, idempotency_key, fence)
         return result
-
-
-_clients: "weakref.WeakSet[Client]" = weakref.WeakSet()
-_inherited: list[Engine] = []  # Destroying these would remove the parent's sockets from the epoll instance that both share.
-
-
-def _after_fork() -> None:
-    """The child has no background thread, and must neither use the parent's connections nor release its grants."""
-    Tenure.after_fork()
-    for client in _clients:
-        client._guard = threads.native_lock()
-        client._sockets.close()
-        client._sockets = Sockets(client._nodes)  # The parent's threads never return their turns here.
-        if engine := client._started:
-            client._started = None
-            _inherited.append(engine)
-            for tenure in engine.tenures.copy():
-                if tenure.kind != "member":
-                    tenure.valid()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)

@@ -1,7 +1,6 @@
 """Claims without a handler, for frameworks that receive a task now and acknowledge it later."""
 
 import asyncio
-import os
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -30,7 +29,7 @@ class Consumer:
                  on_error: Callable[[Exception], object], prefetch: int, ttl: Duration | None, worker: str | None,
                  max_stall: Duration | None, strict: bool = False) -> None:
         self._loop, self._on_task, self._on_error = engine.loop, on_task, on_error
-        self._post, self._process, self._ended = threads.poster(), os.getpid(), threads.event()
+        self._post, self._engine, self._ended = threads.poster(), engine, threads.event()
         self._outcomes: dict[Tenure, asyncio.Future[tuple[Any, Exception | None]]] = {}
         self._worker = Worker(engine, _checked(queues, prefetch), self._hold, prefetch, worker, ttl, CLOSE_GRACE, "wait",
                               max_stall, threads.hub())
@@ -59,11 +58,11 @@ class Consumer:
     def close(self) -> None:
         """Sends the pending outcomes, and releases all other tasks."""
         self._in_loop(self._stop)
-        while self._process == os.getpid() and not (self._loop.is_closed() or self._ended.wait(1)):
+        while not (self._engine.inherited or self._loop.is_closed() or self._ended.wait(1)):
             pass
 
     def _in_loop(self, call: Callable[[], object]) -> None:
-        if self._process == os.getpid():  # After a fork, the tasks belong to the parent.
+        if not self._engine.inherited:  # After a fork, the tasks belong to the parent.
             threads.post_to(self._loop, call)
 
     async def _run(self) -> None:

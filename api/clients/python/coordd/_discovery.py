@@ -4,12 +4,12 @@ import asyncio
 import bisect
 import itertools
 import operator
-import os
 import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _flows as flows
+from . import _forks as forks
 from ._background import Remote
 from ._discovery_stream import Subscription, selection_of
 from ._engine import Engine
@@ -115,12 +115,12 @@ class Discovery:
 
     def _start(self, failing: bool = False) -> None:
         engine = self._engine()
-        self._process, self._redirections = os.getpid(), Nodes.redirections
+        self._generation, self._redirections = forks.generation(), Nodes.redirections
         self._follower = Remote(engine.loop, self._follow(engine, failing))
         self._follower.start()
 
     def _current(self) -> Snapshot:
-        if self._process != os.getpid() and not self._closed:  # The background thread does not survive a fork.
+        if self._generation != forks.generation() and not self._closed:  # The background thread does not survive a fork.
             self._start()
         elif self._redirections != Nodes.redirections and not self._closed:  # The list is from the node of another test.
             self._follower.cancel()
@@ -202,7 +202,7 @@ class Discovery:
 
     def close(self) -> None:
         self._closed = True
-        if self._process == os.getpid():
+        if self._generation == forks.generation():
             self._follower.cancel()
 
     def __enter__(self) -> "Discovery":

@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar
 
 from . import _flows as flows
+from . import _forks as forks
 from ._discovery_stream import DiscoveryStream
 from ._grants import ABANDONED, STALL_LIMIT, TURNED_OFF, Block, Tenure
 from ._joint import Round, due_rounds
@@ -36,6 +37,7 @@ SANDBOX_TICK = 0.1  # In a sandbox, each tick renews all grants, so that they su
 LAG_LIMIT = 0.01  # A tick that is later than this suggests competition for the interpreter lock.
 TICK_PAUSE = 50e-6  # A tick scans all grants, so renewals wait this long per grant for the next one, and at most TTL/50.
 CLOSE_LIMIT = 5.0
+_inherited: "set[Engine]" = set()  # Destroying these would remove the parent's sockets from the epoll instance that both share.
 
 
 def _hurry(tenures: list[Tenure]) -> AbstractContextManager[None]:
@@ -70,6 +72,18 @@ class Engine:
         self._no_standby = TURNED_OFF if nodes.config.standby is False else ""
         self.closed = False
         Engine.instances.add(self)
+        forks.track(self)
+
+    def _after_fork(self) -> None:
+        """The child has no background thread, and must neither use the parent's connections nor release its grants."""
+        _inherited.add(self)
+        for tenure in self.tenures.copy():
+            if tenure.kind != "member":
+                tenure.valid()
+
+    @property
+    def inherited(self) -> bool:
+        return forks.generation() > 0 and self in _inherited
 
     def keep(self, tenure: Tenure, max_stall: float | None, home: Post | None, block: Block | None = None) -> None:
         if not tenure.lease:  # The member has not joined yet.

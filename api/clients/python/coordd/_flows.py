@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Literal
 
+from . import _forks as forks
 from ._batches import DIRECT_CALLS
 from ._grants import BaseGrant, Fence, Tenure
 from ._pin import OTHER_CLUSTER, Pin, joint
@@ -213,6 +214,7 @@ class Acquisition:
         self.wait = math.inf if wait is None else seconds(wait)
         self.request: Request | None = None
         self.tenure: Tenure | None = None
+        self._generation = forks.generation()
 
     def _tenure(self, reply: Reply) -> Tenure:
         return Tenure(self.kind, self.name, self.arguments, complete_value(reply), reply.sent, reply.pin)
@@ -274,6 +276,8 @@ class Acquisition:
 
     def abandon(self) -> Flow[None] | None:
         """Must be called when `acquire` has failed. Returns a flow that releases what may have been granted."""
+        if self._generation != forks.generation():  # The attempt continues in the parent process.
+            return None
         if self.request and self.request.successful_wait is not None:
             self.request.doubtful_waits.append(self.request.successful_wait)
         return self._undo() if self.tenure or self.request and self.request.doubtful_waits else None

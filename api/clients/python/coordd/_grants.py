@@ -1,11 +1,11 @@
 """The state of a grant, the times at which it is renewed and given up, and its public face. This module does no I/O."""
 
 import math
-import os
 from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 from urllib.parse import quote
 
+from . import _forks as forks
 from ._pin import Pin
 from ._signals import guarded
 from ._standby import Slot, standby
@@ -33,7 +33,6 @@ class Tenure:
     """One grant. `kind` is "lock", "locks", "election", "task", "member", "session" or "once"."""
 
     _guard = reentrant_lock()
-    _process = os.getpid()
     _stall_logged = 0.0
     # Short grants never set these. Creating an instance is much slower if it has 30 attributes or more.
     no_standby = ""  # Why the client does not use the standby.
@@ -60,7 +59,7 @@ class Tenure:
         self.names: list[str] = [each["name"] for each in data["locks"]] if "locks" in data else [name]
         # Renewing the lease proves that the grant exists only if nothing else keeps that lease alive.
         self.owns_lease = kind in ("lock", "election")
-        self.process = Tenure._process
+        self.generation = forks.generation()
         self.ttl = 0.0
         self.reason: str | None = None  # Why the grant was lost.
         self.interruption: str | None = None  # Why the work must stop, even if the grant is still valid.
@@ -73,11 +72,11 @@ class Tenure:
 
     @classmethod
     def after_fork(cls) -> None:
-        cls._guard, cls._process = reentrant_lock(), os.getpid()
+        cls._guard = reentrant_lock()
 
     @property
     def inherited(self) -> bool:
-        return self.process != Tenure._process
+        return self.generation != forks.generation()
 
     @property
     def halfway(self) -> float:
@@ -198,10 +197,10 @@ class Tenure:
         if self.session:
             self.session.valid()  # Its loss signals this grant.
         if self.reason is None:
-            time = now()
+            time, inherited = now(), self.inherited
             if time >= self.overdue_at and (slot := self.slot) and (report := standby.report(slot)):
                 self.adopt(*report)
-            if self.process != Tenure._process:
+            if inherited:
                 self.lose("it belongs to the parent process")
             elif time >= self.limit:
                 self.lose(self.limit_reason)
@@ -302,6 +301,9 @@ class Tenure:
         operation = {"lock": "lock.release", "election": "election.resign", "task": "queue.release", "member": "group.leave",
                      "once": "once.fail"}
         return self._request(operation[self.kind], self.name)
+
+
+forks.on_fork(Tenure.after_fork)
 
 
 class Signal(Protocol):

@@ -1,10 +1,10 @@
 """Resolves host names in dedicated threads, so that only the first request ever waits for a lookup."""
 
 import math
-import os
 import random
 import socket
 
+from . import _forks as forks
 from ._config import Endpoint
 from ._signals import reraise_signal
 from ._threads import original, start_native
@@ -16,20 +16,21 @@ class Host:
 
     def __init__(self, endpoint: Endpoint, spread: bool = False) -> None:
         self.endpoint, self.nodes, self._spread = endpoint, [endpoint], spread
-        self._started, self._process = -math.inf, 0
+        self._started, self.resolving = -math.inf, False
+        forks.track(self)
 
-    @property
-    def resolving(self) -> bool:
-        return self._process == os.getpid()  # The thread does not survive a fork.
+    def _after_fork(self) -> None:
+        if self.resolving:
+            self._started, self.resolving = -math.inf, False
 
     def refresh(self, max_age: float) -> None:
         if self.endpoint.address or now() - self._started < max_age or self.resolving:
             return
         try:
-            self._started, self._process = now(), os.getpid()
+            self._started, self.resolving = now(), True
             start_native("coordd-lookup", self._look_up)
         except BaseException as error:
-            self._started, self._process = -math.inf, 0
+            self._started, self.resolving = -math.inf, False
             reraise_signal()
             if not isinstance(error, RuntimeError):
                 raise
@@ -51,4 +52,4 @@ class Host:
         except (OSError, ValueError) as error:
             self.endpoint.lookup_error = str(error)
         finally:
-            self._process = 0
+            self.resolving = False

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, TypeVar
 
 from . import _enqueue_groups as enqueue_groups
+from . import _forks as forks
 from . import _pauses as pauses
 from ._batches import GROUP_PAUSE, Call, Lane
 from ._choice import Kind
@@ -273,6 +274,12 @@ class Nodes:
         self.lock_waiters: set[object] = set()
         self.lock_pollers: set[object] = set()
         self.result_waiters: set[object] = set()
+        forks.track(self)
+
+    def _after_fork(self) -> None:
+        self.waits.clear()
+        for calls in (self.lock_calls, self.lock_waiters, self.lock_pollers, self.result_waiters):
+            calls.clear()
 
     @property
     def current(self) -> Endpoint:

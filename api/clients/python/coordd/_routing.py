@@ -2,10 +2,10 @@
 
 import errno
 import math
-import os
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from . import _forks as forks
 from ._choice import PATIENCE, Choice, Kind
 from ._config import Config, Endpoint
 from ._crowd import Crowd
@@ -50,7 +50,13 @@ class Router:
         self.shortage_until = -math.inf  # Until then, the client keeps no optional connection.
         self._announced_node, self._announced_cluster = self.choice.current, ""
         self._announced_foreign: set[Endpoint] = set()
-        self._process = os.getpid()
+        forks.track(self)
+
+    def _after_fork(self) -> None:
+        self.choice.hold(False)
+        self.crowd.strained_from = math.inf
+        for node in self.choice.nodes:
+            node.probing = False
 
     def _position_of(self, node: Endpoint) -> int:
         return next((index for index, host in enumerate(self._hosts) if node is host.endpoint or node in host.nodes), 0)
@@ -81,11 +87,10 @@ class Router:
         """Returns the nodes that the caller must now probe in the background."""
         if len(self.choice.nodes) == 1 or self.choice.at_rest(now()):
             return []
-        time, process = now(), os.getpid()
+        time = now()
         for node in self.choice.nodes:
-            if node.probing and (process != self._process or time - node.probed_at > 3 * RESPONSE_LIMIT):
-                node.probing = False  # A fork or a signal has lost the probe.
-        self._process = process
+            if node.probing and time - node.probed_at > 3 * RESPONSE_LIMIT:
+                node.probing = False  # A signal has lost the probe.
         return self.choice.tick(time)
 
     def until_check(self, route: Route) -> float:

@@ -21,13 +21,15 @@ def create(nodes: Nodes, ttl: Duration, owner: str | None, meta: Any) -> flows.A
 class _Attached(flows.Acquisition):
     """A node treats one lease as one holder, so the users of one session must exclude each other here."""
 
-    _guard = Tenure._guard
-
     def __init__(self, plain: flows.Acquisition, session: BaseSession[Any]) -> None:
         super().__init__(plain.nodes, plain.kind, plain.name, plain.arguments | {"lease": session.lease, "ttl": None}, None)
         self.wait, self.session, self.taken = plain.wait, session._tenure, session._taken
         self.pin = self.session.pin
         self.mine: set[str] = set()
+
+    @property
+    def _guard(self) -> object:
+        return Tenure._guard
 
     @guarded
     def _reserve(self, names: list[str]) -> bool:

@@ -17,6 +17,8 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, TypeVar, cast
 
+from . import _forks as forks
+
 F = TypeVar("F", bound=Callable[..., Any])
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
@@ -51,6 +53,7 @@ def guarded(method: F) -> F:
     """Runs a method under its object's `_guard`. In Python 3.14, an interrupted `with` statement can leave a lock locked."""
     @functools.wraps(method)
     def run(self: Any, *args: Any) -> Any:
+        forks.generation()  # A child replaces the guards, which threads of its parent may have held.
         guard = self._guard
         taken: list[bool] = []
         try:

@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any
 
+from . import _forks as forks
 from . import _threads as threads
 from ._batches import Call, Lane
 from ._config import Endpoint
@@ -20,6 +21,7 @@ from ._signals import reraise_signal, suppress
 from ._tcp import keep_alive
 from ._time import now
 from ._wire import Response
+from .errors import Closed
 
 LAST_LOOK = 0.001
 
@@ -88,6 +90,7 @@ class Sockets:
         self._turns = {urgent: _Turns(count) for urgent, count in CONNECTIONS.items()}
         self._probing: dict[Endpoint, threading.Lock] = defaultdict(threading.Lock)
         self._waiting: set[socket.socket] = set()
+        self._generation = forks.generation()
 
     def run(self, flow: Flow[T]) -> T:
         outcome: Response | Failure | bool | None = None
@@ -111,6 +114,7 @@ class Sockets:
                     assert not isinstance(step, Together)
                     time.sleep(step)
                     outcome = None
+                self._check_generation()
         except StopIteration as end:
             result: T = end.value
             return result
@@ -118,6 +122,11 @@ class Sockets:
             flow.close()
             if turn:
                 turn.leave(flow)
+
+    def _check_generation(self) -> None:
+        """Greenlets survive a fork. Their calls belong to the parent, which gets the same result with the same key."""
+        if self._generation != forks.generation():
+            raise Closed
 
     def _join(self, lane: Lane, call: Call) -> None:
         done = threading.Lock()
@@ -267,6 +276,7 @@ class Sockets:
             while not response.complete:
                 if response.interval and self._abandons(step):  # Keepalives can prevent every timeout of the socket.
                     raise TimeoutError
+                self._check_generation()
                 step.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536)))
             node.last_response = now()
             keep = response.reusable and len(self._idle[node]) < IDLE_CONNECTIONS

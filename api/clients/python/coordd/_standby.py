@@ -7,6 +7,7 @@ import os
 from collections import defaultdict
 from typing import Any
 
+from . import _forks as forks
 from ._signals import guarded, reraise_signal, suppress
 from ._standby_launch import launch, relaunch
 from ._standby_table import CELL, CELLS, PROBLEM, PULSE, USED, Table
@@ -39,7 +40,6 @@ class _Standby:
         self._free: dict[int, list[Place]] = defaultdict(list)  # By the number of cells.
         self._used = PROBLEM + 1
         self._restart_at = 0.0
-        self._process = os.getpid()  # A fork by C code runs no hooks, and its child must not use the parent's slots.
 
     def after_fork(self) -> None:
         if self._file:
@@ -50,14 +50,9 @@ class _Standby:
                     self._table.close()
         self._reset()
 
+    @guarded
     def start(self, ttl: float) -> None:
         """`ttl` is that of the first grant."""
-        if self._process != os.getpid():
-            self.after_fork()
-        self._launch(ttl)
-
-    @guarded
-    def _launch(self, ttl: float) -> None:
         if not (self._file or self._failure):
             try:
                 self._table, descriptor = launch(ttl)
@@ -68,7 +63,7 @@ class _Standby:
 
     def revive(self) -> None:
         """Replaces a standby that has run and then ended, for example because it was killed."""
-        if not self._file or self._process != os.getpid():
+        if not self._file:
             return
         if 0 < self._table.numbers[PULSE] < now() - SILENCE_LIMIT and now() >= self._restart_at:
             self._restart_at = now() + RESTART_PAUSE
@@ -89,8 +84,7 @@ class _Standby:
 
     def add(self, record: Any, overdue_at: float, cells: int = 1) -> Slot | None:
         """Every grant passes through here, so the common case takes no lock."""
-        if self._process != os.getpid():
-            self.after_fork()
+        forks.generation()
         slot = next(self._serials)
         body = _encode(slot, cells, record)
         while len(body) > cells * CELL - SPARE_BYTES:
@@ -114,7 +108,7 @@ class _Standby:
     def update(self, slot: Slot, record: Any, overdue_at: float) -> None:
         if place := self._live.get(slot):
             body = _encode(slot, place[1], record)
-            if slot in self._live and self._process == os.getpid():  # A signal handler may have removed it.
+            if slot in self._live:  # A signal handler may have removed it.
                 self._table.put_record(place[0], body, overdue_at)
 
     @guarded
@@ -127,7 +121,7 @@ class _Standby:
 
     def report(self, slot: Slot) -> Any:
         report = self._table.report(place[0]) if (place := self._live.get(slot)) else None
-        return report[1] if report and report[0] == slot and self._process == os.getpid() else None
+        return report[1] if report and report[0] == slot else None
 
     def problem(self, slot: Slot | None) -> str:
         """Explains why the standby could not renew a grant, or returns nothing if it was at work."""
@@ -149,5 +143,4 @@ def _encode(serial: int, cells: int, record: Any) -> bytes:
 
 
 standby = _Standby()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=standby.after_fork)
+forks.on_fork(standby.after_fork)

@@ -7,6 +7,7 @@ import signal
 import sys
 from contextlib import ExitStack
 
+from . import _forks as forks
 from ._signals import suppress
 from ._standby_table import APPLICATION_BYTE, SIZE, STANDBY_BYTE, Table
 from ._threads import original
@@ -19,7 +20,6 @@ PACKAGE = [os.path.abspath(path) for path in sys.modules[__name__.rpartition("."
 PR_GET_CHILD_SUBREAPER = 37
 FORK_DELAY = 1.0  # A process that was forked for one short job has ended by then, and never pays for a second interpreter.
 WAIT_BY_ID = ("multiprocessing", "billiard", "subprocess")  # These packages wait only for their own children.
-_importer = os.getpid()
 _would_disturb = False
 
 
@@ -101,7 +101,7 @@ def launch(ttl: float) -> tuple[Table, int]:
         undo.callback(table.close)
         # This lock ends with exit or exec. Unlike a pipe, it is not inherited by a fork.
         fcntl.lockf(descriptor, fcntl.LOCK_EX, 1, APPLICATION_BYTE)
-        _spawn(descriptor, 0 if os.getpid() == _importer else min(FORK_DELAY, ttl / 10))
+        _spawn(descriptor, min(FORK_DELAY, ttl / 10) if forks.generation() else 0)
         undo.pop_all()
     return table, descriptor
 

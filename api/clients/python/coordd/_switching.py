@@ -5,13 +5,13 @@ default of 5 ms and dozens of such threads, opening one connection takes seconds
 interval is shortened while delayed renewals are in flight, and the threads pause in `check()` if there are many."""
 
 import asyncio
-import os
 import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from . import _forks as forks
 from ._threads import native_lock
 
 SHORT_MICROSECONDS = 100
@@ -66,5 +66,4 @@ class _Switching:
 
 
 switching = _Switching()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=switching.after_fork)
+forks.on_fork(switching.after_fork)

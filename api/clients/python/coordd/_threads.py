@@ -9,7 +9,6 @@ import functools
 import importlib
 import logging
 import math
-import os
 import queue
 import socket
 import sys
@@ -17,6 +16,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, Literal
 
+from . import _forks as forks
 from ._signals import suppress
 
 Post = Callable[[Callable[[], object]], object]
@@ -68,7 +68,7 @@ class _Mailbox:
     """Runs calls from any native thread in a greenlet of the thread that created it."""
 
     def __init__(self) -> None:
-        self.process = os.getpid()
+        self.generation = forks.generation()
         self._calls: collections.deque[Callable[[], object]] = collections.deque()
         self._reader, self._writer = socket.socketpair()
         self._writer.setblocking(False)
@@ -81,7 +81,7 @@ class _Mailbox:
 
     def serve(self) -> None:
         # Greenlets survive a fork, and the child must leave the wakeups to its parent.
-        while self._reader.recv(1, socket.MSG_PEEK) and self.process == os.getpid():
+        while self._reader.recv(1, socket.MSG_PEEK) and self.generation == forks.generation():
             self._reader.recv(4096)
             while self._calls:
                 try:
@@ -98,7 +98,7 @@ def poster() -> Post:
     if post:
         return post
     mailbox: _Mailbox | None = getattr(_local, "mailbox", None)
-    if mailbox is None or mailbox.process != os.getpid():
+    if mailbox is None or mailbox.generation != forks.generation():
         mailbox = _Mailbox()
         start("coordd-mailbox", mailbox.serve)
         _local.mailbox = mailbox

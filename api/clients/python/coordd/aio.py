@@ -210,16 +210,16 @@ class Client(AsyncCalls):
         """Ends all waits, signals the grants that are still held, waits briefly for cleanup, and closes all connections."""
         self._nodes.closings += 1
         engine, self._started = self._started, None
-        if engine:
+        if engine and not engine.inherited:
             await engine.close()
 
     @property
     def _engine(self) -> Engine:
-        loop, renewals = asyncio.get_running_loop(), renewal_loop()
-        if self._started and self._started.loop is not loop:
+        loop = asyncio.get_running_loop()
+        if self._started is None or self._started.inherited:
+            self._started = Engine(self._nodes, loop, renewal_loop())
+        elif self._started.loop is not loop:
             raise RuntimeError("this client belongs to a different event loop; create one client for each loop")
-        if self._started is None or self._started.renewal_loop is not renewals:
-            self._started = Engine(self._nodes, loop, renewals)
         return self._started
 
     def _run(self, flow: Flow[T]) -> Awaitable[T]:

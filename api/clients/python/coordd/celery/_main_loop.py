@@ -1,13 +1,13 @@
 """Takes requests out of a worker's main loop, which must enforce time limits during an outage."""
 
 import logging
-import os
 import threading
 import time
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
+from .. import _forks as forks
 from ._backlog import Backlog
 from ._deadlines import in_task
 from ._publication import Publication
@@ -25,7 +25,7 @@ class MainLoop:
     _started: ClassVar["MainLoop | None"] = None
 
     def __init__(self, consumer: "Consumer") -> None:
-        self._app, self._process, self._thread = consumer.app, os.getpid(), threading.get_ident()
+        self._app, self._generation, self._thread = consumer.app, forks.generation(), threading.get_ident()
         self._outcomes, self._dropping = Backlog("store the outcome of a task"), False
         self.outboxes = {self._app.conf.event_exchange: Backlog("send an event"),
                          f"reply.{self._app.conf.control_exchange}.pidbox": Backlog("reply to a command")}
@@ -33,7 +33,7 @@ class MainLoop:
     @classmethod
     def current(cls) -> "MainLoop | None":
         loop = cls._started
-        return loop if loop and loop._process == os.getpid() else None
+        return loop if loop and loop._generation == forks.generation() else None
 
     @classmethod
     def of_this_thread(cls) -> "MainLoop | None":
