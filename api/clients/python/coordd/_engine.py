@@ -8,7 +8,7 @@ import asyncio
 import functools
 import math
 import weakref
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Coroutine
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar
@@ -42,6 +42,21 @@ _inherited: "set[Engine]" = set()  # Destroying these would remove the parent's 
 
 def _hurry(tenures: list[Tenure]) -> AbstractContextManager[None]:
     return switching.fast() if any(tenure.lag for tenure in tenures) else nullcontext()
+
+
+def _ask_for_progress(tenures: list[Tenure], time: float) -> None:
+    """Posts once to each event loop. After each system call, this thread would have to wait for the interpreter lock."""
+    asked: dict[Post, list[Tenure]] = defaultdict(list)
+    for tenure in tenures:
+        if home := tenure.ask_for_progress(time):
+            asked[home].append(tenure)
+    for home, group in asked.items():
+        home(functools.partial(_note_progress, group))
+
+
+def _note_progress(tenures: list[Tenure]) -> None:
+    for tenure in tenures:
+        tenure.note_progress()
 
 
 def _publish_position(slot: Slot, settings: Json, position: int) -> None:
@@ -107,7 +122,14 @@ class Engine:
             self._lose_all("the client was closed")
         elif (tenure.renew_at < self._next_tick or tenure.limit < self._next_tick
               or self.nodes.sandbox and now() + SANDBOX_TICK < self._next_tick):
-            self.renewal_loop.call_soon_threadsafe(self._tick)
+            self.renewal_loop.call_soon_threadsafe(self._admit, tenure)
+
+    def _admit(self, tenure: Tenure) -> None:
+        """A tick for each new grant would scan all grants each time, so this only advances the next one."""
+        if self.closed or not self._timer:
+            self._tick()
+        else:
+            self._tick_by(min(self._next_event(tenure, now()), now() + SANDBOX_TICK if self.nodes.sandbox else math.inf))
 
     def _publish_settings(self, first: Tenure) -> bool:
         if self.nodes.config.standby is None and would_disturb():
@@ -186,7 +208,7 @@ class Engine:
     def _tick(self) -> None:
         """Fires the stop signals and starts the renewals that are due. It never waits for a request."""
         lag = now() - self._next_tick
-        self._next_tick = math.inf  # From here on, a grant that another thread adds schedules a tick of its own.
+        self._next_tick = math.inf  # From here on, a grant that another thread adds passes through `_admit`.
         if self.closed or self.loop.is_closed():
             self._end_renewals()
             return
@@ -199,8 +221,8 @@ class Engine:
                 tenure.lag = max(tenure.lag, lag)
         self._renewal_streams.maintain(bool(tenures))
         time, cluster = now(), self.nodes.cluster if self.nodes.count > 1 else ""
+        _ask_for_progress(tenures, time)
         for tenure in tenures:
-            tenure.ask_for_progress(time)
             # The renewal ends a grant from a cluster that the client has left, so that its holder follows the client.
             if self.nodes.sandbox or cluster and tenure.pin.cluster not in ("", cluster):
                 tenure.renew_at = min(tenure.renew_at, time)

@@ -165,15 +165,18 @@ class Tenure:
         self.asked_to_yield = True
         self.on_yield()
 
-    def ask_for_progress(self, time: float) -> None:
-        """The renewing thread calls this, which shows that the interpreter runs. A member reports its progress by itself."""
+    def ask_for_progress(self, time: float) -> Post | None:
+        """The renewing thread calls this, which shows that the interpreter runs. A member reports its progress by itself.
+
+        If it returns an event loop, the caller must post `note_progress` there."""
         if self.kind == "member":
-            return
+            return None
         if not self.home:
             self.ran_at = time
         elif not self.asked_for_progress and time - self.ran_at > self.ttl * PROGRESS_AGE / 2:
             self.asked_for_progress = True
-            self.home(self.note_progress)
+            return self.home
+        return None
 
     def note_progress(self) -> None:
         self.asked_for_progress = False

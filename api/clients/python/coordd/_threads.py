@@ -5,7 +5,6 @@ application's greenlets directly, so it posts such calls to them."""
 
 import asyncio
 import collections
-import functools
 import importlib
 import logging
 import math
@@ -14,6 +13,7 @@ import socket
 import sys
 import threading
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Literal
 
 from . import _forks as forks
@@ -198,8 +198,18 @@ def post_to(loop: asyncio.AbstractEventLoop, call: Callable[[], object]) -> None
         loop.call_soon_threadsafe(call)
 
 
+@dataclass(frozen=True, slots=True)
+class _LoopPost:
+    """Those of one event loop are equal."""
+
+    loop: asyncio.AbstractEventLoop
+
+    def __call__(self, call: Callable[[], object]) -> None:
+        post_to(self.loop, call)
+
+
 def running_loop() -> Post:
-    return functools.partial(post_to, asyncio.get_running_loop())
+    return _LoopPost(asyncio.get_running_loop())
 
 
 class LoopEvent(Polled, asyncio.Event):
