@@ -9,7 +9,7 @@ from ._config import Endpoint
 from ._crowd import SLOW_RENEWAL
 from ._grants import Tenure
 from ._retry import Nodes, probe_node
-from ._routing import Route
+from ._routing import LOOKUP_CHECK, Route
 from ._streams import Streams
 from ._time import now
 
@@ -81,13 +81,20 @@ class Renewer(Streams):
         """If all nodes are busy, one of them gets a second attempt, because its address may be that of a load balancer."""
         choice = self._router.choice
         first = node = choice.spare if len(routes) == 1 else choice.after(routes[-1].node)
-        if len(routes) == 1 and choice.choose("renewal") not in busy:  # Another round has already moved the renewals.
+        # Another round or a lookup may already have moved the renewals.
+        if (len(routes) == 1 or routes[-1].node not in choice.nodes) and choice.choose("renewal") not in busy:
             return choice.choose("renewal")
         for _ in choice.nodes:
             if node not in busy:
                 return node
             node = choice.after(node)
         return first
+
+    def _has_moved(self, routes: list[Route]) -> bool:
+        """Whether a lookup has replaced the address of the latest attempt with one that has had no attempt."""
+        choice, latest = self._router.choice, routes[-1]
+        tried = [each.node for each in routes]
+        return not (latest.redirected or latest.node in choice.nodes or choice.choose("renewal") in tried)
 
     async def renew(self, tenures: list[Tenure], joint: bool) -> None:
         decided, self._rounds[tenures[0]] = False, now()
@@ -106,7 +113,7 @@ class Renewer(Streams):
         await self.run(self._nodes.resolve(interval))
         due = now()
         while not routes or flying and any(tenure.valid() for tenure in tenures):
-            if now() >= due:
+            if now() >= due or self._has_moved(routes):
                 route, busy = self._nodes.route("renewal"), [each.node for each in flying.values()]
                 if routes and not route.redirected:
                     route.node = self._next_node(routes, busy)
@@ -116,7 +123,8 @@ class Renewer(Streams):
                     routes.append(route)
                     flying[self._detach(self.run(attempt(self._nodes, tenures, route)))] = route
                 due = now() + interval
-            done, _ = await asyncio.wait(flying, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
+            pause = min(due - now(), LOOKUP_CHECK if self._router.names else math.inf)
+            done, _ = await asyncio.wait(flying, timeout=pause, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 route = flying.pop(task)
                 if task.result():

@@ -18,6 +18,7 @@ RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 PROBE_INTERVAL = 3.0
 CHECK_INTERVAL = 0.05
 ADDRESS_AGE, ADDRESS_AGE_AFTER_FAILURE = 30.0, 1.0  # After this time, a host name is resolved again.
+SLOW_ATTEMPT, LOOKUP_CHECK = 0.5, 0.25  # The name of a slow node may have moved.
 SHORTAGE_PAUSE = 60.0
 
 
@@ -97,13 +98,18 @@ class Router:
         """Returns the time after which `abandons` is due for an attempt without a response."""
         if len(self.choice.nodes) == 1 or route.kind in ("renewal", "probe") or route.kind == "wait" and (
                 route.node.health == "up" or route.node.heard_at > route.sent):
-            return PROBE_INTERVAL
+            return max(route.sent + SLOW_ATTEMPT - now(), LOOKUP_CHECK) if self._follows_name(route) else PROBE_INTERVAL
         return max(route.sent + max(PATIENCE, self.crowd.slack / 2) - now(), CHECK_INTERVAL)
+
+    def _follows_name(self, route: Route) -> bool:
+        return bool(self.names) and route.kind not in ("wait", "probe") and not route.excused
 
     def abandons(self, route: Route, start_probes: Callable[[], object]) -> bool:
         route = route.probes_for or route
         if route.redirected or route.excused or route.kind == "probe":
             return False
+        if self._follows_name(route) and now() - route.sent >= SLOW_ATTEMPT:
+            self.refresh(ADDRESS_AGE_AFTER_FAILURE)
         if now() - route.sent >= self.crowd.slack / 2:  # The search for a faster node costs handshakes.
             self.choice.pending(route.node, route.kind, route.sent, now())
         start_probes()
