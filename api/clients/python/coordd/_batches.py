@@ -25,7 +25,7 @@ class Call:
     """The step of a flow that offers an attempt for a batch. If `outcome` is None afterwards, the attempt was not executed."""
 
     __slots__ = ("encode", "lane", "limit", "item", "waiter", "taken", "withdrawn", "done", "outcome", "sent", "route", "direct",
-                 "queue", "task", "key", "pin", "cluster")
+                 "queue", "task", "key", "pin", "cluster", "operation")
     item: bytes
     task: bytes  # The arguments without the queue, if `queue` is set.
     waiter: object  # What the driver needs to wake the caller.
@@ -34,8 +34,8 @@ class Call:
     pin: Pin | None
     cluster: str  # The cluster that has responded.
 
-    def __init__(self, encode: Callable[["Call"], bytes], kind: str, limit: float) -> None:
-        self.encode, self.lane, self.limit = encode, (kind, math.frexp(limit)[1]), limit
+    def __init__(self, operation: str, encode: Callable[["Call"], bytes], kind: str, limit: float) -> None:
+        self.operation, self.encode, self.lane, self.limit = operation, encode, (kind, math.frexp(limit)[1]), limit
         self.taken = self.withdrawn = self.done = False
         self.outcome: Any = None
         self.queue = b""  # The JSON string of the queue, if this is an enqueue that may join a group.

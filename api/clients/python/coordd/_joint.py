@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from . import _flows as flows
+from . import _warnings as warnings
 from ._grants import Tenure
 from ._pin import Pin, joint
 from ._retry import Exchange, Flow, Nodes, Setback, interpret_batch
@@ -66,6 +67,8 @@ def _send(nodes: Nodes, items: list[Json], pin: Pin, route: Route, limit: float)
     if all(part["status"] >= 500 for part in parts):
         error = Refused(parts[0]["body"])
         return Setback(str(error), False, full=error.code == "overloaded")
+    warnings.report_items((item["op"] for item in items), parts)
+    warnings.report("a batch", outcome)
     nodes.sandbox = outcome.from_sandbox
     pin.learn(outcome.cluster)
     return parts

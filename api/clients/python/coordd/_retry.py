@@ -14,6 +14,7 @@ from typing import Any, ClassVar, TypeVar
 from . import _enqueue_groups as enqueue_groups
 from . import _forks as forks
 from . import _pauses as pauses
+from . import _warnings as warnings
 from ._batches import GROUP_PAUSE, Call, Lane
 from ._choice import Kind
 from ._config import Config, Endpoint
@@ -357,6 +358,8 @@ class Nodes:
                     self.joint_offered = outcome.offers_joint_renewals
                 if request.pin and not request.pin.cluster:
                     request.pin.learn(outcome.cluster)
+            if isinstance(outcome, Response):
+                warnings.report(request.operation, outcome)
             result = None
             try:
                 result = interpret(outcome, request.returns_text, request.operation == "queue.claim_any")
@@ -432,6 +435,9 @@ class Nodes:
                 call.route, call.sent, call.outcome, call.cluster = route, sent, result, cluster
             if isinstance(result, list) and not all(list(map(enqueue_groups.distribute, groups, result))):
                 lane.ungrouped_until = now() + GROUP_PAUSE
+        if isinstance(result, list):
+            warnings.report_items((group[0].operation for group in groups), result)
+            warnings.report("a batch", outcome)
         if result is None:
             lane.pause()
         elif isinstance(result, Setback):

@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from . import _pauses as pauses
+from . import _warnings as warnings
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._connection import Connection, PlainConnection
@@ -367,6 +368,7 @@ class Streams:
             response, setback, opened = step.response, Setback("the stream ended", False), now()
             try:
                 connection = await self._open_stream(step)
+                warnings.report(request.operation, response)
                 while True:
                     if response.status == 200 and response.from_node:
                         route.node.last_response = now()

@@ -124,8 +124,9 @@ class Request:
         if self.wait or self.doubtful_waits or self._items:
             return None
         if self.operation in BATCHED_WRITES:
-            return Call(self._encode_item, "release" if self.urgent else "write", limit)
-        return Call(self._encode_item, "read", limit) if self.operation in BATCHED_READS and len(self.arguments) == 1 else None
+            return Call(self.operation, self._encode_item, "release" if self.urgent else "write", limit)
+        plain_read = self.operation in BATCHED_READS and len(self.arguments) == 1
+        return Call(self.operation, self._encode_item, "read", limit) if plain_read else None
 
     def _encode_item(self, call: Call) -> bytes:
         """Returns nothing if the request must be sent singly."""
@@ -243,6 +244,7 @@ class Response:
 
     interval = 0.0  # The time between keepalives, if the response is wrapped.
     echoed = False
+    warning = ""
 
     def __init__(self, echo: str = "") -> None:
         self.status = 0
@@ -267,7 +269,8 @@ class Response:
             inner._parse(bytes(self.body.lstrip(b"\n")))
             if inner.interval or not inner.complete:
                 raise ConnectionError("the wait ended without a complete response")
-            self.status, self.body, self._head, self.echoed = inner.status, inner.body, inner._head, inner.echoed
+            self.status, self.body, self._head = inner.status, inner.body, inner._head
+            self.echoed, self.warning = inner.echoed, inner.warning
 
     def _parse(self, data: bytes) -> None:
         if not data:
@@ -297,6 +300,8 @@ class Response:
         if end < 0:
             return False
         self._head = self._pending[:end + 2].decode("latin-1").lower()
+        if (start := self._head.find("\r\ncoord-warning:")) >= 0:
+            self.warning = self._pending[start + 2:end].partition(b":")[2].partition(b"\r\n")[0].decode(errors="replace").strip()
         del self._pending[:end + 4]
         self.status = int(self._head.split(None, 2)[1])
         if self._echo and (echo := self.header("coord-echo")):
