@@ -87,7 +87,7 @@ class Config:
             token = os.environ.get("COORDD_ACCESS_TOKEN") or os.environ.get("COORDD_TOKEN") or ""
         self._token = self._read_token(self._token_file) if self._token_file else _clean_token(token, "the access token")
         self._tls_files = _setting(ca, "COORDD_CA"), _setting(cert, "COORDD_CERT"), _setting(key, "COORDD_KEY")
-        self._tls: tuple[list[int], ssl.SSLContext] | None = None
+        self._tls: tuple[list[object], ssl.SSLContext] | None = None
         if self._tls_files[2] and not self._tls_files[1]:
             raise ValueError("key needs cert, the client certificate that belongs to it")
         if any(endpoint.tls for endpoint in self.endpoints):
@@ -120,7 +120,8 @@ class Config:
         """Reloads the files when they have changed. If the new files are unusable, the previous ones stay in effect."""
         ca, cert, key = self._tls_files
         try:
-            versions = [os.stat(path).st_mtime_ns for path in self._tls_files if path]
+            # A context does not survive the replacement of its class by gevent or eventlet.
+            versions = [ssl.SSLContext, *(os.stat(path).st_mtime_ns for path in self._tls_files if path)]
             if self._tls is None or self._tls[0] != versions:
                 context = ssl.create_default_context(cafile=ca)
                 if cert:

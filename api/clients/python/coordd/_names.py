@@ -34,7 +34,8 @@ class Host:
             reraise_signal()
             if not isinstance(error, RuntimeError):
                 raise
-            self.endpoint.lookup_error = str(error)
+            if self.nodes == [self.endpoint]:  # The process has too many threads, or is exiting.
+                self._look_up()
 
     def _look_up(self) -> None:
         try:
@@ -50,6 +51,7 @@ class Host:
                     node.address, node.url = address, f"{node.url} ({address})"
             self.nodes = list(nodes.values()) or self.nodes
         except (OSError, ValueError) as error:
+            reraise_signal()
             self.endpoint.lookup_error = str(error)
         finally:
             self.resolving = False

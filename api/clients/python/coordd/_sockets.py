@@ -88,9 +88,9 @@ class Sockets:
         self._lanes: dict[object, Lane] = defaultdict(lambda: Lane(lambda done: done.release()))
         self._idle: dict[Endpoint, list[tuple[socket.socket, float]]] = defaultdict(list)
         self._turns = {urgent: _Turns(count) for urgent, count in CONNECTIONS.items()}
-        self._probing: dict[Endpoint, threading.Lock] = defaultdict(threading.Lock)
+        self._probing: dict[Endpoint, threading.Lock] = defaultdict(lambda: threading.Lock())  # gevent may patch it later.
         self._waiting: set[socket.socket] = set()
-        self._generation = forks.generation()
+        self._generation, self._socket_class = forks.generation(), socket.socket
 
     def run(self, flow: Flow[T]) -> T:
         outcome: Response | Failure | bool | None = None
@@ -257,6 +257,9 @@ class Sockets:
 
     def _exchange(self, step: Exchange, waiting: set[socket.socket]) -> Response | Failure:
         node = step.route.node
+        if self._socket_class is not socket.socket:  # gevent has patched it, and an earlier socket would block all greenlets.
+            self._socket_class = socket.socket
+            self.close()
         try:
             sock = self._reuse(node, step) or self._connect(step)
         except OSError as error:
