@@ -23,7 +23,7 @@ from ._config import Config, FilePath
 from ._consumer import Consumer
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Name, Tenure
 from ._members import Membership
 from ._retry import Flow, Nodes, T
 from ._signals import guarded, reraise_signal, tracked_exit
@@ -286,7 +286,7 @@ class Client(BlockingCalls):
         """Renews one lease for the `with` block. The locks and keys that are attached to it end with it."""
         return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta), on_lost, None, max_stall)
 
-    def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
+    def lock(self, name: Name | Sequence[Name], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
              limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
              priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
              on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
@@ -297,7 +297,7 @@ class Client(BlockingCalls):
             session, self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner,
             priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict), on_lost, stop, max_stall)
 
-    def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
+    def campaign(self, name: Name, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
                  on_lost: OnLost | None = None, stop: threading.Event | None = None,
@@ -310,7 +310,7 @@ class Client(BlockingCalls):
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
             ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), on_lost, stop, max_stall)
 
-    def lead(self, name: str, run: Callable[[Term], object], *, value: Any = None, candidate: str | None = None,
+    def lead(self, name: Name, run: Callable[[Term], object], *, value: Any = None, candidate: str | None = None,
              ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
              max_hold: Duration | None = None, on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
              stop: threading.Event | None = None, max_stall: Duration | None = None) -> None:
@@ -351,18 +351,18 @@ class Client(BlockingCalls):
                 pause.wait(0 if term else 1)
 
     @overload
-    def once(self, name: str, run: Callable[[Grant], object], *, period: Duration | None = None,
+    def once(self, name: Name, run: Callable[[Grant], object], *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
              max_stall: Duration | None = None) -> bool: ...
 
     @overload
-    def once(self, name: str, *, period: Duration | None = None,
+    def once(self, name: Name, *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
              max_stall: Duration | None = None) -> _once.Decorator: ...
 
-    def once(self, name: str, run: Callable[[Grant], object] | None = None, *, period: Duration | None = None,
+    def once(self, name: Name, run: Callable[[Grant], object] | None = None, *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None,
              max_stall: Duration | None = None) -> Any:

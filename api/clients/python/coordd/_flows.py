@@ -5,13 +5,14 @@ import math
 import os
 import random
 import socket
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Literal
+from uuid import UUID
 
 from . import _forks as forks
 from ._batches import DIRECT_CALLS
-from ._grants import BaseGrant, Fence, Tenure
+from ._grants import BaseGrant, Fence, Name, Tenure, name_of
 from ._pin import OTHER_CLUSTER, Pin, joint
 from ._retry import MANY_WAITS, Flow, Nodes, Reply, Together
 from ._routing import RESPONSE_LIMIT, Route
@@ -324,17 +325,26 @@ def recover(nodes: Nodes, request: Request) -> Flow[Reply | None]:
         return None
 
 
-def lock(nodes: Nodes, name: str | Sequence[str], wait: Duration | None, arguments: Json) -> Acquisition:
+def _lock_name(name: object) -> str:
+    if isinstance(name, bool) or not isinstance(name, (str, int, UUID)):
+        raise TypeError(f"the name of a lock must be a str, int or UUID, not {type(name).__name__}")
+    return name_of(name)
+
+
+def lock(nodes: Nodes, name: Name | Sequence[Name], wait: Duration | None, arguments: Json) -> Acquisition:
     if arguments["owner"] is None:
         if arguments["on_conflict"] == "takeover":
             raise ValueError('on_conflict="takeover" needs an owner that stays the same when the program restarts')
         arguments["owner"] = process_name()
-    if isinstance(name, str):
-        return Acquisition(nodes, "lock", name, arguments | {"name": name}, wait)
-    return Acquisition(nodes, "locks", ", ".join(name), arguments | {"names": list(name)}, wait)
+    if isinstance(name, (str, bytes, bytearray)) or not isinstance(name, Iterable):
+        single = _lock_name(name)
+        return Acquisition(nodes, "lock", single, arguments | {"name": single}, wait)
+    names = list(map(_lock_name, name))
+    return Acquisition(nodes, "locks", ", ".join(names), arguments | {"names": names}, wait)
 
 
-def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -> Acquisition:
+def campaign(nodes: Nodes, name: Name, wait: Duration | None, **arguments: Any) -> Acquisition:
+    name = name_of(name)
     if arguments["candidate"] is None:
         if arguments["on_conflict"] == "takeover":
             raise ValueError('on_conflict="takeover" needs a candidate name that stays the same when the program restarts')

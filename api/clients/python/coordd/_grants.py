@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable
 from typing import Any, Generic, Protocol, TypeVar
 from urllib.parse import quote
+from uuid import UUID
 
 from . import _forks as forks
 from ._pin import Pin
@@ -12,7 +13,7 @@ from ._standby import Slot, standby
 from ._switching import switching
 from ._threads import Polled, Post, log, reentrant_lock
 from ._time import now
-from ._wire import Json, Request
+from ._wire import Json, Request, to_json
 from .errors import Lost
 
 RENEW_AT, OVERDUE_AT, STOP_AT = 1 / 3, 5 / 12, 3 / 4  # Fractions of the TTL.
@@ -21,8 +22,16 @@ FAIL_AGE = 2 / 3  # A member reports "fail" if its values are older. That leaves
 STALL_WARNING, STALL_LIMIT = 2.5, 3  # In TTLs. The limit is the default of terms and members, which expire one TTL later.
 ABANDONED = "abandoned"  # The code of a grant whose holder was interrupted.
 TURNED_OFF = "the standby is turned off"
+Name = str | int | UUID
 Block = Callable[[], object]  # It returns None after the holder's `with` statement has ended.
 MEMBER_CELLS = 4  # The standby reports the whole response to a heartbeat.
+
+
+def name_of(name: Name) -> str:
+    """Applications often name a lock after a primary key."""
+    if isinstance(name, int):
+        return to_json(name)
+    return str(name) if isinstance(name, UUID) else name
 
 
 def _ignore(*_: object) -> None:
@@ -373,9 +382,9 @@ class BaseLock(BaseGrant[S]):
         """The locks that were granted."""
         return list(self._tenure.names)
 
-    def fence_for(self, name: str) -> str:
+    def fence_for(self, name: Name) -> str:
         """The fence of one lock of a set. `fence` is that of the first lock."""
-        return self._tenure.fence(name)
+        return self._tenure.fence(name_of(name))
 
 
 class BaseSession(BaseGrant[S]):

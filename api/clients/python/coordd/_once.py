@@ -7,7 +7,7 @@ from typing import Any, ParamSpec, Protocol, overload
 
 from . import _flows as flows
 from . import _scopes as scopes
-from ._grants import BaseGrant, S
+from ._grants import BaseGrant, Name, S, name_of
 from ._pin import OTHER_CLUSTER
 from ._retry import Flow, Nodes
 from ._time import Duration
@@ -28,8 +28,8 @@ class Decorator(Protocol):
     def __call__(self, function: Callable[P, object], /) -> Callable[P, Any]: ...
 
 
-def begin(nodes: Nodes, name: str, wait: Duration | None, owner: str | None, **arguments: Any) -> flows.Acquisition:
-    owner = flows.process_name() if owner is None else owner
+def begin(nodes: Nodes, name: Name, wait: Duration | None, owner: str | None, **arguments: Any) -> flows.Acquisition:
+    name, owner = name_of(name), flows.process_name() if owner is None else owner
     return flows.Acquisition(nodes, "once", name, arguments | {"name": name, "owner": owner}, wait)
 
 

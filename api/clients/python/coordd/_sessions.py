@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from . import _flows as flows
-from ._grants import BaseSession, Tenure
+from ._grants import BaseSession, Name, Tenure
 from ._retry import Flow, Nodes, Reply
 from ._signals import guarded, suppress
 from ._time import Duration, now
@@ -98,7 +98,7 @@ class _Attached(flows.Acquisition):
             self._released(certain)
 
 
-def lock(session: BaseSession[Any] | None, nodes: Nodes, name: str | Sequence[str], wait: Duration | None,
+def lock(session: BaseSession[Any] | None, nodes: Nodes, name: Name | Sequence[Name], wait: Duration | None,
          **arguments: Any) -> flows.Acquisition:
     if session is None:
         return flows.lock(nodes, name, wait, arguments)

@@ -20,7 +20,7 @@ from ._calls import AsyncCalls
 from ._config import Config, FilePath
 from ._engine import Engine
 from ._flows import Mode, OnConflict
-from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Tenure
+from ._grants import ABANDONED, BaseGrant, BaseLock, BaseSession, BaseTask, Block, Fence, Name, Tenure
 from ._members import Membership
 from ._retry import Flow, Nodes, T
 from ._routing import RESPONSE_LIMIT
@@ -238,7 +238,7 @@ class Client(AsyncCalls):
         """Renews one lease for the block. The locks and keys that are attached to it end with it."""
         return _Holding(self, Session, lambda: sessions.create(self._nodes, ttl, owner, meta), max_stall)
 
-    def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
+    def lock(self, name: Name | Sequence[Name], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
              limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
              priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
              on_conflict: OnConflict | None = None, session: Session | None = None,
@@ -248,7 +248,7 @@ class Client(AsyncCalls):
             sessions.lock, session, self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any,
             owner=owner, priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict), max_stall)
 
-    def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
+    def campaign(self, name: Name, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None,
                  on_conflict: OnConflict | None = None, max_stall: Duration | None = None) -> _Holding[Term]:
@@ -260,7 +260,7 @@ class Client(AsyncCalls):
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
             ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), max_stall)
 
-    async def lead(self, name: str, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
+    async def lead(self, name: Name, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
                    ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
                    max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
                    max_stall: Duration | None = None) -> None:
@@ -292,16 +292,16 @@ class Client(AsyncCalls):
                 await asyncio.sleep(0 if term else 1)
 
     @overload
-    def once(self, name: str, run: Callable[[Grant], Awaitable[object]], *, period: Duration | None = None,
+    def once(self, name: Name, run: Callable[[Grant], Awaitable[object]], *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, max_stall: Duration | None = None) -> Coroutine[Any, Any, bool]: ...
 
     @overload
-    def once(self, name: str, *, period: Duration | None = None,
+    def once(self, name: Name, *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, max_stall: Duration | None = None) -> _once.AsyncDecorator: ...
 
-    def once(self, name: str, run: Callable[[Grant], Awaitable[object]] | None = None, *, period: Duration | None = None,
+    def once(self, name: Name, run: Callable[[Grant], Awaitable[object]] | None = None, *, period: Duration | None = None,
              window: Duration | None = None, at_most_once: bool | None = None, ttl: Duration = 15, wait: Duration | None = None,
              owner: str | None = None, max_stall: Duration | None = None) -> Any:
         """Calls `run` unless a host has finished it in this period, and returns whether it did. Without `run`, it decorates."""
