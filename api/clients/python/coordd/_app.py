@@ -17,7 +17,7 @@ from . import _scopes as scopes
 from ._blocking import Client, Task
 from ._codec import Codec
 from ._grants import Fence
-from ._hints import hints_of
+from ._hints import hints_of, signature_of
 from ._retry import Flow, T
 from ._threads import raisable
 from ._time import Duration
@@ -77,7 +77,7 @@ class NamedTask(Generic[P, R]):
     def __init__(self, app: "App", function: Callable[..., Any], name: str, queue: str, options: Json) -> None:
         self.app, self.name, self.queue, self._options = app, name, queue, options
         self.__wrapped__, self.__doc__ = function, function.__doc__
-        self._signature = inspect.signature(function)
+        self._signature = signature_of(function)
 
     def __repr__(self) -> str:
         return f"<coordd task {self.name!r} in queue {self.queue!r}>"

@@ -5,10 +5,18 @@ import functools
 import inspect
 import sys
 import typing
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._signals import suppress
 from ._threads import log
+
+# Since Python 3.14, reading an annotation evaluates it. In this format, an unknown name becomes a ForwardRef instead of an error.
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
+    DEFERRED: Any = Format.FORWARDREF
+else:
+    DEFERRED: Any = None
 
 
 class Unresolved(type):
@@ -45,12 +53,34 @@ def _find(owner: Any, name: str) -> Any:
     return Unresolved(name, (), {})
 
 
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    options: dict[str, Any] = {"annotation_format": DEFERRED} if DEFERRED else {}
+    return inspect.signature(function, **options)
+
+
+def _references(hints: Any) -> Iterator[Any]:
+    for hint in hints:
+        if isinstance(hint, typing.ForwardRef):
+            yield hint
+        else:
+            yield from _references(hint if isinstance(hint, list) else typing.get_args(hint))
+
+
+def _evaluate(owner: Any, found: dict[str, Any]) -> dict[str, Any]:
+    """Raises NameError for a name that is neither defined nor in `found`."""
+    options: dict[str, Any] = {"format": DEFERRED} if DEFERRED else {}
+    hints = typing.get_type_hints(owner, localns=found or None, **options)
+    for reference in _references(hints.values()) if DEFERRED else ():
+        reference.evaluate(locals=found or None)
+    return hints
+
+
 @functools.cache
 def hints_of(owner: Any) -> dict[str, Any]:
     found: dict[str, Any] = {}
     while True:
         try:
-            return typing.get_type_hints(owner, localns=found or None)
+            return _evaluate(owner, found)
         except NameError as error:
             if not error.name or error.name in found:
                 raise
