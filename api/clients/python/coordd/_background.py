@@ -122,6 +122,7 @@ async def await_(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) 
 
 class _Loop(asyncio.SelectorEventLoop):
     _csock: socket.socket | None
+    _parked: "threading.Lock | None" = None
 
     def time(self) -> float:
         """The timers must keep running while a test freezes the application's clock."""
@@ -129,9 +130,38 @@ class _Loop(asyncio.SelectorEventLoop):
 
     def _write_to_self(self) -> None:
         """This part of `call_soon_threadsafe` would otherwise swallow a signal handler's TimeoutError."""
+        self.unpark()
         if wakeup := self._csock:
             with suppress(OSError):
                 wakeup.send(b"\0")
+
+    def park(self) -> None:
+        """Returns when the loop's thread sleeps. Neither timers nor connections wake it, but any posted call does."""
+        def sleep() -> None:
+            self._parked = parked
+            asleep.release()
+            parked.acquire()
+
+        asleep, parked = threads.native_lock(), threads.native_lock()
+        asleep.acquire()
+        parked.acquire()
+        self.call_soon_threadsafe(sleep)
+        asleep.acquire()
+
+    def unpark(self) -> None:
+        if parked := self._parked:
+            self._parked = None
+            parked.release()
+
+
+def rest(engine: Engine) -> None:
+    """Parks the engine's thread unless it has grants to renew."""
+    assert isinstance(engine.loop, _Loop)
+    if engine.tenures:
+        engine.loop.unpark()
+    else:
+        wait(engine.loop, engine.settle())
+        engine.loop.park()
 
 
 def start_loop(name: str, create: Callable[[], asyncio.AbstractEventLoop] = _Loop) -> asyncio.AbstractEventLoop:

@@ -18,6 +18,7 @@ from . import _producer as producer
 from . import _scopes as scopes
 from . import _sessions as sessions
 from . import _threads as threads
+from . import _uwsgi as uwsgi
 from ._calls import BlockingCalls
 from ._config import Config, FilePath
 from ._consumer import Consumer
@@ -122,6 +123,7 @@ class _Holding(Generic[G]):
                 post(lambda: threading.Thread(target=self._on_lost, args=(tenure.error(),), daemon=True).start())
 
         engine.keep(tenure, self._max_stall, home, block)
+        self._client._rest()
         grant = self._kind(self._client, tenure)
         grant._begin(engine)
         if self._on_lost:
@@ -177,7 +179,10 @@ class _Holding(Generic[G]):
 
     def acquire(self) -> G:
         """Holds the grant, and renews it, until `release`."""
-        return self._take(None, threading.current_thread())
+        grant = self._take(None, threading.current_thread())
+        if uwsgi.in_threadless_master():
+            log.warning(uwsgi.KEPT_IN_MASTER, grant._tenure.name)
+        return grant
 
     def release(self) -> None:
         """Releases the grant that this thread has acquired. Another thread must call `release` on the grant itself."""
@@ -271,7 +276,14 @@ class Client(BlockingCalls):
 
     def _run(self, flow: Flow[T]) -> T:
         forks.generation()
-        return self._sockets.run(flow)
+        try:
+            return self._sockets.run(flow)
+        finally:
+            self._rest()
+
+    def _rest(self) -> None:
+        if self._started and uwsgi.in_threadless_master() and threading.current_thread() is threading.main_thread():
+            background.rest(self._started)
 
     async def _run_async(self, flow: Flow[T]) -> T:
         engine = self._engine
@@ -457,7 +469,9 @@ class Client(BlockingCalls):
         With `read_later`, the list starts empty instead of failing if the cluster does not respond within 2 s."""
         query = {"group": group, "tag": tag, "version": version}
         first = self._run(discovery.read_first(self._nodes, query, read_later))
-        return discovery.Discovery(lambda: self._engine, query, first)
+        found = discovery.Discovery(lambda: self._engine, query, first)
+        self._rest()
+        return found
 
     def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
               initial: bool = False, since: int | None = None, since_time: str | int | datetime | None = None,
@@ -475,7 +489,9 @@ class Client(BlockingCalls):
             return await anext(batches)
 
         def read() -> Batch:
-            return background.wait(engine.loop, background.unless_stopped(next_batch(), stop) if stop else next_batch())
+            batch = background.wait(engine.loop, background.unless_stopped(next_batch(), stop) if stop else next_batch())
+            self._rest()
+            return batch
 
         async def close() -> None:
             while batches.ag_running:
@@ -494,6 +510,7 @@ class Client(BlockingCalls):
         finally:
             if not engine.inherited and engine is self._started:
                 background.Remote(engine.loop, close()).start()
+                self._rest()
 
     def get(self, key: str | bytes) -> keys.Entry | None:
         """Returns None if the key does not exist."""

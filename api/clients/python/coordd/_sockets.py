@@ -13,6 +13,7 @@ from typing import Any
 
 from . import _forks as forks
 from . import _threads as threads
+from . import _uwsgi as uwsgi
 from ._batches import Call, Lane
 from ._config import Endpoint
 from ._retry import (CONNECTIONS, IDLE_CONNECTIONS, Exchange, Failure, Flow, Nodes, Silence, T, Together, Turn, may_reuse,
@@ -147,7 +148,7 @@ class Sockets:
             self.run(sender)
 
     def _start_probes(self) -> None:
-        for node in () if Nodes.redirect else self._router.probes():
+        for node in () if Nodes.redirect or uwsgi.in_threadless_master() else self._router.probes():
             with suppress(RuntimeError):  # The process has too many threads, or is exiting.
                 threads.start("coordd-probe", functools.partial(self._probe, node, self._nodes.closings))
 

@@ -8,6 +8,7 @@ import sys
 from contextlib import ExitStack
 
 from . import _forks as forks
+from . import _uwsgi as uwsgi
 from ._signals import suppress
 from ._standby_table import APPLICATION_BYTE, SIZE, STANDBY_BYTE, Table
 from ._threads import original
@@ -54,7 +55,7 @@ def _anonymous_file() -> int:
 
 def _spawn(descriptor: int, delay: float = 0) -> None:
     """An intermediate process exits immediately, so os.wait() never sees the standby. A shell does that sooner than Python."""
-    python, process = [sys.executable, "-SPBc"], os.readlink("/proc/self")
+    python, process = [uwsgi.interpreter(), "-SPBc"], os.readlink("/proc/self")
     if os.access(SHELL, os.X_OK):
         pause = f"sleep {delay:.3f}; test -e /proc/{process} &&" if delay else ""
         script = f'trap "" HUP INT QUIT TERM USR1 USR2; ({pause} exec "$@" {process}) &'
@@ -90,7 +91,7 @@ def launch(ttl: float) -> tuple[Table, int]:
     """Returns the table and its descriptor. The standby exits when that descriptor is closed."""
     if sys.platform != "linux":
         raise OSError("it needs Linux")
-    if getattr(sys, "frozen", False) or not re.fullmatch(r"(python|pypy)[\d.]*[dt]*", os.path.basename(sys.executable or "")):
+    if getattr(sys, "frozen", False) or not re.fullmatch(r"(python|pypy)[\d.]*[dt]*", os.path.basename(uwsgi.interpreter())):
         raise OSError(f"sys.executable ({sys.executable!r}) is not a plain Python interpreter")
     import fcntl
     with ExitStack() as undo:
