@@ -165,18 +165,20 @@ class Sockets:
                 sock.shutdown(socket.SHUT_RDWR)
 
     def close(self, only_unused: bool = False) -> None:
-        for endpoint in list(self._idle):
-            while not (only_unused and self._router.in_use(endpoint)) and (sock := self._reuse(endpoint)):
-                sock.close()
+        """It never yields to another greenlet, which must not find the parent's connections after a fork."""
+        for endpoint, idle in list(self._idle.items()):
+            while idle and not (only_unused and self._router.in_use(endpoint)):
+                with suppress(IndexError, OSError):  # Another thread was faster, or a daemon has closed its descriptors.
+                    idle.pop()[0].close()
 
-    def _reuse(self, endpoint: Endpoint, step: Exchange | None = None) -> socket.socket | None:
+    def _reuse(self, endpoint: Endpoint, step: Exchange) -> socket.socket | None:
         while True:
             try:
                 sock, since = self._idle[endpoint].pop()
             except IndexError:
                 return None
             usable = may_reuse(endpoint, since) and not _readable(sock)
-            if usable and (not step or step.takes(since)):
+            if usable and step.takes(since):
                 return sock
             sock.close()
             if usable:
