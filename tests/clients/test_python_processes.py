@@ -154,7 +154,7 @@ def test_greenlets_share_a_probe_after_a_late_patch(node: Node, run: Run) -> Non
             waiters = [gevent.spawn(c.lock("a", wait=16).acquire) for _ in range(2)]
             until(lambda: len(c.call("lock.get", {"name": "a"})["waiters"]) == 2)
             print({type(each.exception).__name__ for each in gevent.joinall(waiters)})
-        """, port=relay.port) == "{'Held'}"
+        """, port=relay.listener.getsockname()[1]) == "{'Held'}"
         assert relay.matching("/livez")
 
 

@@ -38,6 +38,10 @@ def test_a_warning_is_logged_once_and_stays_in_the_result(c: Any, caplog: pytest
     assert "Quartz" in results[1]["warning"] and caplog.messages == [f"schedule.put: {results[1]['warning']}"]
 
 
+def test_a_task_without_a_payload_causes_no_warning(c: Any, caplog: pytest.LogCaptureFixture) -> None:
+    assert c.call("queue.get_task", {"queue": "bare", "id": c.enqueue("bare")})["payload"] is None and not caplog.messages
+
+
 def test_the_warnings_of_batches_are_logged(node: Node, caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> None:
         async with coordd.aio.Client(relay.url) as client:

@@ -195,7 +195,8 @@ class Request:
                           if isinstance(value, (list, tuple)) and any("," in item or item != item.strip() for item in value)}
             else:
                 fields, arguments = arguments, {}
-            body, content_type = to_json(_convert(fields, self._conversions)).encode() if fields else b"", "application/json"
+            needed = fields or self.operation == "queue.enqueue"  # A node warns about a task with an empty body.
+            body, content_type = to_json(_convert(fields, self._conversions)).encode() if needed else b"", "application/json"
         for position, (name, value) in enumerate(arguments.items()):
             how = self._conversions.get(name)
             target += f"{'&' if position else '?'}{_escape(name)}={_escape(value if how == 'bytes' else _convert(value, how))}"
