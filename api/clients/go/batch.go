@@ -101,6 +101,7 @@ func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit 
 		if status := call.result.status; call.node == nil || call.result.validated && (status == 400 || status == 503 && !r.keyed) {
 			return nil
 		}
+		c.logWarnings(r, call.result)
 		if call.failed, call.err = interpret(r, call.result); call.failed != nil && call.failed.doubtful {
 			r.doubtfulWaits = append(r.doubtfulWaits, 0)
 		}

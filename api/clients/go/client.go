@@ -30,6 +30,7 @@ type Client struct {
 	router      router
 	crowd       crowd
 	joint       jointSupport
+	warnings    recentWarnings
 	sandbox     atomic.Bool // A response has come from a sandbox.
 
 	open         context.Context // It ends when Close is called.

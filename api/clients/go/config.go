@@ -25,7 +25,7 @@ type Config struct {
 	Cert, Key string
 	// Timeout is how long a request is retried while nodes fail, in addition to its wait (default: 30s).
 	Timeout time.Duration
-	// Logger receives the problems that the library handles itself (default: slog.Default()).
+	// Logger receives the warnings of nodes, and the problems that the library handles itself (default: slog.Default()).
 	Logger *slog.Logger
 	// Middleware runs around each enqueue and each task handler. The first one is the outermost.
 	Middleware []Middleware

@@ -77,8 +77,8 @@ func (g callGroup) distribute(part outcome) bool {
 		return true
 	}
 	var body struct {
-		Code  string
-		Tasks []json.RawMessage
+		Code, Warning string
+		Tasks         []json.RawMessage
 	}
 	_ = decode.Unmarshal(part.body, &body)
 	nodeFailed := part.status == 500 || part.status == 503 || part.status == 504 || part.status == 429 && body.Code != "queue_full"
@@ -88,7 +88,7 @@ func (g callGroup) distribute(part outcome) bool {
 		case rejected:
 			call.result.status = 400 // A call with this status is sent singly.
 		case len(body.Tasks) == len(g.calls):
-			call.result.body = body.Tasks[i]
+			call.result.body, call.result.warning = body.Tasks[i], body.Warning
 		case !nodeFailed:
 			call.result.err = errors.New("the response does not match the tasks")
 		}

@@ -29,6 +29,8 @@ type host struct {
 	socket  string
 	isName  bool
 
+	pathPrefix, headers string // All requests have them.
+
 	mu         sync.Mutex
 	endpoints  []*endpoint   // Until a lookup has succeeded, there is one endpoint without an IP address.
 	lookedUp   chan struct{} // It is closed when the latest lookup has ended.
@@ -58,6 +60,10 @@ func newHost(address string, c *Client) (*host, error) {
 		}
 	}
 	h := &host{client: c, address: address, base: *base}
+	h.pathPrefix = strings.TrimRight(base.EscapedPath(), "/")
+	if h.headers, err = hostHeaders(base); err != nil {
+		return nil, invalid("%q is not an endpoint: %w", address, err)
+	}
 	if isUnix {
 		h.socket = socket
 	} else if _, err := netip.ParseAddr(base.Hostname()); err != nil {
@@ -86,6 +92,19 @@ func (h *host) refresh() <-chan struct{} {
 		go h.lookUp()
 	}
 	return h.lookedUp
+}
+
+// keepRefreshing looks the name up as often as it may, until ctx ends. The name may have moved away from a silent address.
+func (h *host) keepRefreshing(ctx context.Context) {
+	for pause := time.Duration(0); sleep(ctx, pause); {
+		select {
+		case <-h.refresh():
+		case <-ctx.Done():
+		}
+		h.mu.Lock()
+		pause = min(h.nextLookup-now(), lookupInterval)
+		h.mu.Unlock()
+	}
 }
 
 func (h *host) lookUp() {

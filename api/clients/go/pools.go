@@ -2,7 +2,6 @@ package coordd
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,9 +47,9 @@ func (p *pools) init() {
 }
 
 // countWait lowers the priority of a wait or watch if many are open. It returns the function to call when the request has ended.
-func (p *pools) countWait(request *http.Request) func() {
+func (p *pools) countWait(m *message) func() {
 	if p.waits.Add(1) > manyWaits {
-		request.Header["Priority"] = []string{lowestPriority}
+		m.add("Priority", lowestPriority)
 	}
 	return func() { p.waits.Add(-1) }
 }

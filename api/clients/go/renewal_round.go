@@ -24,9 +24,15 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 	verdicts, ended := make(chan verdict), make(chan struct{})
 	defer close(ended)
 	var busy []*endpoint
+	var moved chan struct{}
 	start := func(node *endpoint) {
 		single := *r
+		// A firewall may have forgotten all idle connections. In a crowd, a second one is still worth trying before a handshake.
+		single.dials = len(busy) > 1 || slices.Contains(busy, node) && c.crowd.window() == 0
 		single.doubtfulWaits, single.roundEnded, busy = nil, ended, append(busy, node)
+		if moved = node.moved; isClosed(moved) {
+			moved = nil
+		}
 		go func() {
 			select {
 			case verdicts <- c.attempt(c.open, &single, node, 0, attemptIntervals*interval+c.crowd.slack(), 1):
@@ -41,6 +47,9 @@ func (c *Client) renewalRound(ctx context.Context, r *request, node *endpoint, i
 		select {
 		case <-ctx.Done():
 			return verdict{node: node, failed: &setback{}}
+		case <-moved: // The name has a new address, which need not wait for the end of the interval.
+			moved = nil
+			timer.Reset(0)
 		case <-timer.C:
 			if now() < giveUp || c.keepsAny(r.renews) {
 				// In a crowd, a second attempt at a node would only add a handshake to its load.

@@ -1,10 +1,7 @@
 package coordd
 
 import (
-	"bytes"
-	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"sort"
 	"strconv"
@@ -50,6 +47,8 @@ type request struct {
 	roundEnded     chan struct{}   // It is closed when this attempt to renew is no longer needed.
 	jointItems     int             // The number of renewals in this batch.
 	sendings       int
+	dials          bool // The next attempt needs a new connection.
+	stream         bool
 	idleClaim      bool // It is the claim of a worker, which may wait for any time.
 	lastFailure    string
 	err            error // An invalid request fails with this error when it is sent.
@@ -128,7 +127,7 @@ func takeQuery(arguments api.Args) string {
 	return strings.Join(pairs, "&")
 }
 
-func (r *request) encode(f *flight, token string, wait time.Duration) (*http.Request, error) {
+func (r *request) encode(f *flight, token string, wait time.Duration) (*message, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
@@ -158,43 +157,45 @@ func (r *request) encode(f *flight, token string, wait time.Duration) (*http.Req
 			return nil, invalid("%s: %s must be a string, number, boolean or duration", r.name, name)
 		}
 	}
-	if len(arguments) > 0 {
+	if len(arguments) > 0 || r.name == "queue.enqueue" { // A node warns about a task with an empty body.
 		if body, err = encodeJSON(arguments); err != nil {
 			return nil, invalid("%s: %w", r.name, err)
 		}
 	}
-	encoded := f.node.newRequest(r.method, path, query)
-	if len(body) > 0 {
-		encoded.Body, encoded.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	m := f.node.newMessage(r.method, path, query)
+	if m.body, m.stream = body, r.stream; len(body) > 0 || r.method != "GET" {
+		m.add("Content-Type", contentType)
 	}
-	if len(body) > 0 || r.method != "GET" {
-		encoded.Header["Content-Type"] = []string{contentType}
+	if r.dials {
+		m.maxIdle = 0
 	}
 	// A retry replaces its waiting attempt. Two calls that share a caller's key would keep replacing each other.
 	if r.sendings++; r.sendings > 1 && r.key != "" && !r.callersKey {
-		encoded.Header["Coord-Attempt"] = []string{strconv.Itoa(r.sendings)}
+		m.add("Coord-Attempt", strconv.Itoa(r.sendings))
 	}
-	r.setHeaders(encoded.Header, token, either(r.pin.cluster(), f.cluster))
-	return encoded, nil
+	r.addHeaders(m, token, either(r.pin.cluster(), f.cluster))
+	return m, nil
 }
 
-func (r *request) setHeaders(header http.Header, token, cluster string) {
-	header["Accept"] = []string{"application/json"}
-	if r.returnsText {
-		header["Accept"][0] = "text/plain"
+func (r *request) addHeaders(m *message, token, cluster string) {
+	switch {
+	case r.stream:
+		m.add("Accept", "application/x-ndjson")
+	case r.returnsText:
+		m.add("Accept", "text/plain")
+	default:
+		m.add("Accept", "application/json")
 	}
 	if token != "" {
-		header["Authorization"] = []string{"Bearer " + token}
+		m.write("Authorization: Bearer ", token, "\r\n")
 	}
 	if cluster != "" {
-		header["Coord-Cluster"] = []string{cluster}
+		m.add("Coord-Cluster", cluster)
 	}
 	if r.fence != "" {
-		header["Coord-Fence"] = []string{r.fence}
+		m.add("Coord-Fence", r.fence)
 	}
-	// net/http silently repeats a request whose header map has the entry "Idempotency-Key". The error of the repetition would
-	// then hide that the first attempt may have been executed. It does not recognize the entry in lower case.
 	if r.key != "" {
-		header["idempotency-key"] = []string{r.key}
+		m.add("Idempotency-Key", r.key)
 	}
 }

@@ -13,10 +13,7 @@ import (
 	"coordd/internal/decode"
 )
 
-const (
-	keyRetention     = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
-	establishedAfter = time.Second       // A wait or stream that fails later has probably failed together with many others.
-)
+const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
 
 // replayLimit is how long the first repetition of an earlier wait may take when no wait is left.
 // It is shorter in a sandbox, because it delays each test that stops a worker.
@@ -71,6 +68,7 @@ func notForwarded(status int) bool {
 }
 
 // interpret returns a setback, the error with which the node has decided the request, or neither for a success.
+// It has neither a clock nor I/O. tests/clients/retry_vectors.txt checks it.
 func interpret(r *request, o outcome) (*setback, error) {
 	fromNode := o.header["Coord-Node"] != nil
 	if !fromNode && o.status == 413 { // The proxy may reset the connection before its body has arrived.
@@ -120,10 +118,8 @@ func (c *Client) demandedPause(failed *setback, p purpose, causes map[*endpoint]
 	return 0
 }
 
-// backoff is short until every node has been tried, and then grows to at most one second.
 func (c *Client) backoff(failures int) time.Duration {
-	longest := min(10*time.Millisecond<<(2*min(failures/len(c.endpoints()), 4)), time.Second)
-	return between(longest/2, longest)
+	return newDraw().backoff(failures, len(c.endpoints()))
 }
 
 // A reconnects counts the streams in a row that have failed or ended within a second.
@@ -134,22 +130,7 @@ func (r *reconnects) pause(c *Client, served bool, lasted time.Duration) time.Du
 	if *r++; served && lasted >= establishedAfter {
 		*r = 1
 	}
-	return c.backoff(int(*r))*time.Duration(min(1+*r/8, 4)) + stagger(lasted, never)
-}
-
-// stagger returns an additional pause for a wait or stream that was established when it failed. All clients of a node lose
-// theirs together, and the pause lets their renewals reach the next node first. It takes little of the time that is left.
-func stagger(lasted, left time.Duration) time.Duration {
-	if lasted < establishedAfter {
-		return 0
-	}
-	return max(0, min(between(100*time.Millisecond, 500*time.Millisecond), left/4))
-}
-
-// searchPause returns the pause of an established wait after duplicate_in_flight.
-// All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
-func (c *Client) searchPause(left time.Duration) time.Duration {
-	return min(between(3*time.Second, 6*time.Second)/time.Duration(max(len(c.endpoints()), 3)), left/4)
+	return c.backoff(int(*r))*time.Duration(min(1+*r/8, 4)) + newDraw().stagger(lasted, never)
 }
 
 // attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
@@ -180,9 +161,11 @@ func (c *Client) sendOnce(ctx context.Context, r *request, node *endpoint, asked
 	if err != nil {
 		return verdict{node: node, err: err}
 	}
-	encoded.Close = c.closed()
+	encoded.last = c.closed()
 	result := f.exchange(encoded, wait, limit, r.priority == renewing)
+	r.dials = result.forgotten
 	failed, err := c.router.conclude(f, r, &result)
+	c.logWarnings(r, result)
 	if failed == nil && r.priority != renewing {
 		c.pools.lastDecision.Store(int64(now()))
 	}
@@ -268,7 +251,7 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		if failed.doubtful && r.key != "" {
 			keyEnd = min(keyEnd, sent+max(keyRetention, wait+limit))
 		}
-		if now()-sent > limit+probeInterval && sent < waitEnd && r.canShortenWait {
+		if sent < waitEnd && (result.silenced || now()-sent > limit+probeInterval && r.canShortenWait) {
 			giveUp = now() + patience // The request was waiting normally until now.
 		}
 		if failed.rerouted && rerouted < len(c.endpoints()) {
@@ -284,9 +267,9 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		}
 		pause := max(c.demandedPause(failed, r.purpose(wait), causes), c.backoff(failures))
 		if failed.full && failed.doubtful && r.wait-wait >= time.Second {
-			pause = max(pause, c.searchPause(min(waitEnd, giveUp, keyEnd)-now()))
+			pause = max(pause, newDraw().search(len(c.endpoints()), min(waitEnd, giveUp, keyEnd)-now()))
 		}
-		pause += stagger(lasted, min(waitEnd, giveUp, keyEnd)-now()-pause)
+		pause += newDraw().stagger(lasted, min(waitEnd, giveUp, keyEnd)-now()-pause)
 		hopeless := len(rejected) == len(c.hosts) && len(causes) >= len(c.endpoints())
 		if now()+pause >= min(giveUp, keyEnd) || hopeless || !sleep(ctx, pause) {
 			break

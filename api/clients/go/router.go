@@ -38,6 +38,8 @@ type flight struct {
 	caller, ctx        context.Context
 	cancel             context.CancelFunc
 	hasHead, abandoned atomic.Bool
+	silenced           atomic.Bool              // It is a wait that has missed its keepalives.
+	transfer           atomic.Pointer[transfer] // It is nil until the attempt has a connection.
 }
 
 // update changes the choice, and then does what the choice requires.
@@ -126,6 +128,11 @@ func (t *router) leave(node *endpoint, p purpose) {
 func (t *router) applyLookup() {
 	t.update(func(c *choice) {
 		if nodes := t.client.endpoints(); !slices.Equal(nodes, c.nodes) {
+			for _, node := range c.nodes {
+				if !slices.Contains(nodes, node) {
+					close(node.moved)
+				}
+			}
 			c.setNodes(nodes)
 		}
 	})
@@ -205,10 +212,10 @@ func (o outcome) lacksDescriptors() bool {
 
 // probe belongs to the client, so its result counts even if the call that caused it has been cancelled.
 func (t *router) probe(node *endpoint, forSpare bool) {
-	f, request := newFlight(t.client.open, node, forProbe), node.newRequest("GET", "/livez", "")
+	f, request := newFlight(t.client.open, node, forProbe), node.newMessage("GET", "/livez", "")
 	defer f.cancel()
 	if forSpare {
-		request.Header["Priority"] = []string{lowestPriority}
+		request.add("Priority", lowestPriority)
 	}
 	o := f.exchange(request, 0, responseLimit+t.client.crowd.slack(), true)
 	t.update(func(c *choice) {
@@ -225,7 +232,7 @@ func (t *router) probe(node *endpoint, forSpare bool) {
 	})
 	t.update(func(c *choice) { // The previous update may have moved the client to this node.
 		if t.checkFlights(c); t.client.closed() || node != c.current && node != c.renewals && node != t.spare.node {
-			go node.reserved.CloseIdleConnections()
+			go node.reserved.drain()
 		}
 	})
 }

@@ -21,7 +21,7 @@ type spareConnection struct {
 
 func (s *spareConnection) close(c *choice) {
 	if s.node != nil && s.node != c.choose(forRenewal) {
-		go s.node.reserved.CloseIdleConnections() // Closing a TLS connection can block.
+		go s.node.reserved.drain() // Closing a TLS connection can block.
 	}
 	s.node, s.refreshAt = nil, 0
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -108,35 +109,31 @@ func (c *Client) stream(
 ) (*setback, error) {
 	f := c.router.begin(parent, node, forWait)
 	defer c.router.end(f)
-	encoded, err := r.encode(f, c.credentials.token(), 0)
+	r.stream = true
+	m, err := r.encode(f, c.credentials.token(), 0)
 	if err != nil {
 		return nil, err
 	}
-	encoded.Header.Set("Accept", "application/x-ndjson")
-	defer c.pools.countWait(encoded)()
+	m.maxIdle = recentlyUsed // The previous stream may have ended because a firewall forgot all connections.
+	defer c.pools.countWait(m)()
 	silence := time.AfterFunc(responseLimit+c.crowd.slack(), f.cancel)
 	defer silence.Stop()
-	response, _, err := roundTrip(f.ctx, node.transport, encoded)
-	if err != nil {
-		if f.ctx.Err() != nil {
-			err = errSilent
-		}
-		return c.router.conclude(f, r, &outcome{err: err})
+	o := f.transmit(node.ordinary, m)
+	if o.stream == nil {
+		failed, err := c.router.conclude(f, r, &o)
+		c.logWarnings(r, o)
+		return either(failed, &setback{cause: fmt.Sprint("status ", o.status)}), err
 	}
-	f.hasHead.Store(true)
-	c.crowd.observe(response.StatusCode, response.Header, now())
-	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
-		defer response.Body.Close()
-		r.pin.learn(response.Header)
-		c.router.update(func(c *choice) { f.recordResponse(c, response.StatusCode, response.Header) })
-		if err = read(parent, bufio.NewReader(guardedReader{response.Body, node, silence, limit})); err == nil && parent.Err() == nil {
-			c.router.leave(node, forWait)
+	silence.Stop()
+	r.pin.learn(o.header)
+	c.router.update(func(c *choice) { f.recordResponse(c, o.status, o.header) })
+	c.logWarnings(r, o)
+	if err = read(parent, bufio.NewReader(guardedReader{o.stream, node, silence, limit})); err == nil && parent.Err() == nil {
+		if c.router.leave(node, forWait); f.ctx.Err() != nil {
+			f.closeForgotten()
 		}
-		return streamEnded, err
 	}
-	rejection := readOutcome(response)
-	failed, err := c.router.conclude(f, r, &rejection)
-	return either(failed, &setback{cause: response.Status}), err
+	return streamEnded, err
 }
 
 // A guardedReader runs its timer only while it waits for data, so a slow consumer does not look like a silent node.
