@@ -299,9 +299,10 @@ func (w *worker) exchange(ctx context.Context, r *request, slots int, done func(
 // undo returns the tasks of a claim. A stopping worker briefly waits for that, because repeating a claim can take another task.
 func (w *worker) undo(r *request, lease string) {
 	pending, done := context.WithCancel(w.finishing)
+	repeated := *r // The undo modifies its request, and the worker still reads the original.
 	w.client.later(func(ctx context.Context) {
 		defer done()
-		w.client.undoClaim(ctx, r, lease)
+		w.client.undoClaim(ctx, &repeated, lease)
 	})
 	if w.claiming.Err() != nil {
 		w.release(func(context.Context) { sleep(pending, reportGrace) })
