@@ -40,6 +40,24 @@ func (s *alarms) cancel(a *alarm) {
 	delete(s.pending, a)
 }
 
+// settle moves the timer past the cancelled alarms, so that they do not wake up an idle process.
+func (s *alarms) settle() {
+	const few = 16 // A process with more alarms is not idle.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pending) > few {
+		return
+	}
+	next := never
+	for a := range s.pending {
+		next = min(next, a.at)
+	}
+	if next > s.next {
+		s.next = next
+		s.timer.Reset(next - now())
+	}
+}
+
 func (s *alarms) ringDue() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

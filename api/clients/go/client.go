@@ -47,6 +47,7 @@ type Client struct {
 	renewals []time.Duration // When each renewal in flight began, in order.
 	timer    *time.Timer
 	nextTick time.Duration
+	resume   *bootTimer // It causes a tick that a suspend has delayed. It exists only while the ticks are rare.
 }
 
 // New checks the configuration and returns a client. It does not connect to a node yet.
@@ -101,6 +102,7 @@ func (c *Client) Close() error {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
+	c.setIdleLocked(false)
 	for g := range c.grants {
 		g.loseLocked(reasonClosed, "")
 	}

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 )
 
+const clockBoottime = 7
+
 // A calibration relates the clocks that Go reads without a system call to CLOCK_BOOTTIME.
 type calibration struct {
 	at   time.Time
@@ -24,7 +26,6 @@ func now() time.Duration {
 			return last.boot + elapsed
 		}
 	}
-	const clockBoottime = 7
 	var reading syscall.Timespec
 	_, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&reading)), 0)
 	if errno != 0 {

@@ -103,6 +103,8 @@ func enableTCPKeepalives(conn net.Conn) {
 func (c *connection) close() {
 	if c.pool.remove(c) {
 		_ = c.conn.Close()
-		c.pool.open.Add(-1)
+		if c.pool.open.Add(-1) == 0 && c.pool.emptied != nil {
+			go c.pool.emptied()
+		}
 	}
 }

@@ -19,6 +19,7 @@ type connectionPool struct {
 	client  *Client
 	connect func(context.Context) (net.Conn, error)
 	open    *atomic.Int64 // The number of its connections, whether idle or not.
+	emptied func()        // Unless it is nil, it runs in a new goroutine when the last connection has been closed.
 
 	mu       sync.Mutex
 	idle     []*connection // The one that has been idle for the longest time comes first.

@@ -49,6 +49,7 @@ func (f *flight) exchange(m *message, wait, limit time.Duration, urgent bool) ou
 	pool, timeOut := e.ordinary, f.cancel
 	if urgent {
 		pool, timeOut = e.reserved, afterSchedulerRounds(f.cancel)
+		defer alarms.settle()
 	}
 	defer alarms.cancel(alarms.after(wait+limit, timeOut))
 	if wait > 0 {

@@ -15,7 +15,9 @@ const (
 	concurrentSlowRenewals = 128                    // This limit applies while the nodes respond slowly.
 	slotPatience           = 250 * time.Millisecond // The nodes respond slowly if a renewal has been in flight this long.
 	renewalBatch           = 2000
-	tickLimit              = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
+	tickLimit              = time.Second            // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
+	idleTickLimit          = spareRetry             // It replaces tickLimit while a bootTimer notices a suspend and the spare connection needs nothing.
+	resumeLag              = 100 * time.Millisecond // The bootTimer is this much later than the tick, so it rings only if that is late.
 	// In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 	sandboxTick = 100 * time.Millisecond
 )
@@ -48,16 +50,38 @@ func (c *Client) keep(g *Grant) {
 }
 
 func (c *Client) scheduleForLocked(g *Grant) {
-	if next := min(c.renewalTickLocked(g), g.stopAt, g.limit, now()+c.tickLimit()); next < c.nextTick {
+	if next := min(c.renewalTickLocked(g), g.stopAt, g.limit, now()+c.tickLimitLocked()); next < c.nextTick {
 		c.scheduleLocked(next)
 	}
 }
 
-func (c *Client) tickLimit() time.Duration {
+func (c *Client) tickLimitLocked() time.Duration {
 	if c.sandbox.Load() {
 		return sandboxTick
 	}
+	if c.resume != nil {
+		return idleTickLimit
+	}
 	return tickLimit
+}
+
+func (c *Client) setIdleLocked(idle bool) {
+	if idle && c.resume == nil {
+		c.resume = newBootTimer(c.tick)
+	} else if !idle && c.resume != nil {
+		go c.resume.close() // That waits for its goroutine.
+		c.resume = nil
+	}
+}
+
+// endIdle returns to frequent ticks, because the spare connection may have to be replaced.
+func (c *Client) endIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.resume != nil {
+		c.setIdleLocked(false)
+		c.scheduleLocked(min(c.nextTick, now()+tickLimit))
+	}
 }
 
 // renewalTickLocked lets renewals share a tick, which inspects all grants. The delay grows with their number, up to 1% of the TTL.
@@ -71,6 +95,9 @@ func (c *Client) scheduleLocked(at time.Duration) {
 	} else {
 		c.timer.Reset(at - now())
 	}
+	if c.resume != nil {
+		c.resume.reset(max(at-now(), 0) + resumeLag)
+	}
 }
 
 // tick fires the stop signals and starts the renewals that are due. It never waits for a request.
@@ -78,7 +105,7 @@ func (c *Client) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := now()
-	next := at + c.tickLimit()
+	next := never
 	var idle []*Grant
 	for g := range c.grants {
 		if !g.validLocked(at) {
@@ -94,7 +121,8 @@ func (c *Client) tick() {
 			idle = append(idle, g)
 		}
 	}
-	c.router.hold(len(c.grants) > 0, c.strainedLocked())
+	c.setIdleLocked(c.router.hold(len(c.grants) > 0, c.strainedLocked()))
+	next = min(next, at+c.tickLimitLocked())
 	c.due = dueRenewals(idle, at, c.joint.usable(at))
 	if c.startRenewalsLocked(); len(c.due) > 0 {
 		next = min(next, now()+slotPatience)

@@ -47,7 +47,7 @@ func (t *router) update(change func(*choice)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := &t.choice
-	cluster, current := c.cluster, c.current
+	cluster, current, renewals := c.cluster, c.current, c.renewals
 	if change(c); t.client.closed() {
 		return
 	}
@@ -61,6 +61,9 @@ func (t *router) update(change func(*choice)) {
 		t.scheduleLocked(at + checkInterval)
 	} else if len(t.flights) > 0 {
 		t.scheduleLocked(c.surveyAt)
+	}
+	if renewals != nil && c.renewals != nil && c.renewals != renewals {
+		go t.client.endIdle()
 	}
 	if cluster != "" && cluster != c.cluster {
 		t.warn("the endpoints now lead to a different cluster (%s, not %s)", c.cluster, cluster)

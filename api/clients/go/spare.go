@@ -32,7 +32,8 @@ func (s *spareConnection) suspend(c *choice) {
 }
 
 // hold records whether the client has grants, and maintains the spare connection. Each tick of the renewals calls it.
-func (t *router) hold(holding, strained bool) {
+// It returns true if the client has grants, and either has that connection or needs none.
+func (t *router) hold(holding, strained bool) (settled bool) {
 	t.update(func(c *choice) {
 		s, at := &t.spare, now()
 		if c.renewals == nil {
@@ -47,8 +48,9 @@ func (t *router) hold(holding, strained bool) {
 		if s.wasOpen && !open {
 			s.notBefore = max(s.notBefore, at+crowd.sparePause())
 		}
-		s.wasOpen = open && holding
-		if !holding || at < s.notBefore || node == c.renewals || node.base.Scheme != "https" || crowded && strained && !open {
+		needed := holding && node != c.renewals && node.base.Scheme == "https"
+		s.wasOpen, settled = open && holding, holding && (!needed || open && node == s.node)
+		if !needed || at < s.notBefore || crowded && strained && !open {
 			return
 		}
 		connected := open && node == s.node && at < s.refreshAt
@@ -58,4 +60,5 @@ func (t *router) hold(holding, strained bool) {
 			go t.probe(node, true)
 		}
 	})
+	return settled
 }
