@@ -15,11 +15,12 @@ const (
 	concurrentSlowRenewals = 128                    // This limit applies while the nodes respond slowly.
 	slotPatience           = 250 * time.Millisecond // The nodes respond slowly if a renewal has been in flight this long.
 	renewalBatch           = 2000
-	tickLimit              = time.Second            // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
-	idleTickLimit          = spareRetry             // It replaces tickLimit while a bootTimer notices a suspend and the spare connection needs nothing.
-	resumeLag              = 100 * time.Millisecond // The bootTimer is this much later than the tick, so it rings only if that is late.
+	tickLimit              = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
 	// In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 	sandboxTick = 100 * time.Millisecond
+
+	idleTickLimit = spareRetry             // It applies while a bootTimer notices a suspend, and the spare connection is open or not needed.
+	resumeLag     = 100 * time.Millisecond // The bootTimer is set this much later than the tick, so it rings only if that is late.
 )
 
 // A renewalGroup is the grants that one goroutine renews.

@@ -152,7 +152,7 @@ func TestThePlainParserAgreesWithNetHTTP(t *testing.T) {
 	}
 }
 
-// Run it with: go test -run '^$' -fuzz Responses
+// Run it with: go test -run '^$' -fuzz Responses -fuzzminimizetime 0
 func FuzzResponses(f *testing.F) {
 	for _, each := range responseSamples {
 		f.Add([]byte(each.text))
