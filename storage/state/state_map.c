@@ -1,5 +1,7 @@
 #include "storage/state/state_map.h"
 
+#include "storage/state/state_internal.h"
+
 #include <sys/mman.h>
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

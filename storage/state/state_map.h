@@ -8,7 +8,9 @@
 #ifndef COORDD_STORAGE_STATE_MAP_H
 #define COORDD_STORAGE_STATE_MAP_H
 
-#include "storage/state/state_internal.h"
+#include "storage/state/state.h"
+
+struct stored;
 
 #define STATE_MAP_TOO_LARGE "not enough address space to map %s; raise or remove the limit (ulimit -v)"
 

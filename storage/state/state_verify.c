@@ -5,6 +5,7 @@
 #include "storage/disk.h"
 #include "storage/pages/page_survey.h"
 #include "storage/remedy.h"
+#include "storage/state/state_internal.h"
 #include "storage/state/state_map.h"
 #include "storage/state/state_view.h"
 

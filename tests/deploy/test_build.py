@@ -76,6 +76,13 @@ def test_without_an_archive_the_build_takes_lmdb_from_the_system_or_from_files(t
     assert status != 0 and "has the wrong checksum" in output, output
 
 
+def test_the_program_needs_no_header_of_the_systems_lmdb():
+    """The test machine has that header, but a user who builds with the pinned version may not."""
+    listing = subprocess.check_output(["ninja", "-n", "-t", "deps"], cwd=os.environ["TEST_BUILD"], text=True)
+    users = {each.partition(":")[0] for each in listing.split("\n\n") if each.startswith("CMakeFiles/") and "/lmdb.h" in each}
+    assert {name.split("/")[1] for name in users} - {"lmdb.dir"} == {"storage.dir"}, users
+
+
 @pytest.mark.parametrize("flags, problem", [("", "h2o could not be downloaded"), ("-D_FEATURES_H", "needs Linux with glibc")],
                          ids=["fedora", "alpine"])
 def test_another_distribution_is_told_a_way_before_any_library_is_missed(tmp_path, no_archive, flags, problem):
