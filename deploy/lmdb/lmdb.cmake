@@ -14,7 +14,9 @@ function(lmdb_find_files result)
   elseif(NOT COORDD_H2O_FILES)
     execute_process(COMMAND bash ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../download-source.sh ${sums} ${CMAKE_BINARY_DIR}/lmdb/files
       RESULT_VARIABLE failed)
-    if(NOT failed)
+    if(failed)
+      message(STATUS "LMDB could not be downloaded. Every run of cmake tries again, unless you set -DCOORDD_SYSTEM_LMDB=ON.")
+    else()
       set(directory ${CMAKE_BINARY_DIR}/lmdb/files)
     endif()
   elseif(EXISTS ${COORDD_H2O_FILES}/${upstream}) # That option marks an offline build, and a release has both packages.

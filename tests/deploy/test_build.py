@@ -67,6 +67,7 @@ def test_without_an_archive_the_build_takes_lmdb_from_the_system_or_from_files(t
     build, files = tmp_path / "build", tmp_path / "files"
     status, output = configure(build, "-DCOORDD_TESTS=OFF", *same_h2o(), **no_archive)
     assert status == 0 and "Using the system's LMDB" in output, output
+    assert ("-DCOORDD_SYSTEM_LMDB=ON" in output) == (not same_h2o()), output
     assert ("refuses to run with memory pages above 4 KiB" in output) == (int(re.search(r"LMDB 0\.9\.(\d+)", output)[1]) < 30)
     shutil.copytree(os.path.join(os.environ["TEST_BUILD"], "lmdb", "files"), files)
     status, output = configure(build, f"-DCOORDD_LMDB_FILES={files}", **no_archive)
