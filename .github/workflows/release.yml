@@ -1,4 +1,4 @@
-# This workflow has not run yet. tests/deploy runs the commands of its first job in a bare Debian, and tests the scripts of the others.
+# This workflow has not run yet. tests/deploy runs the commands of its jobs in a bare Debian, and publishes to loopback.
 name: Release
 
 on:

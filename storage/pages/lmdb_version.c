@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #if MDB_VERSION_MAJOR != 0 || MDB_VERSION_MINOR != 9
-#error "coordd needs LMDB 0.9, because other versions have a different file format; see deploy/h2o/README.md"
+#error "coordd needs LMDB 0.9, because other versions have a different file format; see deploy/lmdb/README.md"
 #endif
 
 /* Before this patch level, LMDB can fail to split a page above 4 KiB, and the transaction fails again after a restart. */
