@@ -2638,6 +2638,7 @@ type QueueListWorkersArgs struct {
 	Prefix      string         `json:"prefix,omitempty"`
 	Limit       *int64         `json:"limit,omitempty"`
 	Cursor      string         `json:"cursor,omitempty"`
+	State       string         `json:"state,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
@@ -2655,6 +2656,8 @@ type QueueWorker struct {
 	Released int64  `json:"released"`
 	RunMs    int64  `json:"run_ms"`
 	Last     string `json:"last"`
+	State    string `json:"state"`
+	Since    string `json:"since"`
 }
 
 type QueueWorkers struct {

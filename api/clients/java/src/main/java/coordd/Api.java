@@ -3202,6 +3202,7 @@ public final class Api {
         public QueueListWorkersArgs prefix(String prefix) { return with("prefix", prefix); }
         public QueueListWorkersArgs limit(long limit) { return with("limit", limit); }
         public QueueListWorkersArgs cursor(String cursor) { return with("cursor", cursor); }
+        public QueueListWorkersArgs state(String state) { return with("state", state); }
         public QueueListWorkersArgs consistency(String consistency) { return with("consistency", consistency); }
         public QueueListWorkersArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
         public QueueListWorkersArgs since(long since) { return with("since", since); }
@@ -3218,7 +3219,11 @@ public final class Api {
             long lost,
             long released,
             @JsonName("run_ms") Duration run,
-            String last) {}
+            String last,
+            String state,
+            String since) {
+        public QueueWorker(String worker, long claimed, long attempts, long done, long failed, long lost, long released, Duration run, String last) { this(worker, claimed, attempts, done, failed, lost, released, run, last, null, null); }
+    }
 
     public record QueueWorkers(
             List<QueueWorker> workers,
