@@ -212,8 +212,7 @@ static void agree(struct peer_session *session)
     }
     session->has_parity = both_support(session, PEER_PARITY_LEVEL);
     session->stage = PEER_AGREEING;
-    if (session->foreign)
-        session->own_standing = session->world->standing(session->world, session->theirs.name);
+    if (session->foreign) session->own_standing = session->world->standing(session);
     peer_session_send(session, slice_of(&session->own_standing, session->foreign));
 }
 

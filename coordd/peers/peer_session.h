@@ -47,6 +47,8 @@ enum peer_stage {
 };
 
 /* This node's identity and its requirements for peers. It is shared by all sessions and outlives them. */
+struct peer_session;
+
 struct peer_world {
     const struct peers_identity *identity;
     const char *advertise;
@@ -66,7 +68,7 @@ struct peer_world {
     /* Whether the certificate with this name is known to belong to a client. May be NULL. */
     bool (*is_client)(const struct peer_world *world, const char *name);
     /* Returns the byte for a node of another cluster. May be NULL. */
-    uint8_t (*standing)(const struct peer_world *world, const char *name);
+    uint8_t (*standing)(const struct peer_session *session);
 };
 
 struct peer_session {

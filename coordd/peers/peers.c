@@ -58,10 +58,10 @@ static bool is_client(const struct peer_world *world, const char *name)
            peers->settings.is_client(peers->settings.context, name);
 }
 
-static uint8_t standing(const struct peer_world *world, const char *name)
+static uint8_t standing(const struct peer_session *session)
 {
-    const struct peers *peers = CONTAINER_OF(world, struct peers, world);
-    return peers->settings.standing(peers->settings.context, name);
+    const struct peers_settings *settings = &CONTAINER_OF(session->world, struct peers, world)->settings;
+    return settings->standing(settings->context, session->theirs.name, session->dials, session->expected);
 }
 
 struct peers *peers_open(const struct peers_settings *settings, char *error, size_t error_size)

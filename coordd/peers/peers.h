@@ -63,9 +63,10 @@ struct peers_settings {
     const char *cert_file, *key_file, *ca_file; /* authentication by certificates */
     /* Whether the certificate with this name belongs to a client; see peers_check_client_cas. May be NULL. */
     bool (*is_client)(void *context, const char *name);
-    /* `standing` returns the byte for a node of another cluster. `meet` gets the result, and returns true if that node has
-     * stopped serving. Both are called while the links are driven, and both may be NULL. */
-    uint8_t (*standing)(void *context, const char *name);
+    /* `standing` returns the byte for a node of another cluster. If this node has dialed it, `expected` is the target's ID.
+     * `meet` gets the result, and returns true if that node has stopped serving. Both are called while the links are
+     * driven, and both may be NULL. */
+    uint8_t (*standing)(void *context, const char *name, bool dials, uint64_t expected);
     bool (*meet)(void *context, const struct peers_meeting *meeting);
     void *context;
     uint64_t level; /* the highest cluster feature level that this node supports (coord/level.h) */

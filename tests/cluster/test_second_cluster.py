@@ -11,7 +11,7 @@ import pytest
 from tests.cluster.conftest import hold, holds, refused, works
 from tests.support.backups import coordd, put
 from tests.support.cluster import STEADY, Cluster
-from tests.support.node import Client, until
+from tests.support.node import Client, Node, until
 
 CLAIMED = "another cluster has a quorum and claims this node"
 
@@ -165,6 +165,21 @@ def test_stale_members_do_not_stop_a_cluster_that_was_recreated(tmp_path: Path, 
             rejects(cluster, name, "voters can be reached")
         cluster.kill9(*stale)
         works(cluster)
+
+
+def test_a_node_of_another_cluster_is_not_claimed_for_its_name_alone(tmp_path: Path) -> None:
+    """The other cluster has the same secret. Its n3 has received the address of this cluster's n4."""
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        cluster.join("n4", "n1", "--observer")
+        cluster.wait_ready("n4")
+        cluster.make_leader("n1")
+        cluster.kill9("n3", "n4")
+        flags = "--name", "n3", "--cluster-secret-file", str(cluster.secret)
+        with Node(tmp_path / "other", *flags) as other:
+            put(other, "order", "paid")
+        with Node(tmp_path / "other", *flags, "--peer-listen", cluster.address("n4")) as other:
+            until(lambda: "a node of another cluster" in other.log_text(), "the clusters meet")
+            assert other.request("GET", "/v1/kv/order")[2] == "paid" and CLAIMED not in other.log_text()
 
 
 def test_the_diagnosis_gives_the_line_that_ends_the_risk(tmp_path: Path) -> None:

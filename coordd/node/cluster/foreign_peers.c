@@ -17,7 +17,7 @@ enum { PROBE_MS = 1000 }; /* The timeout of a connection attempt. */
 /* The bits of a standing. They travel between nodes, so they must never change. */
 enum {
     STANDING_KNOWS = 1,  /* The receiver's name is that of a member or a former member. */
-    STANDING_CLAIMS = 2, /* The sender has a quorum, and is not connected to that member. */
+    STANDING_CLAIMS = 2, /* The sender has a quorum, and has found the receiver in place of that member. */
     STANDING_YIELDED = 4
 };
 
@@ -70,21 +70,22 @@ static bool has_quorum(const struct node *node)
     return node_is_alone(node) || (node->status.leader && reached >= raft_config_quorum(config));
 }
 
-uint8_t foreign_peers_standing(void *context, const char *name)
+uint8_t foreign_peers_standing(void *context, const char *name, bool dials, uint64_t expected)
 {
     const struct node *node = context;
     if (foreign_peers_have_claimed(node)) return STANDING_YIELDED;
     const struct raft_member *member = former_members_look_up(node, name);
     if (!member) return 0;
     bool is_missing = member->node != node->identity.node && !peers_state(node->peers, member->node).up;
-    return is_missing && has_quorum(node) ? STANDING_KNOWS | STANDING_CLAIMS : STANDING_KNOWS;
+    /* Unrelated clusters often use the same names, so the address must be that member's, or one from the flags. */
+    bool is_in_its_place = dials && (!expected || expected == member->node);
+    return STANDING_KNOWS | (is_missing && is_in_its_place && has_quorum(node) ? STANDING_CLAIMS : 0);
 }
 
 /* Both nodes evaluate this for both sides, so each knows what the other one does. */
 static bool yields(uint8_t own, uint8_t others, bool has_same_lineage)
 {
-    struct other_cluster other = {.knows_this_node = others & STANDING_KNOWS,
-                                  .claims = others & STANDING_CLAIMS,
+    struct other_cluster other = {.claims = others & STANDING_CLAIMS,
                                   .is_known = own & STANDING_KNOWS,
                                   .has_same_lineage = has_same_lineage};
     struct belonging_facts facts = {.state = own & STANDING_YIELDED ? BELONGING_YIELD : BELONGING_SERVE,

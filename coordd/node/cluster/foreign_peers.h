@@ -27,7 +27,7 @@ struct foreign_peers {
 void foreign_peers_begin(struct node *node); /* Call this after the peer port has been opened. */
 
 /* These two implement `standing` and `meet` of struct peers_settings. The context is the node. */
-uint8_t foreign_peers_standing(void *context, const char *name);
+uint8_t foreign_peers_standing(void *context, const char *name, bool dials, uint64_t expected);
 bool foreign_peers_meet(void *context, const struct peers_meeting *meeting);
 
 /* Whether the peers that the flags name are to be dialed for this check. */

@@ -175,10 +175,10 @@ static void test_other_cluster(void **state)
     assert_both_refuse(PEER_REFUSES_CLUSTER, "a node of another cluster");
 }
 
-static uint8_t standing(const struct peer_world *world, const char *name)
+static uint8_t standing(const struct peer_session *session)
 {
-    assert_string_not_equal(name, world->identity->name);
-    return (uint8_t)(10 * world->identity->node);
+    assert_string_not_equal(session->theirs.name, session->world->identity->name);
+    return (uint8_t)(10 * session->world->identity->node);
 }
 
 static void begin_meeting(const char *secret, const char *other_secret, uint64_t other_level)
