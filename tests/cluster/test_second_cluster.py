@@ -182,6 +182,21 @@ def test_a_node_of_another_cluster_is_not_claimed_for_its_name_alone(tmp_path: P
             assert other.request("GET", "/v1/kv/order")[2] == "paid" and CLAIMED not in other.log_text()
 
 
+def test_a_node_that_had_a_cluster_of_its_own_follows_the_advice_to_rejoin(tmp_path: Path) -> None:
+    """The package starts a single-node cluster, which is still there when the operator sets --join."""
+    with Cluster(tmp_path, 1, *STEADY) as cluster:
+        token = hold(cluster, "n1", "job")
+        put(cluster["n1"], "order", "paid")
+        cluster.make("n2")
+        cluster.restart("n2")
+        cluster.stop("n2")
+        cluster.join("n2", "n1")
+        until(lambda: "coordd recover --rejoin" in cluster["n2"].log_text(), "the advice")
+        rejoin(cluster, "n2")
+        cluster.restart("n2")
+        serve_the_data(cluster, token)
+
+
 def test_the_diagnosis_gives_the_line_that_ends_the_risk(tmp_path: Path) -> None:
     with grown(tmp_path, 1, 3) as (cluster, _):
         line = ",".join(sorted(f"{name}={cluster.address(name)}" for name in cluster.nodes))

@@ -11,8 +11,9 @@ static enum belonging decide_without_cluster(const struct belonging_facts *facts
     if (other->knows_this_node) return BELONGING_JOIN;
     /* A cluster that is not known may only be dialing a previous user of this node's address. */
     if (!other->is_known) return other->is_at_named_address ? BELONGING_EXIT : BELONGING_WAIT;
-    /* Another emptied member may have started that cluster by mistake. */
-    bool lacks_data = facts->was_member && other->began_empty && !other->has_same_lineage;
+    /* Another emptied member of this node's cluster may have started that one by mistake. */
+    bool had_peers = facts->was_member && !facts->was_alone;
+    bool lacks_data = had_peers && other->began_empty && !other->has_same_lineage;
     return lacks_data ? BELONGING_WAIT : BELONGING_JOIN;
 }
 

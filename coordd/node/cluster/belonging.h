@@ -36,6 +36,7 @@ struct belonging_facts {
 
     /* For a node without a cluster: */
     bool was_member;     /* Its data is damaged or was set aside, so a cluster has existed. */
+    bool was_alone;      /* That cluster had no other member. */
     bool founders_agree; /* All nodes of --initial-cluster are empty, and let this one bootstrap. */
     bool cluster_may_be_alive;
 

@@ -264,6 +264,7 @@ static enum belonging decide(const struct node *node, const struct other_cluster
                                   .listened = node->cluster.bootstrap->listened_ms >= LISTEN_MS,
                                   .other = other,
                                   .was_member = was_member(node),
+                                  .was_alone = node->cluster.repair.config.member_count == 1,
                                   .founders_agree = founders_agree(node),
                                   .cluster_may_be_alive = cluster_may_be_alive(node)});
 }
@@ -616,7 +617,7 @@ static uint64_t next_member(struct node *node)
 static void request_join(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    bool joins = (node->settings.join && !was_member(node)) || bootstrap->cluster.member_count;
+    bool joins = node->settings.join || bootstrap->cluster.member_count;
     if (is_repairing(node) && !same_name_member(node)) return; /* A removed member stays removed. */
     if (!joins || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
     uint64_t member = next_member(node);

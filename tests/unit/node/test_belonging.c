@@ -20,12 +20,9 @@ static void check_empty_node(const struct belonging_facts *facts, enum belonging
     else
         assert_int_equal(next, BELONGING_BOOTSTRAP);
     if (!other) return;
-    if (other->knows_this_node)
-        assert_int_equal(next, BELONGING_JOIN);
-    else if (!other->is_known || (facts->was_member && other->began_empty && !other->has_same_lineage))
-        assert_int_not_equal(next, BELONGING_JOIN);
-    else
-        assert_int_equal(next, BELONGING_JOIN);
+    bool is_mistake =
+        facts->was_member && !facts->was_alone && other->began_empty && !other->has_same_lineage;
+    assert_int_equal(next == BELONGING_JOIN, other->knows_this_node || (other->is_known && !is_mistake));
 }
 
 static void check_member(const struct belonging_facts *facts, enum belonging next)
@@ -51,7 +48,8 @@ static void every_combination_is_safe(void **state)
                                &other.is_known,         &other.is_at_named_address,
                                &other.has_same_lineage, &other.began_empty,
                                &facts.listened,         &facts.was_member,
-                               &facts.founders_agree,   &facts.cluster_may_be_alive};
+                               &facts.founders_agree,   &facts.cluster_may_be_alive,
+                               &facts.was_alone};
         for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) *flags[i] = take(&rest, 2);
         facts.other = take(&rest, 2) ? &other : NULL;
         facts.named_peers = take(&rest, 3);
