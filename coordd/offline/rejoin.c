@@ -80,7 +80,10 @@ bool rejoin_prepare(struct datadir *directory, char error[OFFLINE_ERROR])
         !quarantine_data(directory, random_number(), error, OFFLINE_ERROR) ||
         !is_written(directory, move_markers(directory), error))
         return false;
-    if (has_data) printf("The previous data is in %s/" QUARANTINE ".\n", directory->path);
+    if (has_data)
+        printf("The previous data is in %s/" QUARANTINE ".\n", directory->path);
+    else
+        printf("%s had no data. If that is unexpected, check --data-dir.\n", directory->path);
     puts("Start this node with its usual settings. It will rejoin its cluster, and never start a new one.");
     return true;
 }

@@ -63,7 +63,8 @@ def test_it_needs_no_intact_data(data: Path, state: str) -> None:
     shutil.rmtree(data if state == "missing" else data / "log")
     if state != "missing":
         (data / state).touch()
-    coordd("recover", "--rejoin", "--data-dir", data)
+    report = coordd("recover", "--rejoin", "--data-dir", data)
+    assert (f"{data} had no data" in report) == (state == "missing")  # The path may be mistyped.
     assert_waits(data)
 
 
