@@ -326,6 +326,22 @@ static void inherit_cluster(struct cluster *cluster, int argc, char **argv)
             snprintf(cluster->id, sizeof cluster->id, "%.*s", SLICE_ARGS(id));
 }
 
+static bool names_stdin(const char *file)
+{
+    return file && (strcmp(file, "-") == 0 || strcmp(file, "/dev/stdin") == 0);
+}
+
+/* The wrapper would wait for the end of its input, and the program for its token. */
+static bool check_pipe(struct cli_args *args)
+{
+    for (size_t i = 0; args->pipe && i < COMMON; i++)
+        if (names_stdin(*common_slot(args, i))) {
+            cli_message(args, "--pipe needs standard input, so --%s cannot read it", common[i].name);
+            return false;
+        }
+    return true;
+}
+
 bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status)
 {
     *args = (struct cli_args){.usage = usage, .argv_end = argc ? strchr(argv[argc - 1], 0) : NULL};
@@ -338,7 +354,7 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
     bool valid = read_all(args, argc, argv);
     read_environment(args);
     inherit_cluster(&args->cluster, argc, argv);
-    if (valid && check_endpoints(args)) {
+    if (valid && check_endpoints(args) && check_pipe(args)) {
         warn_about_bare_numbers(args);
         return true;
     }
@@ -426,11 +442,6 @@ const char *cli_fence(const struct cli_args *args, struct buffer *fence)
     target_add(fence, "%s:%s", lock, token ? token + 1 : "");
     free(lock);
     return target_text(fence);
-}
-
-static bool names_stdin(const char *file)
-{
-    return file && (strcmp(file, "-") == 0 || strcmp(file, "/dev/stdin") == 0);
 }
 
 int cli_open(const struct cli_args *args, const char **file)

@@ -1,24 +1,38 @@
 """The wrappers with --pipe. The test is the program at the other end."""
 
+import contextlib
 import json
 import os
 import signal
+import socket
 import subprocess
 
 import pytest
 
 from tests.support.client import keeper_of
-from tests.support.node import readable, until
+from tests.support.node import preloading, readable, until
 from tests.support.wrappers import get
 
 HOLDERS = {"lock job": "/v1/locks/job", "elect job": "/v1/elections/job", "member web a": "/v1/groups/web/members/a"}
 RIVALS = {"lock job": "/v1/locks/job/acquire?ttl=1h", "elect job": "/v1/elections/job/campaign?ttl=1h&candidate=rival",
           "once job": "/v1/once/job/begin?ttl=1h"}
 
+# A library that stops the wrapper just before it reads from the program.
+PAUSE_AT_READ = """#include <signal.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t read(int file, void *data, size_t size)
+{
+    static int reads;
+    if (file == 0 && !reads++) raise(SIGSTOP);
+    return syscall(SYS_read, file, data, size);
+}
+"""
+
 
 class Pipe:
-    def __init__(self, client, command):
-        self.process = client(*command.split(), "--pipe", stdin=subprocess.PIPE, text=False, bufsize=0)
+    def __init__(self, client, command, **options):
+        self.process = client(*command.split(), "--pipe", stdin=subprocess.PIPE, text=False, bufsize=0, **options)
 
     def read(self):
         return self.process.stdout.readline().decode()
@@ -50,7 +64,7 @@ class Pipe:
 
 @pytest.fixture
 def pipe(client):
-    return lambda command: Pipe(client, command)
+    return lambda command, **options: Pipe(client, command, **options)
 
 
 def post(node, path, body=None):
@@ -89,6 +103,13 @@ def test_a_holder_reads_its_token_and_its_time_and_ends_by_closing(node, pipe, c
 def test_a_command_and_a_pipe_exclude_each_other(run):
     code, message = run("lock", "job", "--endpoints", "127.0.0.1:1", "--pipe", "--", "true")
     assert code == 125 and "--pipe takes the place of a command" in message
+
+
+@pytest.mark.parametrize("command, environment", [
+    ("lock job --token-file -", {}), ("work jobs", {"COORDD_TOKEN_FILE": "/dev/stdin"}), ("member web a --cert -", {})])
+def test_credentials_cannot_come_through_the_pipe(pipe, command, environment):
+    code, message = pipe(command, environment=environment).close()
+    assert code == 125 and "--pipe needs standard input" in message
 
 
 @pytest.mark.parametrize("command", RIVALS)
@@ -256,3 +277,72 @@ def test_sigterm_ends_a_worker_after_its_task(node, pipe, grace, line, state):
         worker.until_stop()
     worker.send(line)
     assert worker.end()[0] == -signal.SIGTERM and task(node, id, state)
+
+
+def test_a_reply_allows_for_a_pause_of_the_wrapper_before_it_read_the_question(node, pipe, tmp_path):
+    library = tmp_path / "pause.so"
+    subprocess.run(["cc", "-shared", "-o", library, "-xc", "-"], input=PAUSE_AT_READ, text=True, check=True)
+    holder = pipe("lock job --ttl 6s", environment=preloading(library) | {"ASAN_OPTIONS": "verify_asan_link_order=0"})
+    assert int(holder.read())
+    holder.process.stdin.write(b"\r")  # The wrapper begins to read, and the question arrives during its pause.
+    os.waitid(os.P_PID, holder.process.pid, os.WSTOPPED)
+    keeper = keeper_of(holder.process)
+    os.kill(keeper, signal.SIGSTOP)
+    try:
+        until(lambda: is_free(node, "lock job"), "a rival has the lock", pause_s=0.1)
+        holder.send("")
+        holder.process.send_signal(signal.SIGCONT)
+        assert holder.read() == "0\n"
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(keeper, signal.SIGCONT)
+
+
+def test_done_counts_after_a_cancellation(node, pipe):
+    id, worker = enqueue(node), pipe("work jobs --tasks 1")
+    worker.task()
+    assert node.request("DELETE", f"/v1/queues/jobs/tasks/{id}")[0] < 300
+    worker.until_stop()
+    worker.send("done sent")
+    assert worker.end()[0] == 0 and get(node, f"/v1/queues/jobs/tasks/{id}")["result"] == "sent"
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("command", ["work jobs --tasks 1", "once job"])
+def test_done_counts_after_an_outage_while_the_grant_lasts(node, pipe, command):
+    id, program = enqueue(node), pipe(command + " --ttl 30s")
+    assert program.read() and program.ask()
+    node.signal(signal.SIGSTOP)
+    try:
+        program.until_stop()
+        program.send("done")
+    finally:
+        node.signal(signal.SIGCONT)
+    assert program.end()[0] == 0
+    assert get(node, "/v1/once/job" if "once" in command else f"/v1/queues/jobs/tasks/{id}")["state"] == "done"
+
+
+def test_a_worker_keeps_its_grace_period_if_all_processes_get_sigterm(node, pipe):
+    id, worker = enqueue(node), pipe("work jobs --ttl 6s --grace 1h", start_new_session=True)
+    worker.task()
+    os.killpg(worker.process.pid, signal.SIGTERM)
+    lefts = [worker.ask()]
+    until(lambda: lefts.append(worker.ask()) or not lefts[-1] or lefts[-1] > lefts[-2] + 500, "a renewal", pause_s=0.05)
+    assert all(lefts)
+    worker.send("done")
+    assert worker.end()[0] == -signal.SIGTERM and task(node, id, "done")
+
+
+def test_one_socket_serves_as_both_directions(node, client):
+    first, second = enqueue(node), enqueue(node, max_attempts=1)
+    ours, theirs = socket.socketpair()
+    with theirs:
+        worker = client("work", "jobs", "--ttl", "1h", "--pipe", stdin=theirs, stdout=theirs)
+    with ours, ours.makefile() as lines:
+        assert json.loads(lines.readline())["id"] == first
+        ours.sendall(b"done\n")
+        assert json.loads(lines.readline())["id"] == second
+        ours.sendall(b"ok\n")
+        assert lines.readline() == ""
+    assert worker.wait(120) == 125 and task(node, first, "done")
+    assert get(node, f"/v1/queues/jobs/tasks/{second}")["state"] == "ready"

@@ -247,8 +247,8 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     char reason[1024];
     int status = result->status;
     if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) {
-        cli_message(run->args, "task %s: stopped the command because the task's timeout was about to expire",
-                    task_id(run->context));
+        cli_message(run->args, "task %s: stopped the %s because the task's timeout was about to expire",
+                    task_id(run->context), run->args->pipe ? "program" : "command");
         /* Do not release the task. The timeout must count as an attempt, or a task that hangs would be
          * retried forever. */
         return false;

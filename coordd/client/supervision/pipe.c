@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +21,7 @@ static struct {
     struct buffer line, output, text; /* the unfinished line, the bytes to write, and the answer's text */
     size_t flushed;                   /* the part of `output` that has been written */
     size_t written;                   /* all bytes that have been written for this grant */
+    uint64_t ttl_ms;
     enum pipe_use use;
     enum pipe_answer answer;
     bool lent, stopped; /* The program has had a grant; it has been told to stop. */
@@ -75,9 +77,10 @@ static void flush(void)
     if (program.flushed == program.output.size) program.flushed = program.output.size = 0;
 }
 
-void pipe_begin(enum pipe_use use, struct slice line)
+void pipe_begin(enum pipe_use use, struct slice line, uint64_t ttl_ms)
 {
     program.use = use;
+    program.ttl_ms = ttl_ms;
     program.answer = PIPE_WORKING;
     program.lent = true;
     program.stopped = false;
@@ -100,6 +103,7 @@ static void reject(const struct cli_args *args, struct slice line, const char *r
     buffer_free(&shown);
     program.malformed = true;
     program.flushed = program.output.size = 0;
+    shutdown(STDOUT_FILENO, SHUT_WR); /* Standard input may be the same socket. */
     replace_with_null(STDOUT_FILENO);
 }
 
@@ -111,7 +115,7 @@ static enum pipe_answer answer_of(struct slice word)
     return program.use == PIPE_FOR_TASK && slice_is(word, "permanent") ? PIPE_PERMANENT : PIPE_WORKING;
 }
 
-static void handle_line(const struct cli_args *args, struct slice line, uint64_t left_ms)
+static void handle_line(const struct cli_args *args, struct slice line, uint64_t until_ms)
 {
     static const char *const rules[] = {
         [PIPE_FOR_HOLDER] = "it may send only empty lines; close the pipe to end the grant",
@@ -123,7 +127,10 @@ static void handle_line(const struct cli_args *args, struct slice line, uint64_t
     if (!is_working() || is_unread()) {
         reject(args, line, "it must first read its token or its next task");
     } else if (!line.size) {
-        buffer_printf(&program.output, "%llu\n", program.stopped ? 0ULL : left_ms);
+        uint64_t now = boot_ms();
+        program.stopped |= now >= until_ms;
+        buffer_printf(&program.output, "%llu\n",
+                      program.stopped ? 0ULL : lesser(until_ms - now, program.ttl_ms));
     } else if ((program.answer = answer_of(word)) == PIPE_WORKING) {
         reject(args, line, rules[program.use]);
     } else {
@@ -132,7 +139,7 @@ static void handle_line(const struct cli_args *args, struct slice line, uint64_t
 }
 
 /* An unfinished line at the end of the input is ignored, because the program may have died while writing it. */
-static void read_lines(const struct cli_args *args, uint64_t left_ms)
+static void read_lines(const struct cli_args *args, uint64_t until_ms)
 {
     char chunk[16384];
     ssize_t got = read(STDIN_FILENO, chunk, sizeof chunk);
@@ -141,7 +148,7 @@ static void read_lines(const struct cli_args *args, uint64_t left_ms)
         cli_message(args, "ignoring the program's last line, because it does not end with a line break");
     for (ssize_t i = 0; i < got && !program.malformed; i++) {
         if (chunk[i] == '\n') {
-            handle_line(args, buffer_slice(&program.line), left_ms);
+            handle_line(args, buffer_slice(&program.line), until_ms);
             program.line.size = 0;
         } else if (program.line.size < LINE_BYTES_MAX) {
             buffer_add_byte(&program.line, (uint8_t)chunk[i]);
@@ -163,14 +170,15 @@ void pipe_wait(int other, int ms)
     poll(all, sizeof all / sizeof *all, program.closed && is_working() ? 0 : ms);
 }
 
-enum pipe_answer pipe_serve(const struct cli_args *args, uint64_t left_ms)
+enum pipe_answer pipe_serve(const struct cli_args *args, uint64_t until_ms)
 {
     /* A holder hears of a stop without asking. A worker would take that line for its next task. */
-    if (!left_ms && !program.stopped && is_working() && program.use != PIPE_FOR_TASK)
+    bool stops = boot_ms() >= until_ms;
+    if (stops && !program.stopped && is_working() && program.use != PIPE_FOR_TASK)
         buffer_add_text(&program.output, "0\n");
-    program.stopped |= !left_ms;
+    program.stopped |= stops;
     flush();
-    if (!program.closed && is_ready(STDIN_FILENO, input_events())) read_lines(args, left_ms);
+    if (!program.closed && is_ready(STDIN_FILENO, input_events())) read_lines(args, until_ms);
     flush();
     if (program.closed && is_working()) program.answer = is_unread() ? PIPE_UNREAD : PIPE_CLOSED;
     return program.answer;

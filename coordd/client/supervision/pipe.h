@@ -33,12 +33,14 @@ enum pipe_answer {
     PIPE_UNREAD /* The program has closed the pipe without learning of the grant. */
 };
 
-/* Lends a grant to the program. `line` is its token or its task, without a line break. */
-void pipe_begin(enum pipe_use use, struct slice line);
+/* Lends a grant to the program. `line` is its token or its task, without a line break. No reply exceeds `ttl_ms`,
+ * although a member has no deadline. */
+void pipe_begin(enum pipe_use use, struct slice line, uint64_t ttl_ms);
 /* Returns when pipe_serve has something to do, when `other` is readable, or after `ms`. */
 void pipe_wait(int other, int ms);
-/* Handles the lines that have arrived. `left_ms` is how long the program may work, and is 0 if it must stop. */
-enum pipe_answer pipe_serve(const struct cli_args *args, uint64_t left_ms);
+/* Handles the lines that have arrived. The program may work until the boot_ms time `until_ms`. A duration would be
+ * too long if this process were paused before it reads a question. */
+enum pipe_answer pipe_serve(const struct cli_args *args, uint64_t until_ms);
 /* Returns the result or the error of the answer, truncated to PIPE_TEXT_MAX. */
 struct slice pipe_text(void);
 

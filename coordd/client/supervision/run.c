@@ -74,20 +74,19 @@ static _Noreturn void exit_after_release(pid_t supervisor, int number)
     signals_exit(number);
 }
 
-/* The supervisor sets `stopping` before it removes the deadlines, so they are read first. A member may work during
- * an outage, and has no deadline. */
-static uint64_t left_ms(const struct run *run, struct shared *shared)
+/* The supervisor sets `stopping` before it removes the deadlines, so they are read first. */
+static uint64_t work_until_ms(struct shared *shared)
 {
-    uint64_t stop_ms = atomic_load(&shared->stop_ms), now = boot_ms();
-    if (atomic_load(&shared->stopping) || atomic_load(&shared->interrupted) || now >= stop_ms) return 0;
-    return lesser(stop_ms - now, run->lease.ttl_ms);
+    uint64_t stop_ms = atomic_load(&shared->stop_ms);
+    if (atomic_load(&shared->stopping) || atomic_load(&shared->interrupted)) return 0;
+    return stop_ms;
 }
 
 /* This process may have been stopped, or the machine suspended, since the grant was received. */
 static void lend_grant(const struct run *run, struct shared *shared, pid_t supervisor)
 {
-    if (left_ms(run, shared)) {
-        pipe_begin(run->pipe_use, run->pipe_line);
+    if (boot_ms() < work_until_ms(shared)) {
+        pipe_begin(run->pipe_use, run->pipe_line, run->lease.ttl_ms);
         return;
     }
     shared->result.lost = true;
@@ -99,7 +98,7 @@ static void lend_grant(const struct run *run, struct shared *shared, pid_t super
 static void serve_program(const struct run *run, struct shared *shared, pid_t supervisor, int signals, int ms)
 {
     pipe_wait(signals, ms);
-    enum pipe_answer answer = pipe_serve(run->args, left_ms(run, shared));
+    enum pipe_answer answer = pipe_serve(run->args, work_until_ms(shared));
     if (atomic_load(&shared->answer) != PIPE_WORKING) return;
     bool changed = atomic_exchange(&shared->malformed, pipe_is_malformed()) != pipe_is_malformed();
     shared->text_size = pipe_text().size;

@@ -112,6 +112,8 @@ bool shared_take_answer(struct shared *shared, struct run *run)
 bool shared_finish(struct shared *shared, struct run *run, struct client *client)
 {
     bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
+    /* Unlike the exit of a stopped command, `done` shows that the work is complete. The cluster checks the token. */
+    if (shared->result.answer == PIPE_DONE) shared->result.lost = false;
     return !abandoned && run->finish(run, client, &shared->result);
 }
 
@@ -244,6 +246,8 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
     }
     if (number == SIGTERM && supervisor->grace_end_ms && forwarded) return;
     if (signals_is_termination(number)) result->in_grace = false;
+    /* A program that has survived the signal to its process group keeps its grace period. */
+    if (number == SIGTERM && supervisor->grace_end_ms && supervisor->run->args->pipe) return;
     if (deliver) signal_command(supervisor, number);
 }
 
