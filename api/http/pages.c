@@ -2,6 +2,7 @@
 
 #include "api/http/console.h"
 #include "api/http/manual.h"
+#include "api/http/openapi_page.h"
 #include "api/http/traffic_pages.h"
 #include "api/metrics/capacity_view.h"
 #include "api/server/server.h"
@@ -126,12 +127,6 @@ static struct reply write_capacity(struct page_request *request, struct buffer *
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_openapi(struct page_request *request, struct buffer *body)
-{
-    buffer_add_slice(body, buffer_slice(&request->pages->openapi));
-    return (struct reply){.status = 200, .type = "application/json"};
-}
-
 static struct reply write_console(struct page_request *request, struct buffer *body)
 {
     struct reply reply = console_reply(request->path, request->if_none_match, body);
@@ -147,7 +142,7 @@ static const struct page all[] = {
     {"/livez", .open = true, .vital = true, .write = write_live},
     {"/version", .write = write_version},
     {"/metrics", .vital = true, .metrics = true, .write = write_metrics},
-    {"/v1/openapi.json", .write = write_openapi},
+    {"/v1/openapi.json", .write = page_write_openapi},
     {"/v1/stats", .metrics = true, .write = write_stats},
     {"/v1/capacity", .vital = true, .metrics = true, .write = write_capacity},
     {"/v1/clients", .traffic = true, .write = page_write_clients},

@@ -25,7 +25,7 @@ static void parameter(struct json *json, const char *name, const struct field *f
     schema_url_input(json, field);
     json_close(json, '}');
     if (field->type == FIELD_TEXTS || field->type == FIELD_LEASES) schema_true(json, "explode", false);
-    schema_about(json, field);
+    schema_input_about(json, field);
     example_field(json, example_parameter(example, name));
     json_close(json, '}');
 }
@@ -161,6 +161,15 @@ static bool has_body(const struct route *route)
     return route->operation->path && strcmp(route->operation->method, "GET") != 0;
 }
 
+static const char *body_kind(const struct route *route)
+{
+    const struct record *args = route->operation->args;
+    if (!has_json_body(route->operation)) return "value";
+    for (size_t i = 0; i < args->field_count; i++)
+        if (schema_is_input(route, &args->fields[i])) return "arguments";
+    return "empty";
+}
+
 static void request_body(struct json *json, const struct route *route, const struct example *example)
 {
     char name[SCHEMA_NAME_SIZE];
@@ -205,6 +214,7 @@ static void one_operation(struct json *json, const struct route *route, const st
     required(json, route);
     if (has_body(route)) {
         char name[SCHEMA_NAME_SIZE];
+        json_string_field(json, "x-body", body_kind(route));
         json_key(json, "requestBody");
         json_open(json, '{');
         schema_ref(json, "requestBodies", schema_name(name, operation->name, "request"));

@@ -156,15 +156,46 @@ static void items_schema(struct json *json, const struct field *field, bool inpu
     json_close(json, '}');
 }
 
+static bool has_default(const struct field *field)
+{
+    return (field->initial || field->type == FIELD_ZONE) && !(field->flags & FIELD_CHANGES);
+}
+
+/* Returns NULL if the default is a number. */
+static const char *default_word(const struct field *field)
+{
+    if (field->type == FIELD_ZONE) return "UTC";
+    return field->type == FIELD_CHOICE ? field->choices[field->initial - 1] : NULL;
+}
+
+/* The keyword "default" would make generated clients send the value, both in the query string and in the body. */
 static void initial_member(struct json *json, const struct field *field)
 {
-    if (!field->initial || (field->flags & FIELD_CHANGES)) return;
-    if (field->type == FIELD_CHOICE)
-        json_string_field(json, "default", field->choices[field->initial - 1]);
-    else if (field->flags & FIELD_SIGNED)
-        json_int_field(json, "default", (int64_t)field->initial);
+    if (!has_default(field)) return;
+    if (default_word(field))
+        json_string_field(json, "x-default", default_word(field));
     else
-        json_uint_field(json, "default", field->initial);
+        json_int_field(json, "x-default", (int64_t)field->initial);
+}
+
+void schema_input_about(struct json *json, const struct field *field)
+{
+    if (!field->about || !has_default(field)) {
+        schema_about(json, field);
+        return;
+    }
+    struct buffer text = {0};
+    long long number = (long long)field->initial;
+    buffer_printf(&text, "%s Default: `", field->about);
+    if (default_word(field))
+        buffer_add_text(&text, default_word(field));
+    else if (field->type == FIELD_DURATION)
+        buffer_printf(&text, number % 1000 ? "%lldms" : "%llds", number % 1000 ? number : number / 1000);
+    else
+        buffer_printf(&text, "%lld", number);
+    buffer_add_text(&text, "`.");
+    json_text_field(json, "description", buffer_slice(&text));
+    buffer_free(&text);
 }
 
 /* Members of the schema of an argument. */
@@ -201,8 +232,6 @@ void schema_input(struct json *json, const struct field *field)
         json_string_field(json, "type", "string");
         json_string_field(json, "format", field->type == FIELD_CRON ? "cron" : "time-zone");
         json_uint_field(json, "maxLength", 255);
-        if (field->type == FIELD_ZONE && !(field->flags & FIELD_CHANGES))
-            json_string_field(json, "default", "UTC");
         break;
     case FIELD_TEXTS:
     case FIELD_LEASES:
@@ -358,7 +387,7 @@ static void input_properties(struct json *json, const struct record *record, con
         struct field shown = schema_field(record, field);
         json_open_field(json, field->name, '{');
         input_or_null(json, &shown);
-        schema_about(json, field);
+        schema_input_about(json, &shown);
         json_close(json, '}');
     }
 }

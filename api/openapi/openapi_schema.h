@@ -17,6 +17,8 @@ void schema_title(struct json *json, const char *stem, const char *suffix);
 /* Adds the permission and the cluster feature level of an operation. */
 void schema_operation_facts(struct json *json, const struct operation *operation);
 void schema_about(struct json *json, const struct field *field);
+/* Like schema_about, for an argument, whose description ends with its default. */
+void schema_input_about(struct json *json, const struct field *field);
 
 /* Returns whether a client sends the field in the body or the query string. */
 bool schema_is_input(const struct route *route, const struct field *field);

@@ -151,7 +151,7 @@ def test_each_setting_changes_alone_and_goes_back(client, name, kind, query):
     for field, schema in properties.items():
         if field in ("if_match", "paused", "draining"):
             continue
-        assert "default" not in schema and "default" not in schema.get("oneOf", [{}])[0], field
+        assert "x-default" not in schema and "x-default" not in schema.get("oneOf", [{}])[0], field
         old = next((before[shown] for shown in (field, field + "_ms", field + "_percent") if shown in before), None)
         after = settings(ask(client, "PATCH", path, {field: another(schema, old)}))
         changed = {key for key in after if after[key] != before.get(key)} - follows

@@ -12,6 +12,7 @@ from tests.reference.metrics import metrics_page
 from tests.reference.operations import common_parameters, pages as operation_pages, paging_tables
 from tests.reference.problems import problems_page
 from tests.support.cluster import free_ports
+from tests.support.document import declare_defaults
 from tests.support.node import TOP, Client, Node
 
 REFERENCE = TOP / "api/guide/reference"
@@ -33,7 +34,7 @@ def all_pages(directory):
         # The request metrics have samples only after a request.
         node.request("GET", "/version")
         Client(etcd_port).request("POST", "/v3/maintenance/status", "{}")
-        document = node.request("GET", "/v1/openapi.json")[2]
+        document = declare_defaults(node.request("GET", "/v1/openapi.json")[2])
         general = {"errors.md": errors_page(document), "settings.md": settings_page(), "commands.md": commands_page(),
                    "metrics.md": metrics_page(node), "limits.md": limits_page(document),
                    "problems.md": problems_page(node.request("GET", "/metrics")[2])}

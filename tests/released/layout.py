@@ -1,6 +1,6 @@
 """Makes the specifications of versions before 0.5.0 comparable with the current one, which has a different layout."""
 
-import copy
+from tests.support.document import declare_defaults
 
 DURATION = "^[0-9Pp]"
 OLD_DURATIONS = ("^[0-9]+(ms|s|m|h|d)?$", "^(?![0-9]+(ms|s|m|h|d)?$)[0-9Pp]")  # Their union is DURATION.
@@ -64,7 +64,7 @@ def without_presentation(document):
 
 
 def comparable(old, new):
-    old, new = copy.deepcopy(old), copy.deepcopy(new)
+    old, new = declare_defaults(old), declare_defaults(new)
     if "requestBodies" not in old["components"]:
         correct_old(old)
         lay_out_as_old(new)

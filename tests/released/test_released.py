@@ -103,11 +103,12 @@ def test_the_comparison_notices_what_is_lost(tmp_path):
     body = components["requestBodies"]["lock_acquire_request"]["content"]["application/json"]["schema"]["properties"]
     del body["owner"], components["schemas"]["lock_grant"]["properties"]["token"]
     body["priority"]["maximum"] -= 1
+    body["mode"]["x-default"] = "shared"
     components["schemas"]["lock_acquire_error"]["allOf"][1]["properties"].clear()
     del new["paths"]["/v1/queues/{queue}/claim"]["post"]["x-plain-text"]
     found = " ".join(losses(*comparable(old, new)) - before)
     for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "acquire/post/responses/default",
-                 "text/plain"):
+                 "text/plain", "mode/default"):
         assert part in found
 
 

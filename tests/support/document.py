@@ -31,6 +31,19 @@ def resolve(document, schema):
     return schema
 
 
+def declare_defaults(node):
+    """Returns a copy that has each default in the keyword `default`, and not in its description."""
+    if isinstance(node, list):
+        return [declare_defaults(child) for child in node]
+    if not isinstance(node, dict):
+        return node
+    copy = {"default" if key == "x-default" else key: declare_defaults(child) for key, child in node.items()}
+    if "description" in node and ("x-default" in node or "x-default" in node.get("schema", {})):
+        copy["description"], count = re.subn(r" Default: `[^`]+`\.$", "", node["description"])
+        assert count, f"this description lacks its default: {node['description']}"
+    return copy
+
+
 def check(document, schema, value, where):
     """The parts of JSON Schema that the document uses."""
     schema = resolve(document, schema)

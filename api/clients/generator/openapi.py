@@ -104,7 +104,7 @@ class Reader:
         return Operation(
             name, method.upper(), path, self.record(pascal_case(name) + "Args", properties, required), self.result(name, content),
             raw_body="value" if raw else "", keyed=any(each["name"] == "Idempotency-Key" for each in parameters),
-            not_modified="304" in spec["responses"], default_wait_ms=properties.get("wait", {}).get("default", 0))
+            not_modified="304" in spec["responses"], default_wait_ms=properties.get("wait", {}).get("x-default", 0))
 
     def transaction_step(self, name: str, schema: Json) -> Operation:
         properties = {key: value for key, value in schema["properties"].items() if key != "op"}

@@ -65,8 +65,8 @@ static void arguments_are_parameters(void **state)
     assert_string_equal(text(parameter(take, "owner"), "in"), "query");
     assert_int_equal(json_integer_value(at(parameter(take, "owner"), "schema|maxLength")), 40);
     assert_int_equal(json_integer_value(at(parameter(take, "count"), "schema|maximum")), 10);
-    assert_int_equal(json_integer_value(at(parameter(take, "count"), "schema|default")), 1);
-    assert_string_equal(text(parameter(take, "mode"), "schema|default"), "exclusive");
+    assert_int_equal(json_integer_value(at(parameter(take, "count"), "schema|x-default")), 1);
+    assert_string_equal(text(parameter(take, "mode"), "schema|x-default"), "exclusive");
     assert_string_equal(text(parameter(take, "mode"), "schema|enum|1"), "shared");
     assert_int_equal(json_integer_value(at(parameter(take, "ttl"), "schema|oneOf|1|minimum")), 500);
     assert_true(json_is_false(at(parameter(take, "names"), "explode")));
