@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clients import generators
 from tests.support.node import Node
 from tests.support.npm import npm_install
 
@@ -55,3 +56,22 @@ def test_a_generated_typescript_client_compiles_and_works(node, project):
     options = ["--strict", "--target", "es2022", "--module", "nodenext", "--skipLibCheck"]
     run(project, modules / ".bin/tsc", *options, "openapi_client.ts")
     run(project, "node", "openapi_client.js", f"http://127.0.0.1:{node.port}", SECRET)
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("language", ["python", "php", "rust"])
+def test_a_client_that_is_generated_from_the_simple_form_works(node, tmp_path, language):
+    def call(method, path, body=None):
+        status, _, answer = node.request(method, path, body, {"Authorization": f"Bearer {SECRET}"})
+        assert status < 300, answer
+        return answer
+
+    call("PUT", f"/v1/kv/{language}/a", "blue")
+    call("PUT", f"/v1/kv/{language}/b", b"\xff")
+    (tmp_path / "openapi.json").write_text(json.dumps(call("GET", "/v1/openapi.json?form=simple")))
+    program = getattr(generators, language)(tmp_path)
+    lines = run(tmp_path, *program, f"http://127.0.0.1:{node.port}", SECRET, language).splitlines()
+    token = call("GET", f"/v1/locks/{language}")["token"]
+    assert lines == [str(token), f"lock_held {language}", "blue", f"{language}/a blue /w=="]
+    assert call("GET", f"/v1/kv?prefix={language}")["keys"][0]["value"] == "written"
+    assert call("GET", f"/v1/queues/{language}/tasks/1")["result"] == 21
