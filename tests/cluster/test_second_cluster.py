@@ -220,3 +220,18 @@ def test_the_only_voter_is_advised_to_join_its_observer(tmp_path: Path) -> None:
         cluster.join("n2", "n1", "--observer")
         risks = until(lambda: problems(cluster, "n1", "bootstrap_risk"), "the diagnosis", pause_s=0.05)
         assert list(risks) == ["n1"] and risks["n1"].endswith(f"join = {cluster.address('n2')}")
+
+
+def test_a_claimed_node_does_not_keep_a_newcomer_serving(tmp_path: Path) -> None:
+    with grown(tmp_path, 1, 3) as (cluster, token):
+        cluster.kill9(*cluster.nodes)
+        empty(cluster, "n1")
+        cluster.restart("n1")
+        cluster.join("n4", "n1")
+        all_vote(cluster)
+        assert cluster["n4"].request("GET", "/v1/kv/order")[0] == 404
+        cluster.launch("n2", "n3")
+        rejects(cluster, "n1", CLAIMED)
+        until(lambda: cluster.ask("n4", "GET", "/v1/kv/order")[0] == 503, "n4 stops serving", limit_s=40, pause_s=0.05)
+        assert cluster.ask("n4", "POST", "/v1/locks/job/acquire", timeout_s=30)[0] in (503, 504)
+        assert holds(cluster, "n2", "job", token)

@@ -136,6 +136,11 @@ bool foreign_peers_have_claimed(const struct node *node)
     return node->cluster.foreign_peers.state == BELONGING_YIELD;
 }
 
+bool foreign_peers_ignore(const struct node *node, uint64_t member)
+{
+    return foreign_peers_have_claimed(node) && !addresses_named(node, node_member_name(node, member));
+}
+
 void foreign_peers_report(struct node *node, struct symptom_report *report)
 {
     if (foreign_peers_have_claimed(node))
