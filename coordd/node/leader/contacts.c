@@ -9,7 +9,7 @@
 enum {
     REQUEST_HEARTBEATS = 2, /* The pause between two requests for a copy. */
     SMALL_COPY = 400,       /* A copy of this many leases does not keep a link busy. */
-    LEASES_PER_MS = 50,     /* The leader sends copies at this rate at most. */
+    LEASES_PER_MS = 50,     /* The leader sends copies at this rate at most, except before a transfer. */
     RECENT_BYTES_MAX = 1024 * 1024,
     RENEWALS_MAX = 400000 /* The most leases that fit into one announcement. */
 };
@@ -144,6 +144,24 @@ static void announce(struct node *node, uint64_t round)
     if (count) contacts->renewed.size = 0;
 }
 
+static void answer_request(struct node *node, struct copy_request *request)
+{
+    send_copy(node, request->from, node->leader.term, request->nonce);
+    *request = (struct copy_request){0};
+}
+
+/* The election that follows a transfer needs the copies of a quorum, so the rate limit does not apply. */
+static void answer_waiting_voters(struct node *node)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    for (size_t i = 0; i < config->member_count; i++) {
+        struct copy_request *request = &node->leader.contacts.requests[i];
+        if (config->members[i].membership == RAFT_VOTER && request->from == config->members[i].node &&
+            node->now_ms <= request->at_ms + node->settings.election_ms)
+            answer_request(node, request);
+    }
+}
+
 void contacts_send_message(struct node *node, const struct raft_message *message)
 {
     const struct contacts *contacts = &node->leader.contacts;
@@ -152,6 +170,7 @@ void contacts_send_message(struct node *node, const struct raft_message *message
     bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
     if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
         announce(node, is_new ? message->round : contacts->round);
+    if (message->kind == RAFT_TIMEOUT_NOW && leads && contacts->complete) answer_waiting_voters(node);
     /* The copy also accompanies a rejected vote, because a rejection too shows that this node has
      * persisted the term and acknowledges no earlier leader. */
     bool covers_earlier_terms = contacts->term < message->term ? contacts->complete : contacts->previous;
@@ -162,12 +181,16 @@ void contacts_send_message(struct node *node, const struct raft_message *message
 void contacts_receive_request(struct node *node, uint64_t from, const struct wire_contacts_request *request)
 {
     struct contacts *contacts = &node->leader.contacts;
-    if (!node->leader.term || !contacts->complete || !request->nonce || node->now_ms < contacts->next_ms)
-        return;
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    const struct raft_member *member = raft_config_member(config, from);
+    if (!member || !request->nonce) return;
+    struct copy_request *waiting = &contacts->requests[member - config->members];
+    *waiting = (struct copy_request){from, request->nonce, node->now_ms};
+    if (!node->leader.term || !contacts->complete || node->now_ms < contacts->next_ms) return;
     /* A large copy may still be on its way. */
     if (contacts->times.count > SMALL_COPY && peers_is_busy(node->peers, from, PEER_URGENT)) return;
     contacts->next_ms = node->now_ms + contacts->times.count / LEASES_PER_MS;
-    send_copy(node, from, node->leader.term, request->nonce);
+    answer_request(node, waiting);
 }
 
 /* --- on a follower --- */

@@ -16,6 +16,10 @@
 
 enum { CONTACTS_MAX = 200000 /* The most leases whose times fit into one frame. */ };
 
+struct copy_request {
+    uint64_t from, nonce, at_ms;
+};
+
 struct contacts {
     struct map times; /* Maps a lease to a time that is not before its last renewal. */
     bool complete;    /* `times` covers every renewal of the read rounds up to `round` of `term`. */
@@ -29,6 +33,8 @@ struct contacts {
     uint64_t nonce;        /* Identifies this process's requests for a copy. */
     uint64_t next_ms;      /* The earliest time for the next request or, on the leader, the next response. */
     struct buffer renewed; /* On the leader, the leases (uint64_t) to announce with the next read round. */
+    /* On the leader, the latest unanswered request of each member, by its position in the configuration. */
+    struct copy_request requests[RAFT_MEMBERS_MAX];
     /* Entries can overtake a requested copy. These are the changes (struct lease_change) that a follower has
      * applied after the index `recent_after`, which is 0 unless it awaits a copy. */
     struct buffer recent;

@@ -354,6 +354,35 @@ static void a_copy_that_arrives_after_the_leader_began_is_ignored(void **state)
     assert_int_equal(lease_clock_remaining(candidate->leases, lease, candidate->now_ms), TTL_MS);
 }
 
+/* The leader limits the rate of its copies, and both followers ask for one after each election. */
+static void a_transfer_first_serves_the_voters_that_wait_for_a_copy(void **state)
+{
+    (void)state;
+    struct raft_message transfer = {.kind = RAFT_TIMEOUT_NOW, .to = 2, .term = fake.raft.status.term};
+    old_leader->leader.contacts.next_ms = old_leader->now_ms + 1000;
+    for (struct node *node = candidate; node <= voter; node++) {
+        restart(node);
+        assert_null(request_copy(node, old_leader));
+    }
+    contacts_send_message(old_leader, &transfer);
+    for (struct node *node = candidate; node <= voter; node++) {
+        const struct wire_contacts *copy = fake_take_frame(node->identity.node, WIRE_CONTACTS);
+        assert_non_null(copy);
+        contacts_receive_copy(node, 1, copy);
+    }
+    contacts_send_message(old_leader, &transfer);
+    assert_null(fake_take_frame(candidate->identity.node, WIRE_CONTACTS));
+    assert_int_equal(elect(candidate, voter), TTL_MS - 5000);
+}
+
+static void a_transfer_sends_no_copy_to_a_voter_that_has_one(void **state)
+{
+    (void)state;
+    contacts_send_message(
+        old_leader, &(struct raft_message){.kind = RAFT_TIMEOUT_NOW, .to = 2, .term = fake.raft.status.term});
+    assert_null(fake_take_frame(candidate->identity.node, WIRE_CONTACTS));
+}
+
 /* --- tests in which the old leader has restarted and takes part in the election --- */
 
 static void restart_old_leader(void)
@@ -452,6 +481,8 @@ int main(void)
         TEST(a_restarted_winner_does_not_shorten_a_lease_that_a_later_entry_touched),
         TEST(the_old_leader_knows_a_renewal_that_the_winner_missed),
         TEST(no_copy_accompanies_a_pre_vote),
+        TEST(a_transfer_first_serves_the_voters_that_wait_for_a_copy),
+        TEST(a_transfer_sends_no_copy_to_a_voter_that_has_one),
         TEST(a_copy_that_arrives_after_the_leader_began_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
