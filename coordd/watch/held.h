@@ -24,10 +24,10 @@ struct held {
     uint64_t token;
     uint64_t arrived_ms;        /* when the node received the request */
     uint64_t max_hold_until_ms; /* the earliest time at which max_hold may end the grant, or UINT64_MAX */
-    /* The end of the session that the last keepalive was based on, or 0 once the holder has closed the stream. */
-    uint64_t reported_until_ms;
-    struct timer release; /* in watches->lingering */
-    bool dismissed;       /* The holder has been sent `end`, and gets no further keepalive. */
+    uint64_t reported_until_ms; /* the end of the session that the last keepalive was based on */
+    uint64_t promised_ms;       /* the latest time in any event, or 0 once the holder has closed the stream */
+    struct timer release;       /* in watches->lingering */
+    bool dismissed;             /* The holder has been sent `end`, and gets no further keepalive. */
 };
 
 /* The call must have been granted. */

@@ -51,7 +51,7 @@ void watches_open(struct watches *watches, struct call *call);
  * Returns true if this call has ended any. */
 bool watches_session(struct watches *watches, uint64_t session, uint64_t until_ms);
 /* Returns a list of the grants whose streams have ended, and on which no holder can rely any more: it has closed the
- * stream, or the time in its last keepalive has passed. The caller undoes and frees them. */
+ * stream, or the times in its events have passed. The caller undoes and frees them. */
 struct held *watches_ended(struct watches *watches);
 /* Decides whether a QUERY that has just run in `apply` must wait. Returns true if nothing has changed
  * since the client's revision, or if its condition does not hold yet; the call is then kept until that

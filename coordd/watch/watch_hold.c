@@ -4,7 +4,9 @@
  * the grant, with each heartbeat, and whenever a leader has confirmed a renewal of the node's session. A
  * client stops when the time in its last keepalive has passed (api/guide/clients.md has the rule).
  *
- * That time is a promise. Unless the client closes the stream, the node does not release the grant before it. */
+ * That time is a promise, like the one in the `held` event. The node releases the grant earlier only if the client
+ * closes the stream. */
+#include "base/min_max.h"
 #include "coord/level.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -23,6 +25,7 @@ static void add_keepalive(const struct watches *watches, struct held *held, uint
     uint64_t expires_in_ms = until_ms > from_ms ? until_ms - from_ms : 0;
     stream_keepalive(revision, expires_in_ms, elapsed_ms, form, text);
     held->reported_until_ms = watches->session_until_ms;
+    held->promised_ms = larger(held->promised_ms, held->reported_until_ms);
 }
 
 static bool sends_keepalives(const struct watches *watches)
@@ -38,7 +41,7 @@ static void add_ended(struct watches *watches, struct held *held)
 
 static bool is_promised(const struct watches *watches, const struct held *held)
 {
-    return held->reported_until_ms > watches->view.now_ms;
+    return held->promised_ms > watches->view.now_ms;
 }
 
 void holds_end_lingering(struct watches *watches, uint64_t by_ms)
@@ -65,6 +68,7 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
                           .shape = call->response.shape,
                           .data = call->response.result};
     struct buffer text = {0};
+    held->promised_ms = call->work.ttls_from_ms + record_number(event.shape, event.data, "expires_in_ms");
     send_text(watches, &call->arena, &event, "held", false, call->request.form, &text);
     if (sends_keepalives(watches)) add_keepalive(watches, held, event.revision, call->request.form, &text);
     struct chunk *chunk = chunk_take(&text);
@@ -121,7 +125,7 @@ void hold_let_go(struct watches *watches, struct watcher *watcher)
     if (watcher->over)
         held_free(watcher->held);
     else if (is_promised(watches, watcher->held))
-        heap_set(&watches->lingering, &watcher->held->release, watcher->held->reported_until_ms);
+        heap_set(&watches->lingering, &watcher->held->release, watcher->held->promised_ms);
     else
         add_ended(watches, watcher->held);
 }

@@ -175,6 +175,7 @@ static void a_stream_ends_before_the_session_may_be_over(void **state)
     turn(world, 9000);
     assert_true(stream.last);
     says(&stream, "\"lost\"");
+    turn(world, 11000); /* The time in its `held` event has passed. */
     is_given_back(world);
 }
 
@@ -192,7 +193,7 @@ static void a_stream_ends_with_the_session_it_holds_by(void **state)
     assert_true(stream.last);
     says(&stream, "\"lost\"");
     assert_null(watches_ended(world->watches));
-    turn(world, 9000); /* The time in its keepalive has passed. */
+    turn(world, 11000);
     is_given_back(world);
     /* No hold stream is left to end. */
     assert_false(watches_session(world->watches, open_session(world), 20000));
@@ -318,7 +319,7 @@ static void keepalives_begin_when_the_level_rises(void **state)
     says(&stream, "keepalive");
 }
 
-/* Returns the number of the stream. Its keepalive lasts until the time 9000. */
+/* Returns the number of the stream. Its keepalive lasts until the end of the session. */
 static uint64_t hold_and_stop(struct world *world, struct stream *stream)
 {
     struct call *call = hold(world, "a", stream);
@@ -349,13 +350,14 @@ static void a_grant_outlasts_a_stream_that_the_node_closes(void **state)
 {
     struct world *world = *state;
     struct stream stream = {0};
+    watches_session(world->watches, world->session, 12000);
     hold_and_stop(world, &stream);
     watches_stop(world->watches);
-    turn(world, 8999);
+    turn(world, 11999);
     assert_true(stream.last);
     assert_null(watches_ended(world->watches));
-    assert_int_equal(watches_next_ms(world->watches), 9000);
-    turn(world, 9000);
+    assert_int_equal(watches_next_ms(world->watches), 12000);
+    turn(world, 12000);
     is_given_back(world);
 }
 
@@ -369,12 +371,36 @@ static void a_grant_outlasts_a_stream_that_the_api_thread_ends(void **state)
     assert_null(watches_ended(world->watches));
 }
 
+/* The grant touches the session, so its `held` event reports more time than the first keepalive. */
+static void a_grant_outlasts_the_time_in_its_held_event(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    struct call *call = hold(world, "a", &stream);
+    uint64_t number = call->number;
+    turn(world, 1010);
+    is_answered(call, OUTCOME_OK);
+    says(&stream, "\"expires_in_ms\":10000");
+    watches_drop_hold(world->watches, number);
+    turn(world, 10999);
+    assert_null(watches_ended(world->watches));
+    turn(world, 11000);
+    is_given_back(world);
+}
+
 static void a_stopping_node_releases_a_grant_that_had_no_keepalive(void **state)
 {
     struct world *world = *state;
     struct stream stream = {0};
     level_begin(world->rows, WATCH_KEEPALIVE_LEVEL - 1);
-    hold_and_stop(world, &stream);
+    struct call *call = hold(world, "a", &stream);
+    turn(world, 1010);
+    is_answered(call, OUTCOME_OK);
+    watches_session(world->watches, world->session, 13000);
+    turn(world, 11000); /* The time in its `held` event has passed. */
+    watches_stop(world->watches);
+    turn(world, 11010);
+    says(&stream, "\"end\"");
     assert_true(stream.last);
     is_given_back(world);
 }
@@ -436,6 +462,7 @@ int main(void)
         TEST(a_stopping_node_releases_a_grant_when_the_holder_closes_its_stream),
         TEST(a_grant_outlasts_a_stream_that_the_node_closes),
         TEST(a_grant_outlasts_a_stream_that_the_api_thread_ends),
+        TEST(a_grant_outlasts_the_time_in_its_held_event),
         TEST(a_stopping_node_releases_a_grant_that_had_no_keepalive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
