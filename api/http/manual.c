@@ -24,7 +24,6 @@ static const char *moved_to(struct slice path)
         {MANUAL_PATH "cluster.md", "architecture.md"},
         {MANUAL_PATH "commits.md", "more-primitives.md#two-phase-commits"},
         {MANUAL_PATH "counters.md", "more-primitives.md#counters"},
-        {MANUAL_PATH "fencing.md", "grants.md#fencing"},
         {MANUAL_PATH "latches.md", "more-primitives.md#latches"},
         {MANUAL_PATH "leases.md", "grants.md#leases"},
         {MANUAL_PATH "limits.md", "sizing.md#overload"},

@@ -142,8 +142,8 @@ def test_the_index_lists_every_page_with_its_title_and_first_sentence(node):
 
 
 def test_the_pages_of_earlier_releases_lead_to_their_new_homes(node):
-    for name in ("barriers", "breakers", "cluster", "commits", "counters", "fencing", "latches", "leases", "limits", "once",
-                 "rates", "transactions", "wrappers"):
+    for name in ("barriers", "breakers", "cluster", "commits", "counters", "latches", "leases", "limits", "once", "rates",
+                 "transactions", "wrappers"):
         status, headers, text = node.request("GET", f"/guide/{name}.md?a=b")
         assert status == 301 and f"]({headers['Location']})" in text, name
         page, anchor = urldefrag(headers["Location"])  # It is relative, so that it works behind a path prefix.
