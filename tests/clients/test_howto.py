@@ -5,6 +5,7 @@ tests/api/test_guide.py runs the shell commands on these pages.
 
 import contextlib
 import re
+import signal
 import subprocess
 
 import pytest
@@ -17,8 +18,9 @@ PROGRAMS = {"run-one-job": ["job"], "elect-a-leader": ["leader"], "worker-pool":
 
 
 class Programs:
-    def __init__(self, commands, node):
+    def __init__(self, commands, node, language):
         self.commands, self.node = commands, node
+        self.status_at_sigterm = 128 + signal.SIGTERM if language == "java" else 0  # A JVM sets it after its shutdown hooks.
 
     @contextlib.contextmanager
     def started(self, name):
@@ -33,6 +35,10 @@ class Programs:
         with self.started(name) as process:
             return finish(process)
 
+    def terminate(self, process):
+        process.terminate()
+        return finish(process, self.status_at_sigterm)
+
     def api(self, method, path, body=None):
         return self.node.request(method, f"/v1/{path}", body)[2]
 
@@ -46,13 +52,13 @@ class Programs:
         return until(check, f"{path} is in the expected state", pause_s=0.02)
 
 
-def finish(process):
+def finish(process, status=0):
     output = process.communicate(timeout=120)[0]
-    assert process.returncode == 0, output
+    assert process.returncode == status, output
     return output
 
 
-@pytest.fixture(scope="module", params=[name for name in LANGUAGES if name != "java"])  # Java has its own page of recipes.
+@pytest.fixture(scope="module", params=LANGUAGES)
 def programs(request, tmp_path_factory):
     if reason := missing_tools(request.param):
         pytest.skip(reason)
@@ -62,7 +68,7 @@ def programs(request, tmp_path_factory):
         sources.update(zip(names, re.findall(rf"(?ms)^```{language.FENCE}\n(.*?)^```$", text), strict=True))
     commands = language.examples(tmp_path_factory.mktemp(request.param), list(sources.values()))
     with Node(tmp_path_factory.mktemp("node")) as node:
-        yield Programs(dict(zip(sources, commands)), node)
+        yield Programs(dict(zip(sources, commands)), node, request.param)
 
 
 def test_the_job_runs_unless_another_host_holds_the_lock(programs):
@@ -81,8 +87,8 @@ def test_the_leader_campaigns_again_after_a_loss_and_resigns_at_sigterm(programs
         programs.api("DELETE", "kv/scheduler/state")
         programs.wait(process, "kv/scheduler/state", lambda state: state == "running")
         second = programs.api("GET", "elections/scheduler")["leader"]
-        process.terminate()
-        assert finish(process) == f"leading with token {first['token']}\nleading with token {second['token']}\n"
+        output = programs.terminate(process)
+        assert output == f"leading with token {first['token']}\nleading with token {second['token']}\n"
     election = programs.api("GET", "elections/scheduler")
     assert election["leader"] is None and {term["reason"] for term in election["history"]} == {"broken", "resigned"}
 
@@ -92,8 +98,7 @@ def test_the_worker_completes_one_task_and_sends_another_to_the_dead_letter_queu
     good, bad = (programs.api("POST", "queues/mail/tasks", {"payload": {"to": to}})["id"] for to in ("ann@example.org", "bob"))
     with programs.started("worker") as process:
         programs.wait(process, "queues/mail", lambda queue: queue["done"] == queue["dead"] == 1)
-        process.terminate()
-        finish(process)
+        programs.terminate(process)
     assert programs.api("GET", f"queues/mail/tasks/{good}")["result"] == "sent to ann@example.org"
     (listed,) = programs.api("GET", "queues/mail-dead/tasks")["tasks"]
     copy = programs.api("GET", f"queues/mail-dead/tasks/{listed['id']}")
@@ -105,7 +110,6 @@ def test_an_instance_is_found_only_while_it_is_registered(programs):
     with programs.started("register") as process:
         programs.wait(process, "groups/web/members", lambda page: page["members"])
         assert programs.output("look up") == "10.0.0.1:8080\n"
-        process.terminate()
-        finish(process)
+        programs.terminate(process)
     assert [member["state"] for member in programs.api("GET", "groups/web/members")["members"]] == ["left"]
     assert programs.output("look up") == ""
