@@ -84,10 +84,12 @@ def works(debian, takes_a_lock):
     return check
 
 
-@pytest.mark.parametrize("source", ["checkout", "wheel"])
+@pytest.mark.parametrize("source", ["checkout", "git", "wheel"])
 def test_python(works, source):
     if source == "checkout":
         install = "cd CHECKOUT; " + documented(PYTHON, "pip install .*")
+    elif source == "git":
+        install = documented(PYTHON, r"pip install .*git\+.*").replace("/REPOSITORY", "$HOME/CHECKOUT")
     else:
         install = documented("deploy", "pip install FILE").replace("FILE", "/release/coordd-*.whl")
     works({"main.py": program("python")}, f"{documented(PYTHON, 'python3 -m venv .*')}\n{install}", "python main.py")
