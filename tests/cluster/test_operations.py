@@ -69,9 +69,9 @@ def test_the_procedures_keep_keys_and_locks(tmp_path):
         machines.follow("replace-a-node.md", "Change addresses")
         check("127.1.1")
         machines.run("coordd backup monday.coordd")
-        for heading in "Restore", "Recover from the loss of a majority":
+        for page, heading in ("backup.md", "Restore"), ("recovery.md", "Recover from the loss of a majority"):
             cluster = machines.request(1, "GET", "/v1/cluster")[2]["cluster_id"]
-            machines.follow("backup.md", heading)
+            machines.follow(page, heading)
             check("127.1.1")
             assert machines.request(1, "GET", "/v1/cluster")[2]["cluster_id"] != cluster
 
