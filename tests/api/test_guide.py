@@ -10,6 +10,7 @@ from tests.support.node import TOP
 GUIDE = TOP / "api" / "guide"
 PAGES = {str(page.relative_to(GUIDE).with_suffix("")): page.read_text() for page in sorted(GUIDE.rglob("*.md"))}
 PAGES["project-README"] = (TOP / "README.md").read_text()
+PAGES["shell-worker"] = (TOP / "deploy/examples/shell-worker/README.md").read_text()
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, marks=[pytest.mark.timing] if "<!-- timing -->" in text else [])
@@ -40,6 +41,13 @@ def test_the_runner_rejects_a_page_that_it_cannot_check(tmp_path, script, proble
 def test_all_pages_are_listed():
     listed = set(re.findall(r"\]\(([\w-]+)\.md\)", PAGES["README"]))
     assert listed == {page.stem for page in GUIDE.glob("*.md")} - {"README"}
+
+
+@pytest.mark.parametrize("pattern, limit", [("README.md", 1000), ("api/guide/*.md", 62000)])
+def test_the_pages_stay_short(pattern, limit):
+    """Words are counted as `wc -w` counts them, so the examples are included."""
+    words = sum(len(page.read_text().split()) for page in TOP.glob(pattern))
+    assert 0 < words <= limit, "remove a topic that no reader acts on, instead of compressing sentences"
 
 
 def test_only_one_page_has_the_commands_of_a_rolling_restart():

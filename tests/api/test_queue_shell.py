@@ -88,7 +88,7 @@ class TooLate(http.server.BaseHTTPRequestHandler):
 
 
 def test_the_worker_of_the_guide_asks_anew_when_its_claim_is_over(tmp_path):
-    page = (Path(__file__).resolve().parents[2] / "api/guide/queues.md").read_text()
+    page = (Path(__file__).resolve().parents[2] / "deploy/examples/shell-worker/README.md").read_text()
     worker = tmp_path / "worker.sh"
     worker.write_text(re.search(r"(?ms)^cat >worker.sh <<'END'\n(.*?)^END$", page)[1])
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), TooLate) as server:
