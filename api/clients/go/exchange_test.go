@@ -237,7 +237,7 @@ func TestEachWaitProvesItsOwnConnection(t *testing.T) {
 				node := startScripted(t, handle)
 				r := waitAt(t, node)
 				if r.sendings != sendings || node.opened.Load() != connections || node.probes.Load() > 0 {
-					t.Fatalf("%d attempts, %d connections, %d probes", r.sendings, node.opened.Load(), node.probes.Load())
+					t.Errorf("%d attempts, %d connections, %d probes", r.sendings, node.opened.Load(), node.probes.Load())
 				}
 			})
 		}()
