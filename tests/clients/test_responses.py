@@ -1,12 +1,15 @@
 """Responses that a library must not take at face value: another request's, and those that follow keepalives."""
 
 import json
+import re
 import time
 
 import pytest
 
 from tests.clients.driver import LONG, eventually
 from tests.clients.relay import BUFFER, PASS, Relay, first, response, success
+
+CROWDED_HEAD = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Keepalive-Ms: 7000\r\nCoord-Reconnect-Ms: 8000\r\n\r\n\n"
 
 
 def chunk(data):
@@ -88,7 +91,24 @@ def test_a_long_wait(everyone):
         t.api("POST", f"locks/{{}}/release?token={token}")
         assert waiter.next("granted")["token"] == t.holders()[0]["token"] and len(waits(relay)) <= 3, t.name
 
-    everyone(needs_no_other_request, is_not_repeated_forever_behind_a_proxy_that_buffers)
+    def ends_with_a_large_response(t):
+        revision, value = t.api("PUT", "kv/{}", "old")["revision"], "x\n" * 500_000
+        relay = t.relay()
+        poll = t.client([relay.url]).send("call", operation="kv.get", arguments={"key": t.name, "since": revision, "wait": "1m"})
+        eventually(lambda: relay.requests and relay.requests[0].executed, f"{t.name} gets a keepalive")
+        t.api("PUT", "kv/{}", value)
+        assert (poll.result()["value"] == value, len(relay.requests)) == (True, 1), t.name
+
+    def learns_of_a_crowd_from_its_head(t):
+        relay = t.relay(first(CROWDED_HEAD, "/claim"))
+        t.client([relay.url]).send("work", queue=t.name)
+        eventually(lambda: (sent := relay.matching("/claim")) and time.monotonic() > sent[0].at + 1.5, f"{t.name} waits")
+        failed = time.monotonic()
+        relay.disconnect()
+        assert eventually(lambda: relay.matching("/claim")[1:], f"{t.name} returns")[0].at >= failed + 1, t.name
+
+    everyone(needs_no_other_request, is_not_repeated_forever_behind_a_proxy_that_buffers, ends_with_a_large_response,
+             learns_of_a_crowd_from_its_head)
 
 
 def test_a_warning_is_logged_once(everyone):
@@ -103,3 +123,21 @@ def test_a_warning_is_logged_once(everyone):
             client.do("put", key=t.name, value="1")
         eventually(lambda: text in t.driver.log.read_text(), f"{t.name} logs the warning")
         assert t.driver.log.read_text().count(text) == 1
+
+
+def test_a_correct_program_causes_no_warning(everyone):
+    """The last join drops the member's address. Its warning shows that the log is complete."""
+    @everyone
+    def _(t):
+        earlier = len(t.driver.log.read_text())
+        t.c.do("put", key=t.name, value="")
+        t.c.do("enqueue", queue=t.name)
+        t.c.do("burst", queue=t.name, count=20)
+        for do in "lock", "lead", "once":
+            t.c.hold(do, name=t.name, ttl=3600).cancel()
+        for _ in range(2):
+            t.client(t.urls).hold("member", group=t.name, member="m", ttl=3600, rejoin=False)
+        for options in {"address": "a:1"}, {}:
+            assert not re.search("was read as|empty|no settings", t.driver.log.read_text()[earlier:]), t.driver.log.read_text()
+            t.client(t.urls).hold("member", group=t.name, member="m", ttl=3600, rejoin=False, **options)
+        eventually(lambda: "no settings" in t.driver.log.read_text()[earlier:], f"{t.name} logs the warning")

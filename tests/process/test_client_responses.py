@@ -57,6 +57,16 @@ def test_the_status_and_the_headers_after_keepalives_count(client: Start, node: 
         assert repeated.at - rejected.at > 0.99
 
 
+def test_a_wait_learns_of_a_crowd_from_its_head(client: Start, node: Node) -> None:
+    head = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Keepalive-Ms: 7000\r\nCoord-Reconnect-Ms: 8000\r\n\r\n\n"
+    with Relay(node.port, first(head, "/acquire")) as relay:
+        waiter = lock(client, relay)
+        until(lambda: (sent := relay.matching("/acquire")) and time.monotonic() > sent[0].at + 1.5, "the command waits")
+        failed = time.monotonic()
+        relay.disconnect()
+        assert ended(waiter)[0] == 0 and relay.matching("/acquire")[1].at >= failed + 0.75
+
+
 @pytest.mark.timing
 def test_a_pause_of_the_process_is_not_silence(client: Start, node: Node) -> None:
     release = hold(node)

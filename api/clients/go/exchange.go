@@ -107,6 +107,7 @@ func (f *flight) roundTrip(pool *connectionPool, m *message) outcome {
 		}
 		data, echo := m.seal()
 		t := &transfer{conn: c.conn, echo: echo, stream: m.stream, reused: c.reused, hasHead: &f.hasHead, began: now()}
+		t.crowd = &f.node.client.crowd
 		t.activeAt.Store(int64(t.began))
 		f.transfer.Store(t)
 		o := c.roundTrip(f.ctx, data, m, t)

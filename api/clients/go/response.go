@@ -31,6 +31,7 @@ type transfer struct {
 	conn     net.Conn
 	echo     []byte
 	stream   bool
+	crowd    *crowd
 	reused   bool          // Its connection has been idle, or has served another request.
 	hasHead  *atomic.Bool  // It is set by the head of the real response, and not by keepalives.
 	received atomic.Bool   // A byte has arrived.
@@ -146,6 +147,7 @@ func (r *responseReader) accept(t *transfer, h head) outcome {
 func (r *responseReader) unwrap(t *transfer, outer head, body io.Reader) outcome {
 	count, _ := strconv.ParseUint(outer.header.Get("Coord-Keepalive-Ms"), 10, 32)
 	t.interval.Store(int64(either(milliseconds(int64(count)), keepaliveInterval)))
+	t.crowd.observe(outer.status, outer.header, now()) // A client that only waits gets no other report of a crowd.
 	inner := bufio.NewReader(body)
 	for next, err := inner.Peek(1); err == nil && next[0] == '\n'; next, err = inner.Peek(1) {
 		_, _ = inner.Discard(1)

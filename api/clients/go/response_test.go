@@ -70,7 +70,7 @@ func (sourceWithoutDeadlines) SetReadDeadline(time.Time) error { return nil }
 
 func describeResponse(from io.Reader) string {
 	r := newResponseReader(sourceWithoutDeadlines{from})
-	r.current.Store(&transfer{echo: []byte("mine"), hasHead: new(atomic.Bool)})
+	r.current.Store(&transfer{echo: []byte("mine"), crowd: new(crowd), hasHead: new(atomic.Bool)})
 	o := r.next()
 	if o.err == errMisdirected {
 		return "misdirected"

@@ -27,7 +27,7 @@ struct exchange {
     struct exchange *next;
     CURLM *multi;
     struct cluster *cluster;
-    const struct crowd *crowd;
+    struct crowd *crowd;
     const struct endpoint *endpoint;
     struct keepalives *keepalives;
     struct idle_connections *idle;

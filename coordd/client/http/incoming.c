@@ -89,6 +89,9 @@ static bool accept_head(struct exchange *exchange, struct slice head)
         return true;
     }
     if (incoming->keepalive_ms) return reject(exchange, MALFORMED);
+    /* A client that only waits gets no other report of a crowd. */
+    uint64_t window_ms = find_header(head, "Coord-Reconnect-Ms:", &value) ? crowd_parse_window(value) : 0;
+    crowd_observe(exchange->crowd, status, window_ms, boot_ms());
     incoming->keepalive_ms = number_in(head, "Coord-Keepalive-Ms:", 0);
     return incoming->keepalive_ms || reject(exchange, MALFORMED);
 }

@@ -72,9 +72,12 @@ class Exchange:
             not self.wait or self.route.node.keepalives.reuses((time := now()) - since, time))
         return self.reused
 
-    def feed(self, data: bytes) -> None:
+    def feed(self, data: bytes, crowd: Crowd) -> None:
         self.quiet_since, self.received = now(), self.received or bool(data)
+        had_keepalives = self.response.interval > 0
         self.response.feed(data)
+        if self.response.interval and not had_keepalives:  # A client that only waits gets no other report of a crowd.
+            crowd.hear(self.response)
 
     def note_failure(self, error: OSError) -> None:
         """A firewall forgets all idle connections together, so the retry must not find the next dead one."""

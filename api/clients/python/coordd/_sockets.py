@@ -283,7 +283,7 @@ class Sockets:
                 if response.interval and self._abandons(step):  # Keepalives can prevent every timeout of the socket.
                     raise TimeoutError
                 self._check_generation()
-                step.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536)))
+                step.feed(self._await(step, sock, deadline + step.wait, lambda: sock.recv(65536)), self._router.crowd)
             node.last_response = now()
             keep = response.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response

@@ -274,7 +274,7 @@ class Streams:
             self._add_wait(connection)
         try:
             while not response.complete:
-                step.feed(await connection.read())
+                step.feed(await connection.read(), self._router.crowd)
             node.last_response = now()
             keep = response.reusable and connection.reusable and len(self._idle[node]) < IDLE_CONNECTIONS
             return response
@@ -333,7 +333,7 @@ class Streams:
             connection.transport.write(step.data)
             async with self._limited(route, step.limit):
                 while response.status < 200:
-                    step.feed(await connection.read())
+                    step.feed(await connection.read(), self._router.crowd)
             self._router.record(route, response)
             return connection
         except BaseException as error:

@@ -124,6 +124,7 @@ export class Exchange {
     const { node, link } = this;
     const envelope = this.#envelope;
     const wasComplete = envelope.response.complete;
+    const wasWrapped = envelope.response !== envelope.outer;
     try {
       if (isError(input)) throw input;
       envelope.feed(input);
@@ -134,6 +135,8 @@ export class Exchange {
     }
     const { outer, response } = envelope;
     this.#heardAt = now();
+    // A client that only waits gets no other report of a crowd.
+    if (response !== outer && !wasWrapped) this.options.crowd.observe(outer, this.#heardAt);
     if (response.status) this.#endSupervision?.();
     if (response.complete || response !== outer) node.lastResponse = link.idleSince = this.#heardAt;
     if (outer.complete) {

@@ -93,6 +93,8 @@ final class Connection {
         Response response = verified(exchange, new Response(input));
         if (response.keepaliveInterval > 0) {
             keepaliveInterval = response.keepaliveInterval;
+            // A client that only waits gets no other report of a crowd.
+            exchange.node.host.transport.crowd.observe(response, Clock.now());
             response = verified(exchange, response.unwrap());
         }
         response.reusable &= written;
