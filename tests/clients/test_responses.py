@@ -9,7 +9,7 @@ import pytest
 from tests.clients.driver import LONG, eventually
 from tests.clients.relay import BUFFER, PASS, Relay, first, response, success
 
-CROWDED_HEAD = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Keepalive-Ms: 7000\r\nCoord-Reconnect-Ms: 8000\r\n\r\n\n"
+HEAD = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Keepalive-Ms: 7000\r\n"
 
 
 def chunk(data):
@@ -92,15 +92,21 @@ def test_a_long_wait(everyone):
         assert waiter.next("granted")["token"] == t.holders()[0]["token"] and len(waits(relay)) <= 3, t.name
 
     def ends_with_a_large_response(t):
-        revision, value = t.api("PUT", "kv/{}", "old")["revision"], "x\n" * 500_000
         relay = t.relay()
-        poll = t.client([relay.url]).send("call", operation="kv.get", arguments={"key": t.name, "since": revision, "wait": "1m"})
-        eventually(lambda: relay.requests and relay.requests[0].executed, f"{t.name} gets a keepalive")
-        t.api("PUT", "kv/{}", value)
-        assert (poll.result()["value"] == value, len(relay.requests)) == (True, 1), t.name
+        worker = t.client([relay.url]).send("work", queue=t.name, ttl=LONG)
+        eventually(lambda: any(each.executed and "coord-keepalive" in each.headers for each in relay.requests), f"{t.name} waits")
+        t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1, "padding": "x" * 1_000_000}})
+        worker.next("task")
+        assert not any("coord-attempt" in each.headers for each in relay.requests), t.name
+
+    def is_repeated_even_if_it_cannot_be_shortened(t):
+        relay = t.relay(first(HEAD + b"\r\n\n", "/wait"))
+        wait = t.client([relay.url], timeout=6).send("call", operation="group.wait", arguments={"group": t.name, "count": 1})
+        eventually(lambda: relay.requests[1:] or wait.seen("error"), f"{t.name} notices the silence")
+        assert relay.requests[1:], wait
 
     def learns_of_a_crowd_from_its_head(t):
-        relay = t.relay(first(CROWDED_HEAD, "/claim"))
+        relay = t.relay(first(HEAD + b"Coord-Reconnect-Ms: 8000\r\n\r\n\n", "/claim"))
         t.client([relay.url]).send("work", queue=t.name)
         eventually(lambda: (sent := relay.matching("/claim")) and time.monotonic() > sent[0].at + 1.5, f"{t.name} waits")
         failed = time.monotonic()
@@ -108,7 +114,7 @@ def test_a_long_wait(everyone):
         assert eventually(lambda: relay.matching("/claim")[1:], f"{t.name} returns")[0].at >= failed + 1, t.name
 
     everyone(needs_no_other_request, is_not_repeated_forever_behind_a_proxy_that_buffers, ends_with_a_large_response,
-             learns_of_a_crowd_from_its_head)
+             is_repeated_even_if_it_cannot_be_shortened, learns_of_a_crowd_from_its_head)
 
 
 def test_a_warning_is_logged_once(everyone):
@@ -133,8 +139,9 @@ def test_a_correct_program_causes_no_warning(everyone):
         t.c.do("put", key=t.name, value="")
         t.c.do("enqueue", queue=t.name)
         t.c.do("burst", queue=t.name, count=20)
-        for do in "lock", "lead", "once":
-            t.c.hold(do, name=t.name, ttl=3600).cancel()
+        for do in "lock", "once":
+            t.c.hold(do, name=t.name, ttl=3600).finish().result()
+        t.c.hold("lead", name=t.name, ttl=3600)
         for _ in range(2):
             t.client(t.urls).hold("member", group=t.name, member="m", ttl=3600, rejoin=False)
         for options in {"address": "a:1"}, {}:

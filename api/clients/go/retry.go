@@ -269,7 +269,9 @@ func (c *Client) sendSingly(ctx context.Context, r *request, patience, limit, gi
 		if failed.full && failed.doubtful && r.wait-wait >= time.Second {
 			pause = max(pause, newDraw().search(len(c.endpoints()), min(waitEnd, giveUp, keyEnd)-now()))
 		}
-		pause += newDraw().stagger(lasted, min(waitEnd, giveUp, keyEnd)-now()-pause)
+		if !result.silenced { // The waits of a node become silent at different times.
+			pause += newDraw().stagger(lasted, min(waitEnd, giveUp, keyEnd)-now()-pause)
+		}
 		hopeless := len(rejected) == len(c.hosts) && len(causes) >= len(c.endpoints())
 		if now()+pause >= min(giveUp, keyEnd) || hopeless || !sleep(ctx, pause) {
 			break

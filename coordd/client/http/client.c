@@ -510,7 +510,8 @@ static bool prepare_retry(struct client *client, uint64_t began_ms, uint64_t unt
     /* After `until_ms`, the caller itself repeats a long wait. */
     uint64_t now = boot_ms(), end_ms = response->sent_ms + client->request->wait_ms;
     if (now < until_ms) end_ms = lesser(end_ms, until_ms);
-    if (now < end_ms) client_pause(client, now + stagger_ms(response, end_ms - now));
+    /* The waits of a node become silent at different times. */
+    if (now < end_ms && !client->silent) client_pause(client, now + stagger_ms(response, end_ms - now));
     struct verdict verdict = verdict_of(client);
     if (now < end_ms && verdict.full && verdict.doubtful &&
         response->sent_ms >= began_ms + CROWD_ESTABLISHED_MS)

@@ -556,7 +556,7 @@ class Nodes:
             if result.doubtful and request.key:
                 key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
             silent = isinstance(outcome, Failure) and isinstance(outcome.error, Silence)
-            if (silent or lasted > limit + PROBE_INTERVAL) and sent < wait_end and request.can_shorten_wait:
+            if sent < wait_end and (silent or lasted > limit + PROBE_INTERVAL and request.can_shorten_wait):
                 give_up = now() + patience  # The request was waiting normally until now.
             pause = max(self._demanded_pause(route, result, tried), self.backoff(failures))
             if request.idle_claim and not (isinstance(outcome, Response) and outcome.from_node):
@@ -567,7 +567,8 @@ class Nodes:
             rerouted = (result.rerouted or route.excused) and failures <= self.count
             if now() + pause >= min(math.inf if rerouted else give_up, key_end) or len(rejected) == self.count:
                 break
-            pause += pauses.stagger(lasted, min(wait_end, give_up, key_end) - now() - pause, draw())
+            if not silent:  # The waits of a node become silent at different times.
+                pause += pauses.stagger(lasted, min(wait_end, give_up, key_end) - now() - pause, draw())
             yield pause
             if wait and crowd.window and result.needs_pacing(lasted):
                 give_up += yield from self._pace(request, min(wait_end, key_end) - now(), pause, closings)

@@ -360,7 +360,8 @@ export class Nodes {
       if (now() + pause >= Math.min(free ? keyEnd : giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
         throw exhausted(request, setbacks);
       }
-      pause += stagger(lasted, Math.min(waitEnd, giveUp, keyEnd) - now() - pause, Math.random());
+      // The waits of a node become silent at different times.
+      if (!result.silent) pause += stagger(lasted, Math.min(waitEnd, giveUp, keyEnd) - now() - pause, Math.random());
       const bound = wait && needsPacing(result, lasted) ? pacingBound(request, waitEnd, keyEnd) - pause : 0;
       await sleep(pause, signal, background);
       const paced = await this.crowd.pace(bound, signal, background);

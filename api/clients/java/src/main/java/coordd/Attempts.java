@@ -206,7 +206,9 @@ final class Attempts {
         if (outcome.stillWaits() && request.canShortenWait && sent - began >= Clock.SECOND) {
             pause = Math.max(pause, transport.searchPause(left));
         }
-        pause += Transport.stagger(lasted, left - pause);
+        if (!exchange.silent) { // The waits of a node become silent at different times.
+            pause += Transport.stagger(lasted, left - pause);
+        }
         boolean hopeless = setbacks.keySet().containsAll(transport.nodes())
                 && transport.hosts.stream().allMatch(this::rejectsTls);
         return !hopeless && Clock.now() + pause < Math.min(free ? keyEnd : giveUp, keyEnd)
@@ -218,7 +220,7 @@ final class Attempts {
             transport.crowd.claimInterrupted(wait, lasted);
         }
         long connecting = outcome.doubtful() || exchange.nodeResponded() ? 0 : transport.crowd.slack();
-        if ((exchange.silent || lasted > limit + connecting + Node.PROBE_INTERVAL) && sent < waitEnd && request.canShortenWait) {
+        if (sent < waitEnd && (exchange.silent || lasted > limit + connecting + Node.PROBE_INTERVAL && request.canShortenWait)) {
             giveUp = Clock.now() + patience; // The request was waiting normally until now.
         }
     }
