@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import json
+import re
 import socket
 import threading
 import time
@@ -11,6 +12,7 @@ from dataclasses import dataclass
 PASS, LOSE, HANG = "pass", "lose the response", "accept the request and do nothing"
 WITHHOLD = "execute the request and keep the response back"
 BUFFER = "forward a chunked response only when it is complete"
+KEEPALIVES = re.compile(rb"(HTTP/1.1 200 OK\r\n(.+\r\n)*Coord-Keepalive-Ms: .+\r\n(.+\r\n)*\r\n)?(1\r\n\n\r\n)*")
 recent_ports = collections.deque(maxlen=1000)
 
 
@@ -21,6 +23,7 @@ class Request:
     headers: dict
     body: bytes
     at: float
+    has_head: bool = False  # The node has begun a response, which may have only keepalives so far.
     executed: bool = False
 
     @property
@@ -117,8 +120,13 @@ class Relay:
     def respond(self, node, client, latest):
         with contextlib.suppress(OSError):
             while (data := node.recv(65536)) and latest:
-                if not latest["request"].executed:
+                waits = not latest["request"].executed and KEEPALIVES.fullmatch(data)
+                if not latest["request"].has_head:
                     data = data.replace(b"\r\n", b"\r\n" + self.added_headers, 1)
+                latest["request"].has_head = True
+                if waits and latest["action"] != BUFFER:  # The other actions apply to the real response.
+                    client.sendall(data)
+                    continue
                 latest["request"].executed = True
                 if latest["action"] == LOSE:
                     break

@@ -98,7 +98,7 @@ def test_a_blocked_event_loop_does_not_mistake_its_wait_for_silent(node: Node) -
         async with coordd.aio.Client(relay.url) as client:
             token = (await client.call("lock.acquire", {"name": "blocked", "ttl": 600}))["token"]
             waiter = asyncio.create_task(client.lock("blocked").acquire())
-            await asyncio.to_thread(eventually, lambda: [each.executed for each in relay.requests] == [True] * 2, "it has a head")
+            await asyncio.to_thread(eventually, lambda: [each.has_head for each in relay.requests] == [True] * 2, "it has a head")
             time.sleep(6.5)
             await client.call("lock.release", {"name": "blocked", "token": token})
             await (await waiter).release()

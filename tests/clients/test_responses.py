@@ -94,7 +94,7 @@ def test_a_long_wait(everyone):
     def ends_with_a_large_response(t):
         relay = t.relay()
         worker = t.client([relay.url]).send("work", queue=t.name, ttl=LONG)
-        eventually(lambda: any(each.executed and "coord-keepalive" in each.headers for each in relay.requests), f"{t.name} waits")
+        eventually(lambda: any(each.has_head and "coord-keepalive" in each.headers for each in relay.requests), f"{t.name} waits")
         t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1, "padding": "x" * 1_000_000}})
         worker.next("task")
         assert not any("coord-attempt" in each.headers for each in relay.requests), t.name
