@@ -13,6 +13,7 @@ from tests.clients.driver import LONG, Client, Driver, eventually, together
 from tests.etcd.programs.program import Program
 from tests.proxies.conftest import need
 from tests.proxies.proxy import Proxy
+from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster, Member
 from tests.support.node import binary
 from tests.support.packet_loss import lossy_network, needs_nftables
@@ -22,13 +23,16 @@ pytestmark = needs_nftables
 LOSS_S, BACK_S, DELAY_S, DEFAULT_TTL_S = 7, 15, 7, 15
 NGINX = """server { listen PORT; location / {
     proxy_pass http://$server_addr:NODE; proxy_http_version 1.1; proxy_set_header Connection ""; proxy_read_timeout 11m; } }"""
+TLS_PORT_OFFSET = 1000
 numbers = itertools.count(1)
 
 
 class Exposed(Member):
     def __init__(self, directory, *flags, **options):
         flags = list(flags)
-        flags[flags.index("--listen") + 1] = flags[flags.index("--listen") + 1].replace("127.0.0.1", "0.0.0.0")
+        at = flags.index("--listen") + 1
+        port = int(flags[at].rpartition(":")[2])
+        flags[at] = f"http://0.0.0.0:{port}" + (f",https://0.0.0.0:{port + TLS_PORT_OFFSET}" if "--tls-cert" in flags else "")
         super().__init__(directory, *flags, **options)
 
 
@@ -37,13 +41,14 @@ class ExposedCluster(Cluster):
 
 
 class Scene:
-    """One case of one client. `driver` is None for the command line."""
+    """One case of one client. `driver` is None for the command line, and `ca` is None without TLS."""
 
-    def __init__(self, cluster, network, stack, driver, ports):
+    def __init__(self, cluster, network, stack, driver, ports, ca):
         self.cluster, self.network, self.stack, self.driver = cluster, network, stack, driver
+        self.tls, self.offset = ({"ca": ca}, TLS_PORT_OFFSET) if ca else ({}, 0)
         number = next(numbers)
         self.name, self.address = f"{driver.name if driver else 'command'}-{number}", f"127.1.{number}.1"
-        self.urls = [f"http://{self.address}:{port}" for port in ports]
+        self.urls = [f"{'https' if ca else 'http'}://{self.address}:{port + self.offset}" for port in ports]
 
     def api(self, method, path, body=None):
         status, _, answer = self.cluster["n2"].request(method, "/v1/" + path.replace("{}", self.name), body)
@@ -51,7 +56,7 @@ class Scene:
         return answer
 
     def client(self):
-        return Client(self.driver, {"urls": self.urls})
+        return Client(self.driver, {"urls": self.urls} | self.tls)
 
     def start(self, do, name):
         """Requests a lock or a term. Returns two functions, which tell whether it was granted and whether it has ended."""
@@ -60,11 +65,12 @@ class Scene:
             return partial(command.seen, "granted"), partial(command.seen, "lost", "error")
         program = self.stack.enter_context(Program(
             self.cluster.directory / f"{name}.log", binary(), {"lead": "elect"}.get(do, do), name,
-            "--endpoints=" + ",".join(self.urls), "--", "sh", "-c", "echo working; exec cat"))
+            "--endpoints=" + ",".join(self.urls), *(f"--{flag}={value}" for flag, value in self.tls.items()),
+            "--", "sh", "-c", "echo working; exec cat"))
         return lambda: "working" in program.output(), lambda: program.process.poll() is not None
 
     def forget(self):
-        self.network.forget(self.address, self.cluster.ports.values())
+        self.network.forget(self.address, [port + self.offset for port in self.cluster.ports.values()])
 
     def expect(self, condition, start, limit_s, what):
         eventually(lambda: condition() or time.monotonic() > start + limit_s, what)
@@ -139,10 +145,10 @@ LIBRARIES = [partial(forgotten_idle_connections_delay_a_call_only_once, do="lock
              a_worker_and_a_watch_replace_their_forgotten_connections]
 
 
-def cross(directory, drivers, start, behind_nginx=()):
+def cross(directory, drivers, start, behind_nginx=(), flags=(), ca=None):
     """Runs each case with each client, with one endpoint and with three."""
     with lossy_network() as network, ExitStack() as stack:
-        cluster = stack.enter_context(start(ExposedCluster(directory, 3, *STEADY)))
+        cluster = stack.enter_context(start(ExposedCluster(directory, 3, *STEADY, *flags)))
         inside = [stack.enter_context(Driver(each.name, each.command, directory)) for each in drivers]
         ports = list(cluster.ports.values())
         plan = [(case, driver, endpoints) for endpoints in (ports[:1], ports)
@@ -150,7 +156,7 @@ def cross(directory, drivers, start, behind_nginx=()):
         if behind_nginx:
             nginx = stack.enter_context(Proxy("nginx", directory / "nginx", NGINX.replace("NODE", str(ports[0]))))
             plan += [(case, driver, [nginx.port]) for driver in [*inside, None] for case in behind_nginx]
-        together(*(partial(case, Scene(cluster, network, stack, driver, endpoints)) for case, driver, endpoints in plan))
+        together(*(partial(case, Scene(cluster, network, stack, driver, endpoints, ca)) for case, driver, endpoints in plan))
 
 
 @pytest.mark.timing
@@ -164,3 +170,13 @@ def test_every_client_recovers(tmp_path, drivers):
 @needs_released
 def test_every_client_recovers_without_the_keepalives_of_a_node(tmp_path, drivers):
     cross(tmp_path, drivers, lambda cluster: run(RELEASED, cluster.start))
+
+
+@pytest.mark.campaign
+def test_every_client_recovers_with_tls(tmp_path, drivers):
+    """With TLS, a holder also has a spare connection, which is forgotten with the others."""
+    authority = Authority(tmp_path, "ca")
+    cert, key = map(str, authority.certificate("node", names=",".join(f"IP:127.1.{number}.1" for number in range(256))))
+    for driver in drivers:  # The handshakes of all drivers together would overload a small machine.
+        (directory := tmp_path / driver.name).mkdir()
+        cross(directory, [driver], lambda cluster: cluster, flags=["--tls-cert", cert, "--tls-key", key], ca=str(authority.ca))
