@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+import subprocess
 from fcntl import ioctl
 
 import pytest
@@ -11,7 +12,8 @@ from tests.proxies.proxy import Proxy
 from tests.support.cluster import free_ports
 from tests.support.crowd import crowded
 from tests.support.keepalives import ASK, begin, finish
-from tests.support.node import Client, read_answer, until
+from tests.support.node import Client, Node, read_answer, until
+from tests.support.packet_loss import lossy_network, needs_nftables
 from tests.support.stream import Stream
 
 PLAIN = {
@@ -159,3 +161,19 @@ def test_clients_that_vanish(proxy, node):
         pytest.skip("only root may close a connection in silence")
     client.close()
     until(gone, "it has left the queue")
+
+
+@pytest.mark.campaign
+@needs_nftables
+@pytest.mark.parametrize("name", ["nginx", "haproxy", "caddy"], indirect=True)
+def test_an_unreachable_client_that_gets_keepalives_leaves_the_queue(name, tmp_path):
+    with lossy_network() as network, Node(tmp_path / "node") as node:
+        if name != "haproxy":
+            subprocess.run(["/sbin/sysctl", "-w", "net.ipv4.tcp_retries2=5"], check=True)
+        with Proxy(name, tmp_path / name, site(name, *[node.port] * 3)) as proxy, Client(proxy.port) as client:
+            node.request("POST", "/v1/locks/a/acquire?ttl=10m")
+            client.connection.source_address = "127.1.1.1", 0
+            client.send("POST", "/v1/locks/a/acquire?wait=10m", headers=ASK)
+            outer = begin(client)
+            with outer, network.losing("127.1.1.1"):
+                until(lambda: not look(node)["waiter_count"], "it has left the queue", limit_s=20, pause_s=0.1)
