@@ -2,7 +2,6 @@
 
 import json
 import os
-import pwd
 import shutil
 import signal
 import tempfile
@@ -14,13 +13,10 @@ import pytest
 from tests.etcd.programs.program import Program, fetch, run
 from tests.etcd.programs.stores import Coordd, Etcd, move, move_back
 from tests.support.cluster import free_ports
+from tests.support.postgres import OWNER, POSTGRES
 
 psycopg2 = pytest.importorskip("psycopg2", reason="patroni is not installed")
-POSTGRES = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=None)
 pytestmark = pytest.mark.skipif(not (shutil.which("patroni") and POSTGRES), reason="patroni or postgresql is not installed")
-
-NOBODY = pwd.getpwnam("nobody")  # PostgreSQL does not run as root.
-OWNER = {"user": NOBODY.pw_uid, "group": NOBODY.pw_gid, "extra_groups": []} if os.getuid() == 0 else {}
 
 
 class Patroni(Program):
