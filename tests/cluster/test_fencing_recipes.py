@@ -182,7 +182,7 @@ def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
     minio, url = from_conda("minio-server=2025.01.20.14.49.07") / "minio", f"http://127.0.0.1:{port}"
     with pytest.MonkeyPatch.context() as patch, Program(
             directory / "minio.log", "env", f"HOME={directory}", "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CI_CD=on", minio,
-            "server", "--address", f"127.0.0.1:{port}", "--console-address", f"127.0.0.1:{console}", directory / "data") as server:
+            "server", "--address", f"127.0.0.1:{port}", "--console-address", f"127.0.0.1:{console}", "data") as server:
         patch.syspath_prepend(pip.folder_with(*BOTO))
         patch.setenv("AWS_EC2_METADATA_DISABLED", "true")
         patch.setenv("no_proxy", "*")
