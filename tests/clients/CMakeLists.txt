@@ -11,7 +11,7 @@ set_property(TEST clients.packet_loss.campaign PROPERTY FIXTURES_REQUIRED releas
 set(newest ${expect_summary} /usr/bin/python3 -B -m tests.support.toolchains newest python3 -B -m pytest -q)
 add_tier_test(clients.newest full nodes ${newest} tests/clients/test_conformance.py
   tests/clients/test_toolchains.py::test_the_selected_toolchain_is_in_use -m "not timing and not campaign")
-foreach(omitted any_language generated_tables older_nodes openapi_tools packet_loss sick_nodes)
+foreach(omitted any_language generated_tables older_nodes openapi_tools packet_loss sick_nodes witness)
   list(APPEND newest --ignore=tests/clients/test_${omitted}.py)
 endforeach()
 add_tier_test(clients.newest.campaign campaign timing ${newest} tests/clients)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 TEST_FORMS = {"unit": r"test_\w+ \w+", "script": r"\w+/\w+\.script", "sim": r"[1-9]\d*", "handoffs": r"[1-9]\d*",
               "largest": r"[1-9]\d*", "availability": r"[1-9]\d*", "links": r"[1-9]\d*", "crash": r"[1-9]\d*",
-              "pytest": r"\w+\.\w+ test_\w+"}
+              "pytest": r"\w+\.\w+(\.timing)? test_\w+"}
 TEST_USAGE = ("`unit PROGRAM CASE`, `script AREA/NAME.script`, `sim SEED`, `handoffs SEED`, `largest SEED`, "
               "`availability SEED`, `links SEED`, `crash SEED` or `pytest TEST CASE`")
 
@@ -44,7 +44,7 @@ def parse_test(top: Path, text: str) -> Test:
         if not any(re.search(rf"\b{case}\b", path.read_text("utf-8")) for path in top.glob(f"tests/unit/*/{program}.c")):
             raise Failure(f"no unit test program {program} has the case {case}")
     if kind == "pytest" and not arguments[0].startswith("released."):  # The cases of a release are in the git history.
-        path = top / "tests" / f"{arguments[0].replace('.', '/test_')}.py"
+        path = top / "tests" / f"{arguments[0].removesuffix('.timing').replace('.', '/test_')}.py"
         if not path.is_file() or f"def {arguments[1]}(" not in path.read_text("utf-8"):
             raise Failure(f"no test {arguments[0]} has the case {arguments[1]}")
     return Test(kind, tuple(arguments))

@@ -18,7 +18,7 @@ from tests.support.npm import npm_install
 # typescript-eslint parses with the JavaScript API of TypeScript 5. The library's own compiler is newer and lacks that API.
 ESLINT = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
 # go vet must compile etcd's library for these programs, so only the campaign checks them.
-ETCD_PROGRAMS = "tests/etcd/programs/recipes.go", "tests/etcd/programs/holder.go"
+ETCD_PROGRAMS = "tests/etcd/programs/recipes.go", "tests/etcd/programs/holder.go", "tests/etcd/programs/mutex.go"
 RIVALS = "tests/bench/rivals"
 # These need hundreds of jars, so only the campaign compiles them, also with warnings as errors.
 ZOOKEEPER_PROGRAMS = "tests/zookeeper/programs/"
