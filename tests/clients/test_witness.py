@@ -240,9 +240,10 @@ def cross(directory: Path, drivers: list[Driver], draw: random.Random, faults: I
         scene.settle()
         for fault in itertools.chain([the_cluster_grows], faults):
             print(f"{time.monotonic() - start:.0f} s: {fault.__name__}")
+            witness.longest_idle = 0.0, ""
             fault(scene, draw)
-    print(f"{witness.accepted} steps, {witness.rejected} rejected steps, {witness.handovers} handovers, "
-          f"at most {witness.longest_idle_s:.1f} s without work")
+            print("  at most {:.1f} s without work, in {}".format(*witness.longest_idle))
+    print(f"{witness.accepted} steps, {witness.rejected} rejected steps, {witness.handovers} handovers")
 
 
 @needs_nftables

@@ -40,7 +40,8 @@ class Witness:
         self.offset, self.majority_since = 0, -math.inf
         self.excuse = Excuse()
         self.latest: dict[str, Step] = {}  # the last accepted step of each contest
-        self.accepted, self.rejected, self.handovers, self.longest_idle_s = 0, 0, 0, 0.0
+        self.accepted, self.rejected, self.handovers = 0, 0, 0
+        self.longest_idle = 0.0, ""  # seconds and contest, since the caller last reset it
 
     def report(self, program: str, token: int) -> None:
         with self.file.open("a") as file:
@@ -59,7 +60,7 @@ class Witness:
         for contest, step in self.latest.items():
             idle_s = now - max(step.at, self.majority_since)
             assert idle_s <= IDLE_LIMIT_S, f"never none: no program of {contest} has worked for {idle_s:.1f} s"
-            self.longest_idle_s = max(self.longest_idle_s, idle_s)
+            self.longest_idle = max(self.longest_idle, (idle_s, contest))
 
     def _judge_step(self, step: Step) -> None:
         last = self.latest.get(contest_of(step.program), step)
