@@ -294,12 +294,33 @@ def test_the_outbox_has_one_effect_for_each_commit(db: Database, node: Node, aft
     with coordd.Client([f"http://127.0.0.1:{node.port}"]) as client:
         with pytest.raises(psycopg2.InterfaceError):
             relay(connection, Crashing(client, connection, after, key_expires))
+        db.run("UPDATE outbox SET due = due - interval '10s'")  # This saves waiting for the retry.
         connection = db.connect()
         until(lambda: not relay(connection, client) and not db.run("SELECT id FROM outbox"), "the outbox is empty")
     claimed = api(node, "POST", "queues/payments/claim?max=10&ttl=10m")["tasks"]
     for task in claimed:
         function("pay")(connection, task["payload"])
     assert (len(claimed), db.balance()) == (tasks, 40)
+
+
+def test_a_rejected_task_does_not_block_the_outbox(db: Database, node: Node) -> None:
+    api(node, "PUT", "queues/full?max_len=1")
+    api(node, "POST", "queues/full/tasks")
+    db.run(printed("INSERT INTO outbox").replace("payments", "full"))
+    db.run(printed("INSERT INTO outbox"))
+    relay = function("relay")
+    with coordd.Client([f"http://127.0.0.1:{node.port}"]) as client:
+        for _ in range(2):
+            with contextlib.suppress(coordd.Error):
+                relay(db.connect(), client)
+    assert db.run("SELECT queue FROM outbox") == ["full"]
+    assert claim(node)["payload"]["amount"] == 30
+
+
+@pytest.mark.parametrize("payload", ['{"id": 7}', "[1]"])
+def test_the_outbox_rejects_a_payload_that_cannot_take_its_id(db: Database, payload: str) -> None:
+    with pytest.raises(psycopg2.IntegrityError):
+        db.run(re.sub("{.*}", payload, printed("INSERT INTO outbox")))
 
 
 # --- a recreated cluster
@@ -312,11 +333,12 @@ def numbers(node: Node) -> dict[str, int]:
     client = pytest.importorskip("kazoo.client").KazooClient(node.flags[node.flags.index("--zookeeper-listen") + 1], 40)
     client.start(timeout=120)
     try:
-        zxid = client.exists(client.create("/lock-", sequence=True)).czxid
+        path = client.create("/lock-", sequence=True)
+        zxid = client.exists(path).czxid
     finally:
         client.stop()
     return {"token": lock["token"], "revision": key["revision"], "lease": int(lock["lease"][1:], 16),
-            "task": int(api(node, "POST", "queues/payments/tasks")["id"]), "zxid": zxid,
+            "task": int(api(node, "POST", "queues/payments/tasks")["id"]), "zxid": zxid, "sequence": int(path[-10:]),
             "counter": api(node, "POST", "counters/invoices/add")["value"], "version": key["version"]}
 
 
@@ -353,7 +375,7 @@ def test_a_recreated_cluster_continues_above_the_old_numbers(db: Database, tmp_p
         with create(name) as cluster:
             recover(cluster)
             new = numbers(cluster["n1"])
-            assert {kind for kind in old if new[kind] <= old[kind]} == {"counter", "version"}, (old, new)
+            assert {kind for kind in old if new[kind] <= old[kind]} == {"counter", "version", "sequence"}, (old, new)
             db.run(transaction(new["token"]))
             with pytest.raises(psycopg2.Error, match="stale"):
                 db.run(transaction(old["token"]))
