@@ -36,7 +36,9 @@ func main() {
 	}()
 	mutex := concurrency.NewMutex(session, os.Getenv("CONTEST"))
 	if err := mutex.Lock(context.Background()); err != nil {
-		log.Fatalln(err, session.Close())
+		// session.Close would end the program through Done before it has revoked the lease.
+		must(client.Revoke(context.Background(), session.Lease()))
+		log.Fatalln(err)
 	}
 	for {
 		must(fmt.Fprintln(steps, os.Getenv("PROGRAM"), mutex.Header().Revision))
