@@ -293,3 +293,16 @@ def test_the_witness_applies_each_rule(
         witness.report(*step)
     with pytest.raises(AssertionError, match=rule) if rule else contextlib.nullcontext():
         witness.judge(idle_s)
+
+
+@pytest.mark.parametrize("outage_s, start_s", [(8, TTL_S), (TTL_S + 5, TTL_S + 5)])
+def test_the_witness_waits_for_programs_that_outlive_an_outage(tmp_path: Path, outage_s: int, start_s: int) -> None:
+    witness = Witness(tmp_path)
+    witness.report("a.1", 5)
+    witness.excuse = Excuse(no_majority=True)
+    witness.judge(0)
+    witness.judge(outage_s)
+    witness.excuse = Excuse()
+    witness.judge(start_s + IDLE_LIMIT_S)
+    with pytest.raises(AssertionError, match="never none"):
+        witness.judge(start_s + IDLE_LIMIT_S + 1)

@@ -37,7 +37,7 @@ class Witness:
     def __init__(self, directory: Path) -> None:
         self.file = directory / "steps"
         self.file.touch()
-        self.offset, self.majority_since = 0, -math.inf
+        self.offset, self.outage_ends, self.in_outage = 0, -math.inf, False
         self.excuse = Excuse()
         self.latest: dict[str, Step] = {}  # the last accepted step of each contest
         self.accepted, self.rejected, self.handovers = 0, 0, 0
@@ -56,9 +56,12 @@ class Witness:
         for program, token in map(str.split, lines):
             self._judge_step(Step(program, int(token), now))
         if self.excuse.no_majority:
-            self.majority_since = now
+            # For one TTL from the start of an outage, a program can renew its lease and still give up. That failure costs a
+            # further TTL, like any other.
+            self.outage_ends = max(self.outage_ends, now if self.in_outage else now + TTL_S)
+        self.in_outage = self.excuse.no_majority
         for contest, step in self.latest.items():
-            idle_s = now - max(step.at, self.majority_since)
+            idle_s = now - max(step.at, self.outage_ends)
             assert idle_s <= IDLE_LIMIT_S, f"never none: no program of {contest} has worked for {idle_s:.1f} s"
             self.longest_idle = max(self.longest_idle, (idle_s, contest))
 
