@@ -120,8 +120,8 @@ static void handle_line(const struct cli_args *args, struct slice line, uint64_t
     static const char *const rules[] = {
         [PIPE_FOR_HOLDER] = "it may send only empty lines; close the pipe to end the grant",
         [PIPE_FOR_ONCE] = "it may send only an empty line, done or fail",
-        [PIPE_FOR_TASK] = "it may send only an empty line, done RESULT, fail ERROR or permanent ERROR; for a "
-                          "result with line breaks, use --json"};
+        [PIPE_FOR_TASK] = ("it may send only an empty line, done RESULT, fail ERROR or permanent ERROR; "
+                           "for a result with line breaks, use --json")};
     if (line.size && line.data[line.size - 1] == '\r') line.size--;
     struct slice text = line, word = slice_take_until(&text, ' ');
     if (!is_working() || is_unread()) {
