@@ -88,7 +88,7 @@ static struct slice parse_value(struct slice text, bool after_blank)
 
 static bool parse_line(struct parser *parser, struct slice line)
 {
-    if (memchr(line.data, 0, line.size))
+    if (line.size && memchr(line.data, 0, line.size))
         return parse_error(parser, "the line contains a NUL byte; save the file as UTF-8");
     line = trim(line);
     if (!line.size || line.data[0] == '#') return true;
