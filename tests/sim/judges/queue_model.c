@@ -476,14 +476,17 @@ static size_t worker_in(const struct event *event)
     return place <= CLIENTS_MAX ? place : 0;
 }
 
-/* A schedule that finds a task with its key makes none; what it found is not its own to end. */
-static void judge_cancelled(const struct apply *apply, const struct event *event,
-                            const struct model_task *task)
+/* A schedule that finds a task with its key makes none; what it found is not its own to end. Its own task
+ * gets the default grace period. */
+static void judge_cancelled(const struct apply *apply, const struct event *event, struct model_task *task)
 {
     struct slice reason = view_text(event->kind->kept, event->data, "reason");
     bool by_schedule = slice_is(reason, "its schedule fired again");
     if (by_schedule && !task->scheduled && rule_holds(apply, RULE_SCHEDULE_OWN_TASKS))
         sim_fail("a schedule cancels task %llu, which it did not make", (number)task->id);
+    uint64_t until_ms = apply->time_ms + QUEUE_GRACE_MS;
+    if (by_schedule && claimed(task) && (!task->cancel_ms || until_ms < task->cancel_ms))
+        task->cancel_ms = until_ms;
 }
 
 void model_event(const struct apply *apply, const struct command *command, const struct event *event)
