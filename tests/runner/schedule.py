@@ -17,7 +17,7 @@ LEAST_SHARE = {"compute": 1.0, "nodes": 0.25, "timing": 0.5}
 UNMEASURED = costs.Cost(1, 0.5)
 # These timing tests exhaust the machine or a runtime on purpose, or depend on the speed of a node under load.
 EXCLUSIVE = re.compile(r"cluster\.(fleet|largest|oversized)|etcd\.(large_ranges|overload|watch_large)"
-                       r"|clients\.(applications|many_waits|python_runtime)")
+                       r"|clients\.(applications|many_waits|packet_loss|python_runtime)")
 TIMING_HEADROOM = 2  # The other timing tests together use only half of the machine.
 
 
