@@ -22,7 +22,8 @@ OWNER: dict[str, Any] = {"user": NOBODY.pw_uid, "group": NOBODY.pw_gid, "extra_g
 def postgres_server() -> Iterator[str]:
     """Yields the connection string of the superuser, without a database."""
     assert POSTGRES
-    with tempfile.TemporaryDirectory() as data:  # Only their owner can enter pytest's directories.
+    # Only their owner can enter pytest's directories, or the TMPDIR of tests/run.sh.
+    with tempfile.TemporaryDirectory(dir="/tmp") as data:
         os.chown(data, OWNER.get("user", -1), -1)
         subprocess.run([POSTGRES.with_name("initdb"), "--no-sync", "--auth=trust", "--username=postgres", "--no-locale",
                         "--encoding=UTF8", data], cwd=data, stdout=subprocess.DEVNULL, check=True, **OWNER)
