@@ -3,20 +3,15 @@
  *
  * Bootstrapping. The nodes of --initial-cluster greet each other. When one of them, the founder, knows the
  * IDs of all, it creates the cluster ID, the bootstrap configuration and its log. Every other node adopts
- * the ID and the configuration from any node that has them. These rules prevent a second cluster:
+ * the ID and the configuration from any node that has them. founders.h ensures that there is only one founder.
  *
- * 1. The founder is the node whose name sorts first, regardless of the order of the list. A node that
- *    supports only feature level 1 (a legacy node) picks the first node of the list instead, and does not
- *    announce its choice. If there is a legacy node among them, the others follow its rule.
- * 2. The founder waits until each node that is not a legacy node has reported that it has the same list of
- *    names and is not about to bootstrap the cluster itself.
- * 3. All named nodes may have lost their disks while members that joined later are alive and have the
- *    data. The empty nodes do not know those members. But each member dials its missing peers at least
- *    every LISTEN_MS, and tells a node without a cluster about its own. So every named node listens for
- *    that long, and reports that it found no live cluster, before the founder proceeds.
- *    A legacy founder does not wait, so a newer node also listens before it enters a cluster that another
- *    node has bootstrapped.
- *    A node that has a peer port but names no cluster listens in the same way, and then bootstraps alone.
+ * All named nodes may have lost their disks while members that joined later are alive and have the
+ * data. The empty nodes do not know those members. But each member dials its missing peers at least
+ * every LISTEN_MS, and tells a node without a cluster about its own. So every named node listens for
+ * that long, and reports that it found no live cluster, before the founder proceeds.
+ * A legacy founder does not wait, so a newer node also listens before it enters a cluster that another
+ * node has bootstrapped.
+ * A node that has a peer port but names no cluster listens in the same way, and then bootstraps alone.
  *
  * Joining. The node asks to be added, and starts as a learner. If the cluster has a member with the same
  * name and a different ID, that member has lost its disk or is running elsewhere. This node never votes
@@ -33,6 +28,7 @@
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/belonging.h"
 #include "coordd/node/cluster/cluster_view.h"
+#include "coordd/node/cluster/founders.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/repair.h"
 #include "coordd/node/cluster/reports.h"
@@ -57,22 +53,12 @@ enum {
     /* An unanswered dial takes 1000 ms, and the pause before the next one is at most 500 ms. */
     LISTEN_MS = 2000,
     RESEND_MS = 1000,
-    LOG_MS = 10000,
-    NAMES_SIZE = 512
-};
-
-struct founder {    /* What is known about another node of --initial-cluster. */
-    uint64_t node;  /* 0 if the node has not greeted, or if it belongs to a cluster. */
-    uint64_t level; /* The highest feature level that it supports; 0 if unknown. */
-    bool was_empty; /* It has greeted without a cluster, so any earlier data of it is lost. */
-    bool announced; /* It has sent a struct wire_founding, which the fields below hold. */
-    bool no_live_cluster;
-    char names[NAMES_SIZE], choice[RAFT_NAME_SIZE];
+    LOG_MS = 10000
 };
 
 struct bootstrap {
-    struct restored *restored;                /* NULL if the data directory is empty. */
-    struct founder founders[RAFT_VOTERS_MAX]; /* Parallel to addresses.named. */
+    struct restored *restored; /* NULL if the data directory is empty. */
+    struct founders founders;
     uint64_t listened_ms; /* How long the members of an existing cluster have had to connect to this node. */
     struct raft_config cluster; /* The configuration of an existing cluster; empty if none is known. */
     uint64_t greeters[RAFT_MEMBERS_MAX]; /* The peers that greeted as members of a cluster, latest first. */
@@ -81,14 +67,11 @@ struct bootstrap {
     uint64_t founded;        /* The ID of a cluster that another node has bootstrapped with this one, or 0. */
     struct raft_config founding;
     bool has_legacy;             /* The existing cluster has members that support only feature level 1. */
-    bool lists_differ;           /* Another node has reported a different --initial-cluster. */
     char choice[RAFT_NAME_SIZE]; /* This and `no_live_cluster` are what this node last announced. */
     bool no_live_cluster;
     uint64_t member_greeted_ms, join_sent_ms, announced_ms, logged_ms;
     size_t join_attempts;
 };
-
-_Static_assert(NAMES_SIZE > RAFT_VOTERS_MAX * RAFT_NAME_SIZE, "all names, with a comma behind each");
 
 bool bootstrap_wanted(const struct node_settings *settings)
 {
@@ -128,6 +111,7 @@ bool bootstrap_open(struct node *node, const struct restore_origin *origin, char
                  node->identity.name);
     else {
         struct bootstrap *bootstrap = memory_new(sizeof *bootstrap);
+        founders_open(&bootstrap->founders, node);
         if (origin) bootstrap->restored = restored_new(origin);
         node->cluster.bootstrap = bootstrap;
         return true;
@@ -154,73 +138,7 @@ static const struct raft_member *same_name_member(const struct node *node)
     return cluster_view_find_member(&node->cluster.bootstrap->cluster, slice_text(node->identity.name));
 }
 
-/* --- choosing the founder --- */
-
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static void list_names(const struct node *node, char text[NAMES_SIZE])
-{
-    const struct raft_config *named = &node->cluster.addresses.named;
-    const char *names[RAFT_VOTERS_MAX];
-    size_t size = 0;
-    for (size_t i = 0; i < named->member_count; i++) names[i] = named->members[i].name;
-    qsort(names, named->member_count, sizeof *names, compare_names);
-    text[0] = 0;
-    for (size_t i = 0; i < named->member_count; i++)
-        size += (size_t)snprintf(text + size, NAMES_SIZE - size, "%s,", names[i]);
-}
-
-static const char *smallest_name(const struct raft_config *named)
-{
-    const char *smallest = named->members[0].name;
-    for (size_t i = 1; i < named->member_count; i++)
-        if (strcmp(named->members[i].name, smallest) < 0) smallest = named->members[i].name;
-    return smallest;
-}
-
-/* Returns the name of the founder, or NULL if a named node has not greeted yet. */
-static const char *choose_founder(const struct node *node)
-{
-    const struct raft_config *named = &node->cluster.addresses.named;
-    bool legacy = node->settings.level < FOUNDING_LEVEL;
-    for (size_t i = 0; i < named->member_count; i++) {
-        const struct founder *each = &node->cluster.bootstrap->founders[i];
-        if (is_self(node, named->members[i].name)) continue;
-        if (!each->node) return NULL;
-        legacy |= each->level < FOUNDING_LEVEL && !each->announced;
-    }
-    return legacy ? named->members[0].name : smallest_name(named);
-}
-
-/* Returns the name of the node that this node allows to bootstrap the cluster. A node that neither rule
- * could choose returns "", which allows any node. A possible founder names itself until it knows the
- * choice. */
-static const char *allowed_founder(const struct node *node)
-{
-    const struct raft_config *named = &node->cluster.addresses.named;
-    const char *known = choose_founder(node);
-    if (!is_self(node, named->members[0].name) && !is_self(node, smallest_name(named))) return "";
-    return known ? known : node->identity.name;
-}
-
-static bool agrees(const struct node *node, const struct founder *other, const char *names)
-{
-    if (other->level < FOUNDING_LEVEL && !other->announced) return true;
-    return other->announced && other->no_live_cluster && strcmp(other->names, names) == 0 &&
-           (!other->choice[0] || is_self(node, other->choice));
-}
-
-static struct founder *find_founder(const struct node *node, const char *name)
-{
-    const struct raft_config *named = &node->cluster.addresses.named;
-    for (size_t i = 0; i < named->member_count; i++)
-        if (strcmp(named->members[i].name, name) == 0 && !is_self(node, name))
-            return &node->cluster.bootstrap->founders[i];
-    return NULL;
-}
+/* --- deciding whether to bootstrap --- */
 
 /* Whether a member of an existing cluster has its data, or may have it and come back. This is assumed of
  * every other member, except for those that have greeted this node with an empty data directory. */
@@ -229,10 +147,9 @@ static bool cluster_may_be_alive(const struct node *node)
     const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
     uint64_t config_pending = node->cluster.bootstrap->config_pending;
     bool alive = config_pending && peers_state(node->peers, config_pending).up;
-    for (size_t i = 0; i < cluster->member_count; i++) {
-        const struct founder *other = find_founder(node, cluster->members[i].name);
-        alive |= !is_self(node, cluster->members[i].name) && !(other && other->was_empty);
-    }
+    for (size_t i = 0; i < cluster->member_count; i++)
+        alive |= !is_self(node, cluster->members[i].name) &&
+                 !founders_was_empty(&node->cluster.bootstrap->founders, cluster->members[i].name);
     return alive;
 }
 
@@ -241,32 +158,17 @@ static bool found_no_live_cluster(const struct node *node)
     return node->cluster.bootstrap->listened_ms >= LISTEN_MS && !cluster_may_be_alive(node);
 }
 
-static bool founders_agree(const struct node *node)
-{
-    if (node_starts_alone(node)) return true;
-    const struct raft_config *named = &node->cluster.addresses.named;
-    const char *chosen = named->member_count ? choose_founder(node) : NULL;
-    char names[NAMES_SIZE];
-    if (!chosen || !is_self(node, chosen)) return false;
-    list_names(node, names);
-    for (size_t i = 0; i < named->member_count; i++)
-        if (!is_self(node, named->members[i].name) &&
-            !agrees(node, &node->cluster.bootstrap->founders[i], names))
-            return false;
-    return true;
-}
-
 /* `other` is the cluster that has just sent its configuration, or NULL. */
 static enum belonging decide(const struct node *node, const struct other_cluster *other)
 {
-    return belonging_decide(
-        &(struct belonging_facts){.state = BELONGING_WAIT,
-                                  .listened = node->cluster.bootstrap->listened_ms >= LISTEN_MS,
-                                  .other = other,
-                                  .was_member = was_member(node),
-                                  .was_alone = node->cluster.repair.config.member_count == 1,
-                                  .founders_agree = founders_agree(node),
-                                  .cluster_may_be_alive = cluster_may_be_alive(node)});
+    return belonging_decide(&(struct belonging_facts){
+        .state = BELONGING_WAIT,
+        .listened = node->cluster.bootstrap->listened_ms >= LISTEN_MS,
+        .other = other,
+        .was_member = was_member(node),
+        .was_alone = node->cluster.repair.config.member_count == 1,
+        .founders_agree = node_starts_alone(node) || founders_agree(&node->cluster.bootstrap->founders),
+        .cluster_may_be_alive = cluster_may_be_alive(node)});
 }
 
 /* The configuration that follows a member's greeting can be lost. An announcement asks for it again. */
@@ -282,20 +184,19 @@ static void announce_choice(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_config *named = &node->cluster.addresses.named;
-    char names[NAMES_SIZE];
     if (!named->member_count) return;
-    const char *current = allowed_founder(node);
+    const char *current = founders_allowed(&bootstrap->founders);
     bool no_live_cluster = found_no_live_cluster(node),
          changed = no_live_cluster != bootstrap->no_live_cluster || strcmp(current, bootstrap->choice) != 0;
     if (node->now_ms < bootstrap->announced_ms + RESEND_MS && !changed) return;
     bootstrap->announced_ms = node->now_ms;
     bootstrap->no_live_cluster = no_live_cluster;
     snprintf(bootstrap->choice, sizeof bootstrap->choice, "%s", current);
-    list_names(node, names);
-    struct wire_founding founding = {slice_text(names), slice_text(current), no_live_cluster};
+    struct wire_founding founding = {slice_text(bootstrap->founders.names), slice_text(current),
+                                     no_live_cluster};
     for (size_t i = 0; i < named->member_count; i++)
-        if (bootstrap->founders[i].node && node->settings.level >= FOUNDING_LEVEL)
-            node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
+        if (bootstrap->founders.others[i].node && node->settings.level >= FOUNDING_LEVEL)
+            node_send(node, bootstrap->founders.others[i].node, WIRE_FOUNDING, &founding);
     request_lost_configuration(node, &founding);
 }
 
@@ -331,35 +232,6 @@ static void update_links(struct node *node)
     peers_follow(node->peers, targets, count);
 }
 
-static void describe_missing_founders(const struct node *node, struct buffer *text)
-{
-    const struct raft_config *named = &node->cluster.addresses.named;
-    char names[NAMES_SIZE];
-    size_t begin = text->size, missing = 0;
-    list_names(node, names);
-    buffer_add_text(text, "waiting for the other founding members:");
-    for (size_t i = 0; i < named->member_count; i++) {
-        const struct founder *each = &node->cluster.bootstrap->founders[i];
-        const struct raft_member *member = &named->members[i];
-        if (is_self(node, member->name)) continue;
-        if (!each->node)
-            buffer_printf(text, " %s (%s)", member->name, member->address);
-        else if (each->announced && strcmp(each->names, names) != 0)
-            buffer_printf(
-                text,
-                " %s (its --initial-cluster names %.*s instead of %.*s; use the same list on all nodes)",
-                member->name, (int)strlen(each->names) - 1, each->names, (int)strlen(names) - 1, names);
-        else if (each->announced && !each->no_live_cluster)
-            buffer_printf(text, " %s (it is still checking for an existing cluster)", member->name);
-        else
-            continue;
-        missing++;
-    }
-    if (missing) return;
-    text->size = begin;
-    buffer_add_text(text, "checking for an existing cluster before bootstrapping a new one");
-}
-
 static void describe_wait(const struct node *node, struct buffer *text)
 {
     const struct bootstrap *bootstrap = node->cluster.bootstrap;
@@ -384,7 +256,7 @@ static void describe_wait(const struct node *node, struct buffer *text)
         buffer_printf(text, "waiting to be added by %s",
                       node->settings.join ? node->settings.join : "the existing cluster");
     else
-        describe_missing_founders(node, text);
+        founders_describe_wait(&bootstrap->founders, text);
     if (node->settings.observer)
         buffer_add_text(text, "; --observer needs a member of version 0.5.0 or later");
     if (old && bootstrap->has_legacy)
@@ -458,7 +330,7 @@ static void try_bootstrap(struct node *node)
     for (size_t i = 0; i < config.member_count; i++)
         config.members[i].node = is_self(node, config.members[i].name)
                                      ? node->identity.node
-                                     : node->cluster.bootstrap->founders[i].node;
+                                     : node->cluster.bootstrap->founders.others[i].node;
     uint64_t cluster = random_number();
     LOG(INFO, "bootstrapping the cluster", {"cluster", log_hex(cluster)},
         {"members", log_number(config.member_count)});
@@ -528,11 +400,7 @@ static bool is_named_address(const struct node *node, const char *address)
 static void receive_greeting(struct node *node, const struct peer_frame *frame)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    struct founder *other = find_founder(node, frame->name);
-    if (other)
-        *other = (struct founder){.node = frame->cluster ? 0 : frame->from,
-                                  .level = frame->level,
-                                  .was_empty = other->was_empty || !frame->cluster};
+    founders_note_greeting(&bootstrap->founders, frame);
     bootstrap->announced_ms = 0;
     if (!frame->cluster) return;
     size_t older = 0;
@@ -544,30 +412,11 @@ static void receive_greeting(struct node *node, const struct peer_frame *frame)
     bootstrap->has_legacy |= frame->level == LEVEL_OLDEST;
 }
 
-static void receive_founding(struct node *node, uint64_t from, const struct wire_founding *founding)
-{
-    struct bootstrap *bootstrap = node->cluster.bootstrap;
-    char names[NAMES_SIZE];
-    list_names(node, names);
-    for (size_t i = 0; i < RAFT_VOTERS_MAX; i++) {
-        struct founder *other = &bootstrap->founders[i];
-        if (other->node != from || founding->names.size >= NAMES_SIZE) continue;
-        other->announced = true;
-        other->no_live_cluster = founding->alone;
-        snprintf(other->names, sizeof other->names, "%.*s", SLICE_ARGS(founding->names));
-        snprintf(other->choice, sizeof other->choice, "%.*s", SLICE_ARGS(founding->founder));
-        if (strcmp(other->names, names) == 0 || bootstrap->lists_differ) continue;
-        bootstrap->lists_differ = true;
-        bootstrap->logged_ms = 0; /* Log the mismatch immediately. */
-    }
-}
-
 static void receive_frame(struct node *node, const struct peer_frame *frame)
 {
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
-    char names[NAMES_SIZE];
-    list_names(node, names);
+    const char *names = node->cluster.bootstrap->founders.names;
     if (node->cluster.bootstrap->restored) {
         restored_take(node, node->cluster.bootstrap->restored, frame, names);
     } else if (frame->greeting) {
@@ -579,8 +428,8 @@ static void receive_frame(struct node *node, const struct peer_frame *frame)
         if (!record_decode(wire_record(kind), data, body, &node->turn)) return;
         if (kind == WIRE_FOUNDED)
             receive_founded(node, frame->from, data);
-        else
-            receive_founding(node, frame->from, data);
+        else if (!founders_note_announcement(&node->cluster.bootstrap->founders, frame->from, data))
+            node->cluster.bootstrap->logged_ms = 0; /* Log the mismatch immediately. */
     }
 }
 
@@ -643,8 +492,8 @@ static void request_configurations(struct node *node)
  * does. */
 static void tick_restored(struct node *node, uint64_t elapsed_ms)
 {
-    char names[NAMES_SIZE], error[512] = "";
-    list_names(node, names);
+    char error[512] = "";
+    const char *names = node->cluster.bootstrap->founders.names;
     enum restored_step step = restored_turn(node, node->cluster.bootstrap->restored, names, elapsed_ms);
     if (step == RESTORED_START) enter_cluster(node, 0, NULL);
     if (step != RESTORED_DISCARD) return;
