@@ -36,7 +36,7 @@ void foreign_peers_tick(struct node *node);
 bool foreign_peers_allow_serving(const struct node *node);
 bool foreign_peers_have_claimed(const struct node *node);
 /* A claimed node ignores the members that its flags do not name. The claiming cluster may not know them, and they would
- * keep serving with this node's vote. The named ones still form a quorum for a backup. */
+ * keep serving with this node's vote. */
 bool foreign_peers_ignore(const struct node *node, uint64_t member);
 /* Returns true if it has taken the call, which is then rejected or waits for the first connection
  * attempts. */
