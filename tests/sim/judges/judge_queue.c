@@ -425,8 +425,6 @@ static void judge_ended_claim(const struct apply *apply, const struct command *c
         return;
     }
     if (meets_deadlines(apply, command) && time_has_come(apply, task)) return;
-    if (command->operation == operation_timer && task->left_state == TASK_CANCELLED)
-        return; /* a schedule's */
     if (command->operation == operation_deferred && task->left_state == TASK_CANCELLED &&
         task->left_token < task->queue->deleted_index)
         return;
