@@ -3,13 +3,16 @@
 import argparse
 import contextlib
 import ctypes
+import functools
 import os
 import re
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 TOP = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(TOP))
@@ -21,6 +24,7 @@ from tests.bench.rivals import programs  # noqa: E402
 from tests.support.go import OPTIMIZED  # noqa: E402
 
 CLONE_NEWNET = 0x40000000
+GROUP_SIZE, MEMORY_MIB = 20, 4096
 
 
 def enter_own_network():
@@ -31,32 +35,68 @@ def enter_own_network():
     Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("1024 65535")
 
 
-def measure(fleet, title, event):
+class Cost(NamedTuple):
+    """What an event costs. Each pair has the CPU time of the nodes and that of the programs."""
+
+    event_s: float
+    served_s: float
+    lost_so_far: int
+    serving_cpu_s: tuple[float, float]
+    idle_cpu_ms: tuple[float, float]  # for each program and minute
+    open_files: int  # at the busiest node
+    heap_mb: int
+
+
+def measure(fleet: Fleet, title: str, event: Callable[[], None]) -> Cost:
     start = time.monotonic()
     event()
-    happened = time.monotonic()
-    fleet.wait_until_served()
-    served = time.monotonic()
     nodes = fleet.nodes.running()
     processes = [*([pid] for pid in nodes.values()), [host.pid for host in fleet.hosts]]
-    before = [servers.cpu_s(pids) for pids in processes]
-    fleet.outlast_ttl()
-    cores = [round((servers.cpu_s(pids) - cpu_s) / (time.monotonic() - served), 3) for pids, cpu_s in zip(processes, before)]
+
+    def timed(step: Callable[[], None]) -> tuple[float, list[float]]:
+        began, before = time.monotonic(), [servers.cpu_s(pids) for pids in processes]
+        step()
+        return time.monotonic() - began, [servers.cpu_s(pids) - cpu_s for pids, cpu_s in zip(processes, before)]
+
+    event_s = time.monotonic() - start
+    served_s, serving = timed(fleet.wait_until_served)
+    idle_s, idle = timed(fleet.outlast_ttl)
+    cores = [round(cpu_s / idle_s, 3) for cpu_s in idle]
     heap = [round(servers.memory_mb(pids, "RssAnon")) for pids in processes]
+    files = [fleet.nodes.open_files(name) for name in nodes]
     each_ms = 60_000 / (fleet.groups * fleet.size)
-    print(f"{title}: took {happened - start:.1f} s, all served {served - happened:.1f} s later,"
-          f" {fleet.lost_grants()} grants lost so far\n"
-          f"  nodes: {[fleet.nodes.open_files(name) for name in nodes]} open files, {heap[:-1]} MB, {cores[:-1]} cores;"
-          f" programs: {heap[-1]} MB, {cores[-1]} cores\n"
-          f"  CPU ms for each program and minute: {sum(cores[:-1]) * each_ms:.1f} + {cores[-1] * each_ms:.1f}", flush=True)
+    cost = Cost(event_s, served_s, fleet.lost_grants(), (sum(serving[:-1]), serving[-1]),
+                (sum(cores[:-1]) * each_ms, cores[-1] * each_ms), max(files), max(heap[:-1]))
+    print(f"{title}: took {event_s:.1f} s, all served {served_s:.1f} s later, {cost.lost_so_far} grants lost so far\n"
+          f"  CPU s until all were served: {total(cost.serving_cpu_s)}\n"
+          f"  nodes: {files} open files, {heap[:-1]} MB, {cores[:-1]} cores; programs: {heap[-1]} MB, {cores[-1]} cores\n"
+          f"  CPU ms for each program and minute: {total(cost.idle_cpu_ms)}", flush=True)
+    return cost
+
+
+def total(pair: tuple[float, float]) -> str:
+    return f"{pair[0]:.1f} + {pair[1]:.1f}"
+
+
+def run(build: Path, host: Path, start_nodes: Callable[[Path], Nodes | EtcdNodes], groups: int, group_size: int,
+        spread: bool, events: str) -> dict[str, Cost]:
+    """Starts a fleet in a new network namespace. Returns the costs of the start, and of the events that match the pattern."""
+    directory = Path(tempfile.mkdtemp(prefix="fleet-", dir=build))
+    print(f"The logs are in {directory}.", flush=True)
+    enter_own_network()
+    with contextlib.closing(start_nodes(directory)) as nodes, Fleet(nodes, host, groups, group_size, spread) as fleet:
+        ports = *nodes.ports.values(), *nodes.peers.values()
+        Path("/proc/sys/net/ipv4/ip_local_reserved_ports").write_text(",".join(map(str, ports)))
+        return {title: measure(fleet, title, event) for title, event in fleet.events().items()
+                if title == "Start" or re.search(events, title)}
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=Path, default=TOP / "build")
     parser.add_argument("--programs", type=int, default=3000)
-    parser.add_argument("--group-size", type=int, default=20)
-    parser.add_argument("--memory-mib", type=int, default=4096, help="the memory of each node")
+    parser.add_argument("--group-size", type=int, default=GROUP_SIZE)
+    parser.add_argument("--memory-mib", type=int, default=MEMORY_MIB, help="the memory of each node")
     parser.add_argument("--tls", action="store_true")
     parser.add_argument("--spread", action="store_true")
     parser.add_argument("--etcd", action="store_true", help="measure etcd instead")
@@ -65,17 +105,9 @@ def main():
     build = options.build.resolve()
     os.environ["TEST_COORDD"] = str(build / "coordd")
     program = programs.put_on_path() / "fleet_host" if options.etcd else build_host(build, **OPTIMIZED)
-    directory = Path(tempfile.mkdtemp(prefix="fleet-", dir=build))
-    print(f"The logs are in {directory}.", flush=True)
-    enter_own_network()
-    nodes = EtcdNodes(directory, options.tls) if options.etcd else Nodes(directory, options.memory_mib, options.tls)
-    with (contextlib.closing(nodes),
-          Fleet(nodes, program, options.programs // options.group_size, options.group_size, options.spread) as fleet):
-        ports = *nodes.ports.values(), *nodes.peers.values()
-        Path("/proc/sys/net/ipv4/ip_local_reserved_ports").write_text(",".join(map(str, ports)))
-        for title, event in fleet.events().items():
-            if title == "Start" or re.search(options.events, title):
-                measure(fleet, title, event)
+    nodes = EtcdNodes if options.etcd else functools.partial(Nodes, memory_mib=options.memory_mib)
+    run(build, program, functools.partial(nodes, tls=options.tls), options.programs // options.group_size, options.group_size,
+        options.spread, options.events)
 
 
 if __name__ == "__main__":
