@@ -9,7 +9,11 @@ import time
 import pytest
 
 from tests.bench.compare import compare, figures, servers
+from tests.bench.fleet import compare as fleet
+from tests.bench.fleet.run import Cost
 from tests.bench.secured import run as secured
+from tests.bench.secured import tasks
+from tests.bench.secured.rounds import Result
 
 
 @pytest.fixture
@@ -30,9 +34,28 @@ def test_every_workload_reaches_one_table(page):
 
 
 def test_the_secured_results_are_the_headline(page, tmp_path):
-    secured.publish("Measured here.", {row: dict.fromkeys(secured.COLUMNS, 777_000) for row in secured.ROWS})
+    secured.publish("Measured here.", {row: dict.fromkeys(secured.COLUMNS, Result(777_000, 1, 2)) for row in secured.ROWS})
     assert "Measured here." in page.read_text()
     assert "777,000" in (tmp_path / "README.md").read_text() and "777,000" in (tmp_path / "compare.svg").read_text()
+
+
+def test_the_secured_tasks_reach_their_own_table(page):
+    tasks.publish(tasks.table({"Go": {"coordd": Result(777_000, 1, 2), "Redis": Result(888_000, 3, 4)}}))
+    secured.publish("Measured here.", {row: dict.fromkeys(secured.COLUMNS, Result(1, 1, 1)) for row in secured.ROWS})
+    assert "| Go | 777,000 | 888,000 | 1 + 2 | 3 + 4 |" in page.read_text()
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_fleet_reports_each_lost_grant_once_and_only_the_events_that_ran(page, monkeypatch, restart):
+    shutil.copy(fleet.PAGE, page)
+    monkeypatch.setattr(fleet, "PAGE", page)
+    costs = {"Start": Cost(1, 1, 0, (1, 1), (3, 7), 12_345, 100), "The leader dies": Cost(1, 13.5, 4, (5, 6), (9, 9), 900, 300)}
+    if restart:
+        costs["Rolling restart"] = Cost(80, 1, 10, (1, 1), (9, 9), 900, 200)
+    fleet.publish(fleet.table(3000, {"coordd": costs}))
+    table = page.read_text().partition("<!-- fleet -->")[2].partition("<!-- end of fleet -->")[0]
+    assert re.findall(r"(?m) \| (.*) \|$", table) == [
+        "coordd", "---", "4", "13.5 s", "5.0 + 6.0", *(["6", "80 s"] if restart else []), "3.0 + 7.0", "12,300", "300 MB"]
 
 
 def test_cpu_time_includes_threads_that_have_ended():

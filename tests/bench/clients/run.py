@@ -28,6 +28,14 @@ HEADINGS = ["Library", "Lock and release", "Raw HTTP", "Time ratio", "Client CPU
             "Tasks per second", "Threads with 1,000 locks", "Connections with 1,000 locks"]
 
 
+def build_typescript(directory: Path) -> None:
+    """Lets the programs in the directory import the TypeScript library."""
+    package = shutil.copytree(TOP / "api/clients/typescript", directory / "node_modules" / "coordd",
+                              ignore=shutil.ignore_patterns("node_modules", "dist"))
+    (package / "node_modules").symlink_to(register_typescript.compiler())
+    subprocess.run(["node", "build.mjs"], cwd=package, check=True)
+
+
 def build(directory):
     """Returns the command line of each form, and the versions of the languages."""
     go, libraries = toolchain(), TOP / "api" / "clients"
@@ -39,10 +47,7 @@ def build(directory):
     # The tests build Go without optimizations, so their flags and their cache are of no use here.
     subprocess.run([go, "build", "-o", "client", "client.go"], cwd=directory, check=True,
                    env=os.environ | {"GOTOOLCHAIN": "local", "GOFLAGS": "", "GOWORK": "off", "CGO_ENABLED": "0"})
-    package = shutil.copytree(libraries / "typescript", directory / "node_modules" / "coordd",
-                              ignore=shutil.ignore_patterns("node_modules", "dist"))
-    (package / "node_modules").symlink_to(register_typescript.compiler())
-    subprocess.run(["node", "build.mjs"], cwd=package, check=True)
+    build_typescript(directory)
     python = ["env", f"PYTHONPATH={libraries}/python", sys.executable, "-B"]
     forms = {"Python, blocking": [*python, HERE / "client_blocking.py"],
              "Python, asyncio": [*python, HERE / "client_asyncio.py"],

@@ -1,9 +1,10 @@
-"""Three nodes of each system, with TLS for clients and peers. `admit()` returns the port and the secret of an ordinary user."""
+"""The servers of each system, with TLS for clients and peers. `admit()` returns the port and the secret of an ordinary user."""
 
 import contextlib
 import functools
 import http.client
 import json
+import subprocess
 
 from tests.bench.compare import servers
 from tests.bench.compare.history import b64
@@ -51,12 +52,33 @@ class Coordd(Secured, servers.Processes):
         return self.ask(node, method, path, json.dumps(body) if body else None, headers=bearer(ADMIN))
 
     def ready(self):
-        rules = [{"path": f"/{kind}/bench*", "may": ["read", "use"]} for kind in ("kv", "locks")]
+        rules = [{"path": f"/{kind}/bench*", "may": ["read", "use"]} for kind in ("kv", "locks", "queues")]
         return all(self.admin("PUT", "/v1/auth/policies/bench", name, rules=rules) for name in self.names)
 
     def admit(self):
         token = self.admin("POST", "/v1/auth/tokens", name="bench", policies=["bench"])["token"]
         return self.ports[self.admin("GET", "/v1/cluster")["leader"]], token
+
+    def has_tasks(self) -> bool:
+        return any(queue["ready"] + queue["claimed"] for queue in self.admin("GET", "/v1/queues")["queues"])
+
+
+class Redis(Secured, servers.Redis):
+    """One process without a replica."""
+
+    def command(self, name: str) -> list[str]:
+        certificate, key = map(str, self.certificate(name))
+        return [*super().command(name), "--port", "0", "--tls-port", str(self.ports[name]), "--tls-auth-clients", "no",
+                "--tls-cert-file", certificate, "--tls-key-file", key, "--user", "default", "off",
+                "--user", "bench", "on", f">{PASSWORD}", "~bench*", "+@all", "-@admin"]
+
+    def admit(self) -> tuple[int, str]:
+        return self.ports[self.leader()], PASSWORD
+
+    def has_tasks(self) -> bool:
+        command = ["redis-cli", "-p", str(self.ports[self.leader()]), "--tls", "--cacert", self.authority.ca,
+                   "--user", "bench", "--pass", PASSWORD, "--no-auth-warning", "dbsize"]
+        return int(subprocess.check_output(command)) > 0  # Redis deletes a list when it becomes empty.
 
 
 class Etcd(Secured, servers.Etcd):

@@ -4,10 +4,7 @@ import argparse
 import contextlib
 import os
 import random
-import statistics
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -17,7 +14,7 @@ sys.path.insert(0, str(TOP))
 from tests.bench.compare import figures, servers  # noqa: E402
 from tests.bench.rivals.programs import put_on_path  # noqa: E402
 from tests.bench.secured.clusters import Coordd, Etcd, ZooKeeper  # noqa: E402
-from tests.clients.driver import environment  # noqa: E402
+from tests.bench.secured.rounds import Result, driven, medians, running  # noqa: E402
 from tests.support import java  # noqa: E402
 
 # column -> (cluster, language, seconds of warm-up)
@@ -37,7 +34,7 @@ ROWS = {
 }
 HEADLINE_ROWS = [row for row, (work, callers, _) in ROWS.items() if work in ("lock", "write") and callers > 1]
 HEADLINE_COLUMNS = {"coordd": "coordd, Go", "etcd": "etcd, Go", "ZooKeeper": "ZooKeeper, Java"}
-ROUNDS = 3
+CPU_ROWS = [row for row, (work, _, clients) in ROWS.items() if work != "unsynced" and clients > 1]
 
 
 def columns_of(row):
@@ -51,52 +48,39 @@ def programs():
                      *java.class_path(classes, java.library(), servers.zookeeper_jars()), "Rates"]}
 
 
-@contextlib.contextmanager
-def started(kind, program, build):
-    """Starts a cluster and its client. Yields a function that runs a row and returns its operations per second."""
-    def rate(row, seconds):
-        print(*ROWS[row], seconds, file=client.stdin, flush=True)
-        return float(client.stdout.readline() or sys.exit(f"the client of {kind.__name__} has failed"))
-
-    with tempfile.TemporaryDirectory(dir=build) as directory, contextlib.closing(kind(Path(directory))) as cluster:
-        port, secret = cluster.admit()
-        command = [*program, kind.__name__, f"127.0.0.1:{port}", cluster.authority.ca, secret]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment()) as client:
-            try:
-                yield rate
-            finally:
-                client.kill()
-
-
 def measure(build, seconds):
-    """Returns {row: {column: median rate}}."""
-    commands, rates, results = programs(), {}, {}
-    order = random.Random(1)  # Background work of one cluster slows down the next, so the order varies.
+    """Returns {row: {column: its medians}}."""
+    commands, drivers, results = programs(), {}, {}
+    order = random.Random(1)
     with contextlib.ExitStack() as stack:
         for column, (kind, language, warm_up) in COLUMNS.items():
-            rates[column] = stack.enter_context(started(kind, commands[language], build))
+            cluster = stack.enter_context(running(kind, build))
+            drivers[column] = stack.enter_context(driven(cluster, commands[language]))
             rows = [row for row in ROWS if column in columns_of(row)]
             for row in rows * 2:
-                rates[column](row, warm_up / len(rows) / 2)
+                drivers[column](ROWS[row], warm_up / len(rows) / 2)
         for row in ROWS:
-            columns = columns_of(row)
-            rounds = [{column: rates[column](row, seconds) for column in order.sample(columns, len(columns))}
-                      for _ in range(ROUNDS)]
-            results[row] = {column: statistics.median(each[column] for each in rounds) for column in columns}
+            results[row] = medians({column: drivers[column] for column in columns_of(row)}, ROWS[row], seconds, order)
     return results
 
 
 def table(results, rows, columns):
     return figures.table(["Operations per second", *columns],
-                         [[row, *(figures.number(results[row][column]) if column in results[row] else ""
+                         [[row, *(figures.number(results[row][column].rate) if column in results[row] else ""
                                   for column in columns.values())] for row in rows])
+
+
+def cpu_table(results: dict[str, dict[str, Result]]) -> str:
+    return figures.table(["CPU µs of the client + the nodes", *COLUMNS],
+                         [[row, *(results[row][column].cpu() for column in COLUMNS)] for row in CPU_ROWS])
 
 
 def publish(text, results):
     figures.write("secured", text)
     figures.write("headline", table(results, HEADLINE_ROWS, HEADLINE_COLUMNS), TOP / "README.md")
     figures.picture(figures.README.with_name("compare.svg"), [
-        (f"{row} (per second)", [(name, results[row][column], name == "coordd") for name, column in HEADLINE_COLUMNS.items()])
+        (f"{row} (per second)", [(name, results[row][column].rate, name == "coordd")
+                                 for name, column in HEADLINE_COLUMNS.items()])
         for row in HEADLINE_ROWS])
 
 
@@ -109,7 +93,7 @@ def main():
     os.environ["TEST_COORDD"] = str(options.build.resolve() / "coordd")
     results = measure(options.build.resolve(), options.seconds)
     where = figures.where(figures.commit(), *servers.versions("etcd", "ZooKeeper", "Curator"))
-    text = f"{table(results, ROWS, {column: column for column in COLUMNS})}\n{where}\n"
+    text = f"{table(results, ROWS, {column: column for column in COLUMNS})}\n{cpu_table(results)}\n{where}\n"
     print(text)
     if not options.print_only:
         publish(text, results)
