@@ -237,6 +237,11 @@ void flight_add(struct connection *connection, size_t bytes);
 /* Like flight_add for a response whose size changes. It replaces the previous count. */
 void flight_set_unsent(struct connection *connection, size_t bytes);
 
+/* --- http_records.c --- */
+
+/* Works like h2o_send, for a connection with TLS. */
+void records_send(h2o_req_t *req, h2o_iovec_t *parts, size_t count, h2o_send_state_t state);
+
 /* --- http_send.c --- */
 
 /* Starts a response whose body is sent in parts. `size` is SIZE_MAX if the length is unknown. flight_send

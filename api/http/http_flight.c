@@ -254,7 +254,7 @@ void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *par
                  h2o_send_state_t state)
 {
     http_thread.served = connection;
-    h2o_send(req, parts, count, state);
+    (connection->secure ? records_send : h2o_send)(req, parts, count, state);
     if (http_thread.served) wrap_callbacks(connection);
 }
 

@@ -10,7 +10,6 @@
 #include <errno.h>
 
 enum {
-    READ_BYTES = 64 * 1024,   /* from one connection in each pass */
     WRITE_BYTES = 256 * 1024, /* to one connection in each pass */
     TLS_RECORD_MIN = 22,
     RECENT_MS = 1000,
@@ -107,24 +106,21 @@ void byte_sockets_flush(struct loop *loop)
 /* --- reading --- */
 
 /* An expiry barrier promises that every renewal that has arrived is read, wherever it is in the socket's
- * buffer. The space takes a whole TLS record, so OpenSSL never keeps decrypted bytes. */
+ * buffer. With TLS, the data can exceed the unread bytes by a record that has begun earlier. */
 static void on_readable(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
     bool barrier = dispatcher_has_barrier(&loop->dispatcher);
-    size_t wanted = barrier              ? connection_unread_bytes(connection)
-                    : connection->secure ? READ_BYTES
-                                         : 0,
-           taken = 0;
-    uint8_t space[READ_BYTES];
+    size_t wanted = barrier ? connection_unread_bytes(connection) + SSL3_RT_MAX_PLAIN_LENGTH : 0, taken = 0;
+    uint8_t space[CONNECTION_READ_BYTES];
     do {
         ssize_t got = connection_read(connection, space, sizeof space);
         if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
             connection_close_socket(socket, error);
             return;
         }
-        /* OpenSSL also stops after a record without application data. */
+        /* A read can end without application data, although more records follow. */
         if (got < 0 && !(barrier && connection_unread_bytes(connection))) break;
         if (got > 0) connection->port->front_end->input(connection, slice_of(space, (size_t)got));
         taken += got > 0 ? (size_t)got : TLS_RECORD_MIN;

@@ -25,6 +25,12 @@ static inline SSL *h2o_tls(const h2o_socket_t *socket)
 #define H2O_READER(socket) ((socket)->_cb.read)
 #define H2O_WRITER(socket) ((socket)->_cb.write)
 
+/* Returns the first stage of a response's output. A generator needs it to offer its body for pulling. */
+static inline h2o_ostream_t *h2o_first_ostream(const h2o_req_t *req)
+{
+    return req->_ostr_top;
+}
+
 /* Returns how many bytes can be appended without moving the contents. */
 static inline size_t h2o_buffer_space(const h2o_buffer_t *buffer)
 {

@@ -127,7 +127,8 @@ static void open_loop(struct loop *loop)
     dispatcher_open(&loop->dispatcher, &api->shared, loop->metrics);
     loop->evloop = h2o_evloop_create();
     loop->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
-    CHECK(loop->timer_fd >= 0);
+    loop->ciphertext = BIO_new(BIO_s_mem());
+    CHECK(loop->timer_fd >= 0 && loop->ciphertext);
     loop->wake = loop_add_descriptor(
         loop, fcntl(dispatcher_descriptor(&loop->dispatcher), F_DUPFD_CLOEXEC, 0), on_wake);
     loop->alarm = loop_add_descriptor(loop, loop->timer_fd, on_alarm);
@@ -170,6 +171,7 @@ static void close_loop(struct loop *loop)
     heap_free(&loop->handshakes);
     heap_free(&loop->certificates);
     buffer_free(&loop->scratch);
+    BIO_free(loop->ciphertext);
 }
 
 void api_free_thread_caches(void)

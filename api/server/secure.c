@@ -1,5 +1,8 @@
-/* TLS for client connections. OpenSSL runs the handshake and reads directly from the socket. h2o only
- * encrypts what it sends, with the same OpenSSL connection.
+/* TLS for client connections. OpenSSL runs the handshake directly on the socket. h2o only encrypts what it
+ * sends, with the same OpenSSL connection.
+ *
+ * After the handshake, one read takes all records that fit, and OpenSSL decrypts them from loop->ciphertext. OpenSSL's
+ * own read-ahead would hide records from the poll.
  *
  * A handshake costs as much as a hundred requests. Handshakes that are ready therefore wait in a queue,
  * and each pass runs their steps for as long as they have had to pause. While other clients are being served,
@@ -27,6 +30,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 enum {
     SLICE_MAX_NS = 10 * 1000 * 1000,
@@ -39,12 +43,20 @@ enum {
     PENALTY_MS = 10 * 1000 /* An address comes last for this long after a failure. */
 };
 
+enum {
+    /* Key updates are expensive, so a flood of them in one read ends the connection. Each takes one or two steps. */
+    EMPTY_STEPS_MAX = 64,
+    FULL_RECORDS_AFTER = 200 * 1024, /* Until it has written this many bytes, h2o limits records to 1,400. */
+};
+
 struct secure {
     struct connection *connection;
     SSL *tls;             /* h2o's socket owns it. It is NULL until the first handshake step. */
     BIO *direct, *of_h2o; /* `direct` is the socket, and `of_h2o` buffers output for h2o's next write. */
     struct timer turn;    /* in loop->handshakes while a step is ready */
     bool done;            /* The handshake has succeeded. */
+    bool ended;           /* The client has sent close_notify or an invalid record. */
+    bool has_more;        /* The last read has not been returned completely. */
     char *name;           /* the name in the client's verified certificate, or NULL */
 };
 
@@ -82,30 +94,60 @@ static void create_tls(struct secure *secure)
     write_to(secure, secure->direct);
 }
 
-/* OpenSSL may have to write while it reads, for example a key update or an alert. That output goes
- * directly to the socket, because h2o does not know about it. */
+/* Decrypts until `space` is full or the ciphertext is used up. OpenSSL may have to write meanwhile, for example an
+ * alert. That output goes directly to the socket, because h2o does not know about it. */
+static ssize_t decrypt(struct secure *secure, uint8_t *space, size_t size)
+{
+    size_t filled = 0, empty_steps = 0;
+    bool failed = false;
+    if (ERR_peek_error()) ERR_clear_error(); /* Clearing is expensive even if there is no error. */
+    write_to(secure, secure->direct);
+    do {
+        size_t got = 0;
+        if (!SSL_read_ex(secure->tls, space + filled, size - filled, &got))
+            failed = SSL_get_error(secure->tls, 0) != SSL_ERROR_WANT_READ || ++empty_steps > EMPTY_STEPS_MAX;
+        filled += got;
+        secure->has_more = !failed && (BIO_pending(SSL_get_rbio(secure->tls)) || SSL_pending(secure->tls));
+    } while (secure->has_more && filled < size);
+    write_to(secure, secure->of_h2o);
+    /* The next read reports the end, because the caller must first handle the requests that precede it. */
+    secure->ended = failed;
+    if (failed) shutdown(h2o_socket_get_fd(secure->connection->socket), SHUT_RD);
+    if (!filled) errno = EAGAIN;
+    return filled ? (ssize_t)filled : -1;
+}
+
+/* Reads at least one whole record if it has arrived, however small the caller's space is. */
+static ssize_t read_ciphertext(const struct connection *connection, size_t wanted)
+{
+    BIO *ciphertext = connection->loop->ciphertext;
+    uint8_t bytes[CONNECTION_READ_BYTES - SSL3_RT_MAX_PLAIN_LENGTH]; /* An earlier read may add one record. */
+    size_t size = lesser(larger(wanted, SSL3_RT_MAX_PACKET_SIZE), sizeof bytes);
+    ssize_t got = read(h2o_socket_get_fd(connection->socket), bytes, size);
+    if (BIO_pending(ciphertext)) BIO_reset(ciphertext); /* A connection has ended before its input. */
+    if (got > 0) CHECK(BIO_write(ciphertext, bytes, (int)got) == got);
+    return got;
+}
+
 ssize_t connection_read(const struct connection *connection, void *space, size_t size)
 {
     struct secure *secure = connection->secure;
     if (!secure) return recv(h2o_socket_get_fd(connection->socket), space, size, MSG_DONTWAIT);
-    ERR_clear_error();
-    write_to(secure, secure->direct);
-    int got = SSL_read(secure->tls, space, size > INT32_MAX ? INT32_MAX : (int)size);
-    int ssl_error = got > 0 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, got);
-    write_to(secure, secure->of_h2o);
-    if (got > 0) return got;
-    errno = ssl_error == SSL_ERROR_WANT_READ ? EAGAIN : EPROTO;
-    return ssl_error == SSL_ERROR_ZERO_RETURN ? 0 : -1;
+    if (secure->ended) return 0;
+    ssize_t got = secure->has_more ? 1 : read_ciphertext(connection, size);
+    return got > 0 ? decrypt(secure, space, size) : got;
 }
 
 bool secure_has_more(const struct connection *connection)
 {
-    return connection->secure && SSL_pending(connection->secure->tls) > 0;
+    return connection->secure && connection->secure->has_more;
 }
 
+/* SSL_has_pending overlooks a record of which exactly the header has arrived. */
 bool secure_has_partial_record(const struct connection *connection)
 {
-    return connection->secure && SSL_has_pending(connection->secure->tls);
+    const struct secure *secure = connection->secure;
+    return secure && (SSL_has_pending(secure->tls) || strcmp(SSL_rstate_string(secure->tls), "RB") == 0);
 }
 
 /* Some clients send close_notify and then wait for ours without reading anything else. TLS 1.2 shows the
@@ -319,6 +361,9 @@ static void finish(struct secure *secure)
     secure->name = certificate ? certificate_name(certificate) : NULL;
     if (certificate) secure_watch_expiry(secure->connection, secure->tls);
     write_to(secure, secure->of_h2o);
+    BIO_up_ref(secure->connection->loop->ciphertext);
+    SSL_set0_rbio(secure->tls, secure->connection->loop->ciphertext);
+    secure->connection->socket->bytes_written = FULL_RECORDS_AFTER;
     update_failure_rate(secure->connection->loop, 0);
     metric_add(&secure->connection->loop->metrics->handshakes, 1);
     connection_begin(secure->connection);

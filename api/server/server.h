@@ -20,8 +20,9 @@ enum {
     CONNECTION_READER_MS = 10 * 1000, /* A TCP client that reads nothing for this long is disconnected. */
     CONNECTION_BYTES = 8 * 1024,      /* the memory of a connection... */
     CONNECTION_TLS_BYTES = 20 * 1024, /* ...and what TLS adds to it */
-    SECURE_OFFENDERS = 64,            /* addresses with failed handshakes that each thread remembers */
-    SECURE_FIRST_BYTE = 22,           /* the first byte of a TLS handshake */
+    CONNECTION_READ_BYTES = 64 * 1024, /* See connection_read. */
+    SECURE_OFFENDERS = 64,             /* addresses with failed handshakes that each thread remembers */
+    SECURE_FIRST_BYTE = 22,            /* the first byte of a TLS handshake */
 };
 
 /* A front end of the running server. */
@@ -72,6 +73,7 @@ struct loop {
     struct heap timeouts;            /* the read, write and linger timeouts of the connections */
     struct connection_chain writers; /* byte sockets that may have output */
     struct buffer scratch;           /* the output that is being built */
+    BIO *ciphertext;                 /* the TLS records of the current read */
     struct bulk_reads bulk_reads;
 
     struct connection_chain displaced; /* optional connections to close; guarded by api->optional_mutex */
@@ -199,7 +201,8 @@ struct slice connection_address(const struct client_connection *client, struct a
 
 /* --- for socket drivers --- */
 
-/* Works like read(). If a TLS record does not fit into `space`, secure_has_more is true afterwards. */
+/* Works like read(). While secure_has_more is true afterwards, call it again before you read from another
+ * connection. That is never necessary if `size` is CONNECTION_READ_BYTES. */
 ssize_t connection_read(const struct connection *connection, void *space, size_t size);
 size_t connection_unread_bytes(const struct connection *connection);
 /* Returns false if the rest of a large request must wait for a later pass (bulk_reads.h). */
