@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/varint_word.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -81,28 +82,13 @@ void buffer_add_u64be(struct buffer *buffer, uint64_t value)
     buffer_add_u64le(buffer, __builtin_bswap64(value));
 }
 
-/* Decodes a varint of up to 8 bytes without a loop. On false, the general loop must decide. */
-static bool take_varint_word(struct slice *from, uint64_t *value)
-{
-    uint64_t word;
-    if (from->size < sizeof word) return false;
-    memcpy(&word, from->data, sizeof word);
-    uint64_t last_bytes = ~word & 0x8080808080808080u;
-    if (!last_bytes) return false;
-    size_t size = (size_t)__builtin_ctzll(last_bytes) / 8 + 1;
-    if (!from->data[size - 1]) return false;
-    word &= last_bytes ^ (last_bytes - 1);
-    /* Each step joins neighboring groups of 7, 14 and then 28 bits. */
-    word = (word & 0x007f007f007f007fu) | (word & 0x7f007f007f007f00u) >> 1;
-    word = (word & 0x00003fff00003fffu) | (word & 0x3fff00003fff0000u) >> 2;
-    *value = (word & 0x000000000fffffffu) | (word & 0x0fffffff00000000u) >> 4;
-    *from = slice_skip(*from, size);
-    return true;
-}
-
 bool take_long_varint(struct slice *from, uint64_t *value)
 {
-    if (take_varint_word(from, value)) return true;
+    size_t size = from->size >= sizeof *value ? varint_of_word(from->data, value) : 0;
+    if (size) {
+        *from = slice_of(from->data + size, from->size - size);
+        return true;
+    }
     if (!from->size) return false;
     const uint8_t *at = from->data, *end = at + (from->size < 10 ? from->size : 10);
     uint64_t result = 0;

@@ -6,6 +6,7 @@
 #include "base/json_read.h"
 #include "coord/calendar/cron.h"
 #include "coord/codec/fraction.h"
+#include "coord/codec/record_head.h"
 #include "coord/level.h"
 #include "coord/operation_find.h"
 
@@ -109,15 +110,6 @@ static void encode_list_field(const struct field *field, struct list list, uint6
     end_sized(out, start);
 }
 
-/* Most fields of most records are empty. Else the number, or another one than 0. */
-static uint64_t what_is_in(const struct field *field, const void *data)
-{
-    if (is_number(field)) return number_at(field, data);
-    if (field->type == FIELD_BOOL) return bool_at(field, data);
-    if (field->type == FIELD_RECORD) return pointer_at(field, data) != NULL;
-    return field->type >= FIELD_TEXTS ? list_at(field, data).count : slice_at(field, data).size;
-}
-
 static void encode_bytes(const struct field *field, struct slice bytes, uint64_t level, struct buffer *out)
 {
     struct buffer shortest = {0};
@@ -145,30 +137,64 @@ __attribute__((noinline)) static void encode_sized_field(const struct field *fie
     }
 }
 
+__attribute__((noinline)) static void encode_rare_number(const struct field *field, uint64_t number,
+                                                         uint64_t level, struct buffer *out)
+{
+    if (level == RECORD_CANONICAL && field->level >= CANONICAL_DEFAULTS_LEVEL &&
+        (number == field->initial || (field->flags & FIELD_DEFAULTED)))
+        return;
+    head_add(out, field->number * 2u,
+             field->flags & FIELD_FRACTION ? fraction_at_level(number, level) : number);
+}
+
+/* Writes a number that is not 0, and the plain numbers that follow it while the buffer has space. Wide rows mostly
+ * consist of such runs. Returns the last field that it has handled. */
+static inline const struct field *encode_numbers(const struct field *field, const struct field *end,
+                                                 uint64_t number, const void *data, uint64_t level,
+                                                 struct buffer *out)
+{
+    uint8_t *at = buffer_reserve(out, RECORD_HEAD_MAX), *limit = out->data + out->capacity - RECORD_HEAD_MAX;
+    at = head_put(at, field->number * 2u, number);
+    while (++field != end && is_number(field)) {
+        if (!(number = number_at(field, data)) || field->level > level) continue;
+        if (at > limit || (field->flags & FIELD_FRACTION)) break;
+        at = head_put(at, field->number * 2u, number);
+    }
+    out->size = (size_t)(at - out->data);
+    return field - 1;
+}
+
+/* Most fields of most records are empty, so each type is first tested for that. */
 void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out)
 {
-    const struct field *field = record->fields;
-    for (size_t left = record->field_count; left; left--, field++) {
-        uint64_t number = what_is_in(field, data);
-        if (!number || field->level > level) continue;
-        if (level != RECORD_CANONICAL &&
-            (field->type == FIELD_TEXT || field->type == FIELD_NAME || field->type == FIELD_BYTES)) {
-            tag(field, true, out);
-            buffer_add_sized(out, slice_at(field, data));
+    if (!record->field_count) return;
+    for (const struct field *field = record->fields, *end = field + record->field_count; field != end;
+         field++) {
+        uint64_t number;
+        if (__builtin_expect(is_number(field), 1)) {
+            if (!(number = number_at(field, data))) continue;
+        } else if (field->type == FIELD_BOOL) {
+            if (!(number = bool_at(field, data))) continue;
+        } else if (field->type == FIELD_RECORD) {
+            if (!(number = pointer_at(field, data) != NULL)) continue;
+        } else if (!(number = slice_at(field, data).size)) { /* A list has its count in the same place. */
             continue;
         }
-        if (field->type > FIELD_BOOL) {
+        if (field->level > level) continue;
+        if (field->type <= FIELD_BOOL) {
+            if (level == RECORD_CANONICAL || (field->flags & FIELD_FRACTION))
+                encode_rare_number(field, number, level, out);
+            else
+                field = encode_numbers(field, end, number, data, level, out);
+        } else if (level != RECORD_CANONICAL && (field->type <= FIELD_NAME || field->type == FIELD_BYTES)) {
+            head_add(out, field->number * 2u + 1, number);
+            buffer_add_slice(out, slice_at(field, data));
+        } else {
             encode_sized_field(field, data, level, out);
-            continue;
         }
-        if (level == RECORD_CANONICAL && field->level >= CANONICAL_DEFAULTS_LEVEL &&
-            (number == field->initial || (field->flags & FIELD_DEFAULTED)))
-            continue;
-        if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
-        tag(field, false, out);
-        buffer_add_varint(out, number);
     }
 }
+_Static_assert(offsetof(struct list, count) == offsetof(struct slice, size), "see record_encode_at");
 
 void record_encode(const struct record *record, const void *data, struct buffer *out)
 {
@@ -274,28 +300,13 @@ __attribute__((noinline)) static bool decode_sized(const struct field *field, vo
 
 static bool decode_number(const struct field *field, void *place, uint64_t number)
 {
-    if (field->type == FIELD_BOOL) {
-        memcpy(place, &(bool){true}, sizeof(bool));
-        return number == 1;
+    if (is_number(field)) {
+        memcpy(place, &number, sizeof number);
+        return number != 0;
     }
-    memcpy(place, &number, sizeof number);
-    return number != 0;
-}
-
-/* Like take_varint, but the caller's variables can stay in registers, because no call gets their address. */
-static inline bool next_varint(struct slice *from, uint64_t *value)
-{
-    if (from->size && from->data[0] < 128) {
-        *value = from->data[0];
-        *from = slice_skip(*from, 1);
-        return true;
-    }
-    struct slice rest = *from;
-    uint64_t number;
-    if (!take_long_varint(&rest, &number)) return false;
-    *value = number;
-    *from = rest;
-    return true;
+    if (field->type != FIELD_BOOL) return false;
+    memcpy(place, &(bool){true}, sizeof(bool));
+    return number == 1;
 }
 
 static bool decode_record(const struct record *record, void *data, struct slice from,
@@ -304,27 +315,29 @@ static bool decode_record(const struct record *record, void *data, struct slice 
     struct decoding inner = {in->arena, in->depth + 1};
     if (inner.depth > DEPTH_MAX) return false;
     memset(data, 0, record->size);
-    if (!record->field_count) return !from.size;
-    const struct field *field = record->fields, *end = field + record->field_count;
-    for (; from.size; field++) {
+    if (!from.size || !record->field_count) return !from.size;
+    const struct field *field = record->fields, *last = field + record->field_count - 1;
+    const uint8_t *at = from.data, *end = at + from.size;
+    for (;; field++) {
         uint64_t key, number; /* The number is a value or a size. */
-        if (!next_varint(&from, &key) || !next_varint(&from, &number)) return false;
-        while (field < end && field->number != key >> 1) field++;
-        if (field == end) return false;
+        if (!(at = head_get(at, end, &key, &number))) return false;
+        for (; field->number != key >> 1;
+             field++) /* The numbers of a stored version of a key are not in order. */
+            if (field == last) return false;
         void *place = (char *)data + field->offset;
-        if (field->type <= FIELD_BOOL) {
-            if ((key & 1) || !decode_number(field, place, number)) return false;
-            continue;
+        if (!(key & 1)) {
+            if (!decode_number(field, place, number)) return false;
+        } else {
+            if (field->type <= FIELD_BOOL || number > (size_t)(end - at)) return false;
+            struct slice bytes = slice_of(at, (size_t)number);
+            if (number && field->type < FIELD_TEXTS)
+                *(struct slice *)place = bytes;
+            else if (!decode_sized(field, place, bytes, &inner))
+                return false;
+            at += number;
         }
-        if (!(key & 1) || number > from.size) return false;
-        struct slice bytes = slice_of(from.data, (size_t)number);
-        if (number && field->type < FIELD_TEXTS)
-            *(struct slice *)place = bytes;
-        else if (!decode_sized(field, place, bytes, &inner))
-            return false;
-        from = slice_skip(from, (size_t)number);
+        if (at == end || field == last) return at == end;
     }
-    return true;
 }
 
 bool record_decode(const struct record *record, void *data, struct slice from, struct arena *arena)

@@ -7,8 +7,8 @@
 #ifndef COORDD_COORD_CODEC_RECORD_UNROLLED_H
 #define COORDD_COORD_CODEC_RECORD_UNROLLED_H
 
-#include "base/buffer.h"
 #include "coord/codec/record_field.h"
+#include "coord/codec/record_head.h"
 #include "coord/level.h"
 
 #define UNROLLED __attribute__((always_inline)) static inline
@@ -21,17 +21,16 @@ UNROLLED bool is_plain_string(const struct field *field, uint64_t level)
 UNROLLED void unrolled_encode_field(const struct field *field, const void *data, uint64_t level,
                                     struct buffer *out)
 {
-    uint64_t tag = (uint64_t)field->number << 1;
+    unsigned tag = field->number * 2u;
     if (field->type <= FIELD_BOOL && !(field->flags & FIELD_FRACTION)) {
         uint64_t number = field->type == FIELD_BOOL ? bool_at(field, data) : number_at(field, data);
         if (!number || field->level > level) return;
-        buffer_add_varint(out, tag);
-        buffer_add_varint(out, number);
+        head_add(out, tag, number);
     } else if (is_plain_string(field, level)) {
         if (!slice_at(field, data).size || field->level > level) return;
-        buffer_add_varint(out, tag | 1);
-        buffer_add_sized(out, slice_at(field, data));
-    } else {
+        head_add(out, tag | 1, slice_at(field, data).size);
+        buffer_add_slice(out, slice_at(field, data));
+    } else if (field->type <= FIELD_BOOL || field->type == FIELD_RECORD || slice_at(field, data).size) {
         record_encode_at(&(struct record){.fields = field, .field_count = 1}, data, level, out);
     }
 }
@@ -45,7 +44,7 @@ UNROLLED void record_encode_unrolled(const struct record *record, const void *da
 }
 
 struct unrolled_input {
-    struct slice rest;
+    const uint8_t *at, *end;
     const uint8_t *start; /* of the current field */
     uint64_t tag, number; /* The number is a value or a size. */
 };
@@ -54,8 +53,8 @@ struct unrolled_input {
 /* Reads the head of the next field. At the end, or if the head is malformed, the tag matches no field. */
 static inline void unrolled_advance(struct unrolled_input *in)
 {
-    in->start = in->rest.data;
-    if (!in->rest.size || !take_varint(&in->rest, &in->tag) || !take_varint(&in->rest, &in->number))
+    in->start = in->at;
+    if (in->at == in->end || !(in->at = head_get(in->at, in->end, &in->tag, &in->number)))
         in->tag = UNROLLED_NO_TAG;
 }
 
@@ -71,23 +70,23 @@ UNROLLED bool unrolled_decode_field(const struct field *field, void *data, struc
         *(uint64_t *)place = in->number;
         return in->number;
     }
-    if (in->number > in->rest.size) return false;
-    struct slice bytes = slice_of(in->rest.data, in->number);
-    in->rest = slice_skip(in->rest, bytes.size);
+    if (in->number > (size_t)(in->end - in->at)) return false;
+    struct slice bytes = slice_of(in->at, in->number);
+    in->at += bytes.size;
     if (field->type < FIELD_TEXTS) {
         *(struct slice *)place = bytes;
         return bytes.size;
     }
     /* The record's size is 0, so the other fields are not zeroed. */
     return record_decode(&(struct record){.fields = field, .field_count = 1}, data,
-                         slice_of(in->start, (size_t)(in->rest.data - in->start)), arena);
+                         slice_of(in->start, (size_t)(in->at - in->start)), arena);
 }
 
 UNROLLED bool record_decode_unrolled(const struct record *record, void *data, struct slice from,
                                      struct arena *arena)
 {
     const size_t count = record->field_count;
-    struct unrolled_input in = {.rest = from};
+    struct unrolled_input in = {.at = from.data, .end = slice_skip(from, from.size).data};
     memset(data, 0, record->size);
     unrolled_advance(&in);
 #pragma GCC unroll 64
@@ -97,7 +96,7 @@ UNROLLED bool record_decode_unrolled(const struct record *record, void *data, st
         if (!unrolled_decode_field(field, data, &in, arena)) return false;
         unrolled_advance(&in);
     }
-    return in.start == slice_skip(from, from.size).data;
+    return in.start == in.end;
 }
 
 #endif

@@ -20,7 +20,8 @@ const struct field *record_field(const struct record *record, struct slice name)
         if (name.data[0] == (uint8_t)field->name[0] && !(field->flags & FIELD_HIDDEN) &&
             slice_is(name, field->name))
             return field;
-        if (field->alias && slice_is(name, field->alias)) return field;
+        if (field->alias && name.data[0] == (uint8_t)field->alias[0] && slice_is(name, field->alias))
+            return field;
     }
     return NULL;
 }
