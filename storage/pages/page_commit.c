@@ -1,6 +1,7 @@
 /* See page_commit.h. */
 #include "storage/pages/page_commit.h"
 
+#include "base/short_keys.h"
 #include "storage/pacing.h"
 
 enum { FREE_RECORDS_PREPARED = 8 };
@@ -74,7 +75,7 @@ void page_commit_prepare(struct page_commit *commit, enum table table, struct sl
     struct tree_cursor *cursor = &commit->cursors[table];
     size_t depth = commit->before.tables[table].depth;
     bool is_prepared = table == TABLE_ROWS && commit->has_prepared &&
-                       (!commit->prepared_end.size || slice_compare(key, commit->prepared_end) < 0);
+                       (!commit->prepared_end.size || short_key_compare(key, commit->prepared_end) < 0);
     if (depth && !is_prepared) prepare_leaf(commit, cursor, key);
     if (!deletes || depth < 2 || commit->deleting_in[table] == cursor->leaf) return;
     /* A delete can merge the leaf with the previous one, or with the next one if it is the first of its branch. */

@@ -2,8 +2,7 @@
 #include "storage/pages/page_reader.h"
 
 #include "base/memory.h"
-
-#include <endian.h>
+#include "base/short_keys.h"
 
 /* --- the copies --- */
 
@@ -78,15 +77,9 @@ static inline const struct page *enter(struct tree_cursor *cursor, size_t level)
     return cursor->leaf = cursor->pages[level];
 }
 
-/* Most keys are short, so comparing words is cheaper than calling memcmp. The last word may overlap the one before it. */
 __attribute__((always_inline)) static inline bool is_less(struct slice a, struct slice b)
 {
-    size_t size = a.size < b.size ? a.size : b.size, at = 0;
-    if (size < 8 || size > 64) return slice_compare(a, b) < 0;
-    while (at < size - 8 && word_at(a.data + at) == word_at(b.data + at)) at += 8;
-    if (at > size - 8) at = size - 8;
-    uint64_t one = word_at(a.data + at), other = word_at(b.data + at);
-    return one == other ? a.size < b.size : be64toh(one) < be64toh(other);
+    return short_key_compare(a, b) < 0;
 }
 
 /* Returns the index of the first cell whose key is at least `key` in a leaf, or greater than `key` in a branch. */
@@ -154,7 +147,7 @@ static inline bool step_to(struct tree_cursor *cursor, struct slice key)
     uint16_t *index = &cursor->indexes[depth_of(cursor) - 1];
     if (!cursor->leaf || *index + 1u >= page_cells(cursor->leaf)) return false;
     const struct cell *next = page_cell(cursor->leaf, *index + 1u);
-    if (!slice_equal(cell_key(next), key)) return false;
+    if (!short_key_equal(cell_key(next), key)) return false;
     ++*index;
     cursor->cell = next;
     return true;
@@ -175,7 +168,7 @@ bool tree_move(struct tree_cursor *cursor, struct slice key, MDB_cursor_op to)
     cursor->cell = NULL;
     if (!depth_of(cursor)) return false;
     if (to == MDB_SET_RANGE || to == MDB_SET)
-        return seek(cursor, key) && (to == MDB_SET_RANGE || slice_equal(key, cell_key(cursor->cell)));
+        return seek(cursor, key) && (to == MDB_SET_RANGE || short_key_equal(key, cell_key(cursor->cell)));
     return to == MDB_NEXT || to == MDB_PREV ? step(cursor, to == MDB_PREV)
                                             : descend(cursor, 0, to == MDB_LAST);
 }

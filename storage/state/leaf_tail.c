@@ -1,6 +1,7 @@
 /* See leaf_tail.h. */
 #include "storage/state/leaf_tail.h"
 
+#include "base/short_keys.h"
 #include "storage/state/state_internal.h"
 
 enum {
@@ -15,7 +16,7 @@ static void find_tail(struct leaf_tail *tail, struct slice slot)
 {
     for (tail->first = page_cells(tail->leaf); tail->first; tail->first--) {
         const struct cell *cell = page_cell(tail->leaf, tail->first - 1);
-        if (slice_compare(cell_key(cell), slot) <= 0) break;
+        if (short_key_compare(cell_key(cell), slot) <= 0) break;
         tail->bytes += cell_key(cell).size + cell_value_size(cell);
     }
     tail->stage = TAIL_FOUND;
@@ -57,7 +58,7 @@ void leaf_tail_prepare(struct stored_writer *writer, struct slice slot, size_t p
     const struct page *leaf = writer->pages.cursors[TABLE_ROWS].leaf;
     if (!leaf) return;
     if (leaf != tail->leaf ||
-        (tail->bytes && slice_compare(slot, cell_key(page_cell(leaf, tail->first))) >= 0)) {
+        (tail->bytes && short_key_compare(slot, cell_key(page_cell(leaf, tail->first))) >= 0)) {
         leaf_tail_restore(writer);
         tail->leaf = leaf;
     }

@@ -2,6 +2,7 @@
 #include "storage/state/state_internal.h"
 
 #include "base/check.h"
+#include "base/short_keys.h"
 #include "storage/progress.h"
 
 static const struct trie_node root;
@@ -70,7 +71,7 @@ static inline void release_value(struct stored *stored)
 /* Appending fills the pages completely, which keeps a copy of a state small. */
 static unsigned append_flag(const struct stored_writer *writer, struct slice slot)
 {
-    return slice_compare(slot, key_slice(&writer->last)) > 0 ? MDB_APPEND : 0;
+    return short_key_compare(slot, key_slice(&writer->last)) > 0 ? MDB_APPEND : 0;
 }
 
 static bool find_slot(struct stored *stored, struct trie_node node, struct slice slot, bool deletes)

@@ -20,6 +20,7 @@
 #include "base/crc32c.h"
 #include "base/damage.h"
 #include "base/memory.h"
+#include "base/short_keys.h"
 #include "coord/level.h"
 #include "storage/state/ballast.h"
 #include "storage/disk.h"
@@ -187,10 +188,17 @@ static int open_environment(const char *dir, size_t map_bytes, unsigned flags, M
     return error;
 }
 
+/* This is LMDB's own order, so the file does not depend on it. */
+static int compare_keys(const MDB_val *a, const MDB_val *b)
+{
+    return short_key_compare(slice_of(a->mv_data, a->mv_size), slice_of(b->mv_data, b->mv_size));
+}
+
 static int open_tables(struct stored *stored, unsigned flags)
 {
     int error = mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn);
     if (!error) error = mdb_dbi_open(stored->writer.txn, "rows", flags, &stored->dbi);
+    if (!error) error = mdb_set_compare(stored->writer.txn, stored->dbi, compare_keys);
     if (!error) error = mdb_dbi_open(stored->writer.txn, "about", flags, &stored->about);
     return error;
 }

@@ -1,6 +1,8 @@
 /* Reads the stored rows (lib/coord/store/stored.h) from LMDB. row_writer.c changes them. */
 #include "storage/state/state_internal.h"
 
+#include "base/short_keys.h"
+
 static bool is_successor(struct slice from, struct slice key)
 {
     return from.size == key.size + 1 && !from.data[key.size] && slice_starts_with(from, key);
@@ -13,7 +15,7 @@ struct row_cursor *stored_position(struct stored *stored, struct slice from)
     struct stored_cursor *cursor = &stored->reader.cursors[from.data[0]];
     if (!cursor->at.file) stored_open_cursor(stored, cursor);
     struct slice key = cursor->at.record.key;
-    if (slice_equal(from, key) || slice_equal(from, slice_of(cursor->sought, cursor->sought_size)))
+    if (short_key_equal(from, key) || short_key_equal(from, slice_of(cursor->sought, cursor->sought_size)))
         return &cursor->at;
     if (key.size && is_successor(from, key))
         row_cursor_next(&cursor->at);
@@ -38,7 +40,7 @@ __attribute__((always_inline)) static inline bool read_row(struct row_cursor *cu
 bool stored_get(struct stored *stored, struct slice key, struct slice *value)
 {
     struct row_cursor *cursor = stored_position(stored, key);
-    return slice_equal(key, cursor->record.key) && read_row(cursor, &key, value);
+    return short_key_equal(key, cursor->record.key) && read_row(cursor, &key, value);
 }
 
 bool stored_seek(struct stored *stored, struct slice from, struct slice *key, struct slice *value)

@@ -4,6 +4,7 @@
 #include "coord/history/dropped.h"
 
 #include "base/memory.h"
+#include "base/short_keys.h"
 #include "coord/history/event_row.h"
 #include "coord/store/key.h"
 
@@ -42,9 +43,10 @@ static struct prefix prefix_of(struct slice path, bool whole, uint64_t revision)
 }
 
 /* Returns 0 if one starts with the other. */
-static int compare(const struct prefix *a, const struct prefix *b)
+static inline int compare(const struct prefix *a, const struct prefix *b)
 {
-    return memcmp(a->bytes, b->bytes, a->size < b->size ? a->size : b->size);
+    size_t size = a->size < b->size ? a->size : b->size;
+    return short_key_compare(slice_of(a->bytes, size), slice_of(b->bytes, size));
 }
 
 /* --- the row --- */

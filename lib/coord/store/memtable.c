@@ -1,6 +1,7 @@
 #include "coord/store/memtable.h"
 
 #include "base/memory.h"
+#include "base/short_keys.h"
 
 /* CAPACITY_STEP is the alignment of the arena, so the rounded size of an allocation is usable. */
 enum { GROWING_MAX = 32 * 1024, CAPACITY_STEP = 16, SLOTS_MIN = 64 };
@@ -40,7 +41,7 @@ struct buffered *memtable_find(const struct memtable *table, struct slice key, u
     if (!table->kinds[key.data[0]].rows.first) return NULL;
     size_t mask = table->capacity - 1;
     for (size_t at = hash & mask; table->hashes[at]; at = (at + 1) & mask)
-        if (table->hashes[at] == hash && slice_equal(table->slots[at]->item.key, key))
+        if (table->hashes[at] == hash && short_key_equal(table->slots[at]->item.key, key))
             return table->slots[at];
     return NULL;
 }
@@ -207,7 +208,7 @@ void memtable_free(struct memtable *table)
 
 static bool comes_before(const struct buffered *one, const struct buffered *other)
 {
-    return slice_compare(one->item.key, other->item.key) < 0;
+    return short_key_compare(one->item.key, other->item.key) < 0;
 }
 
 /* Merges from[begin..middle) and from[middle..end) into the same positions of `to`. */

@@ -13,9 +13,12 @@ struct note {
 void undo_note(struct undo *undo, struct slice key, const struct slice *value)
 {
     struct note note = {(uint32_t)key.size, value ? (uint32_t)value->size : 0, value != NULL};
-    buffer_add_slice(&undo->notes, key);
-    if (value) buffer_add_slice(&undo->notes, *value);
-    buffer_add(&undo->notes, &note, sizeof note);
+    size_t size = key.size + note.value_size + sizeof note;
+    uint8_t *at = buffer_reserve(&undo->notes, size);
+    undo->notes.size += size;
+    memcpy(at + size - sizeof note, &note, sizeof note);
+    if (value && value->size) memcpy(at + key.size, value->data, value->size);
+    memcpy(at, key.data, key.size);
 }
 
 void undo_start(struct undo *undo)

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/short_keys.h"
 #include "coord/store/derived.h"
 #include "coord/store/key.h"
 #include "coord/store/memtable.h"
@@ -112,7 +113,7 @@ static struct slice prefix_of(struct slice key)
     return slice_of(key.data, key.size < PREFIX_SIZE ? key.size : PREFIX_SIZE);
 }
 
-static void load_last_key(struct rows *rows, uint8_t kind)
+__attribute__((noinline)) static void load_last_key(struct rows *rows, uint8_t kind)
 {
     struct last_key *last_key = &rows->last_keys[kind];
     uint8_t end = (uint8_t)(kind + 1);
@@ -126,12 +127,13 @@ static void load_last_key(struct rows *rows, uint8_t kind)
 }
 
 /* Returns true if the cache proves that no stored row of this kind has this key or a greater one. */
-static bool is_after_stored(struct rows *rows, struct slice key)
+static inline bool is_after_stored(struct rows *rows, struct slice key)
 {
     const struct last_key *last_key = &rows->last_keys[key.data[0]];
     if (!last_key->known) load_last_key(rows, key.data[0]);
     return last_key->known &&
-           (!last_key->size || slice_compare(prefix_of(key), slice_of(last_key->prefix, last_key->size)) > 0);
+           (!last_key->size ||
+            short_key_compare(prefix_of(key), slice_of(last_key->prefix, last_key->size)) > 0);
 }
 
 /* Returns true if a value from the backing store may be only the head of a packed one. */
