@@ -33,6 +33,9 @@ static enum framing_state scan_header_name(struct framing *framing, uint8_t byte
 {
     struct slice name = slice_of(framing->name, framing->name_size);
     if (byte == '\r') return FRAMING_HEADER_NAME;
+    /* Both names that matter begin with one of these letters. */
+    if (!name.size && byte != '\n' && lower_case(byte) != 'c' && lower_case(byte) != 't')
+        return FRAMING_REST_OF_LINE;
     if (byte != '\n' && byte != ':' && name.size < sizeof framing->name) {
         framing->name[framing->name_size++] = (char)lower_case(byte);
         return FRAMING_HEADER_NAME;

@@ -262,22 +262,21 @@ void peers_follow(struct peers *peers, const struct peers_target *targets, size_
 struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
 {
     struct peer_link_state state = {0};
+    for (size_t i = 0; i < peers->link_count; i++) {
+        const struct peer_link *link = peers->links[i];
+        if (link->session.theirs.from != node || !peer_link_up(link)) continue;
+        state.up = true;
+        state.proxied |= link->session.proxied;
+    }
     for (size_t i = 0; i < peers->target_count; i++) {
         const struct target *target = &peers->targets[i];
         if (target->node != node) continue;
         if (target->changed_ms > state.since_ms) state.since_ms = target->changed_ms;
+        state.foreign += target->foreign;
+        if (state.up) continue;
         if (!state.error[0] || target->twin) memcpy(state.error, target->error, sizeof state.error);
         state.twin |= target->twin;
-        state.foreign += target->foreign;
     }
-    for (size_t i = 0; i < peers->link_count; i++) {
-        const struct peer_link *link = peers->links[i];
-        if (!peer_link_up(link) || link->session.theirs.from != node) continue;
-        state.up = true;
-        state.twin = false;
-        state.proxied |= link->session.proxied;
-        state.error[0] = 0;
-    }
-    state.refused = strcmp(state.error, PEER_LINK_REFUSED) == 0;
+    state.refused = !state.up && strcmp(state.error, PEER_LINK_REFUSED) == 0;
     return state;
 }

@@ -133,10 +133,10 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
 {
     const struct record *shape = answer->shape, *args = call->work.operation->args;
     if (answer->outcome != OUTCOME_OK || !shape || shape != call->work.operation->result) return false;
+    if (!call->work.operation->page) return false;
     const struct field *revision = record_field(shape, SLICE("revision"));
     const struct field *from = record_field(args, SLICE("cursor"));
     char *cursor;
-    if (!call->work.operation->page) return false;
     bool has_results = !operation_page_is_empty(call->work.operation, answer->data);
     size_t more = has_results ? 0 : cursor_size(shape, answer->data, &cursor);
     if (!more || call->work.wait_expired || watches->stopped || call->work.skipped_pages == LOOKS_MAX) {

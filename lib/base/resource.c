@@ -112,9 +112,11 @@ size_t resource_used(enum resource resource)
     return account_of(resource)->used;
 }
 
-static void settle_loan(enum resource resource, size_t used_before, size_t used_after)
+static inline void settle_loan(enum resource resource, size_t used_before, size_t used_after)
 {
-    int64_t borrowed = claim(resource, used_after) - claim(resource, used_before);
+    if (!is_memory(resource)) return;
+    size_t guaranteed = resource_guaranteed(resource);
+    int64_t borrowed = (int64_t)larger(used_after, guaranteed) - (int64_t)larger(used_before, guaranteed);
     if (borrowed) lendable -= borrowed;
 }
 

@@ -4,8 +4,8 @@
 
 uint64_t wall_time_ahead_ms(struct rows *rows)
 {
-    struct key key = key_of(KEY_WALL_TIME);
-    return rows ? rows_number(rows, key_slice(&key)) : 0;
+    static const uint8_t key[] = {KEY_WALL_TIME};
+    return rows ? rows_number(rows, slice_of(key, sizeof key)) : 0;
 }
 
 uint64_t wall_time_ms(const struct apply *apply)
