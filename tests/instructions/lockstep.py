@@ -69,7 +69,8 @@ class Lockstep:
             cert, key = authority.certificate(name, names=f"DNS:{name},IP:127.0.0.1")
             node.flags += [f"--tls-cert={cert}", f"--tls-key={key}", f"--peer-cert={cert}", f"--peer-key={key}"]
             node.launcher = ("valgrind", "-q", "--tool=callgrind", "--vgdb=no", "--read-inline-info=no",
-                             "--dump-before=lockstep_profile", f"--callgrind-out-file={node.directory}/profile")
+                             "--compress-strings=no", "--dump-before=lockstep_profile",
+                             f"--callgrind-out-file={node.directory}/profile")
             self.connections[name] = http.client.HTTPSConnection("127.0.0.1", node.port, timeout=600,
                                                                  context=client_context(authority.ca))
 
@@ -155,5 +156,12 @@ class Lockstep:
         self.profiles += 1
         self.advance(0)
         self.round_trip()
-        texts = [(node.directory / f"profile.{self.profiles}").read_text() for node in self.cluster.nodes.values()]
-        return sum(int(re.findall(r"^totals: (\d+)", text, re.M)[0]) for text in texts)
+        return sum(int(re.findall(r"^totals: (\d+)", self.profile(name), re.M)[0]) for name in self.cluster.nodes)
+
+    def profile(self, name: str) -> str:
+        """Returns the node's profile from the last call of `instructions`."""
+        return (self.cluster[name].directory / f"profile.{self.profiles}").read_text()
+
+    def calls(self, name: str, function: str) -> int:
+        """Returns how often that profile shows a call of the function."""
+        return sum(map(int, re.findall(rf"^cfn={function}(?:'\d+)?\ncalls=(\d+)", self.profile(name), re.M)))

@@ -70,6 +70,13 @@ class Application:
         return len(tasks)
 
 
+def check_records(nodes: Lockstep) -> None:
+    """Each small write to a client or a peer is one TLS record, and a follower reads its input in one call."""
+    for name in nodes.cluster.nodes:
+        assert nodes.calls(name, "SSL_write") == nodes.calls(name, "h2o_socket_write") > 0
+        assert name == nodes.leader or 0 < nodes.calls(name, "read") < 1.5 * nodes.calls(name, "on_read")
+
+
 def test_no_operation_needs_more_instructions(tmp_path: Path) -> None:
     counts = {}
     with closing(Lockstep(tmp_path)) as nodes:
@@ -83,6 +90,8 @@ def test_no_operation_needs_more_instructions(tmp_path: Path) -> None:
             nodes.instructions()
             # The median ignores periodic work, such as a commit of the state, whose phase depends on the election.
             counts[name] = sorted(nodes.instructions() // units for units in (workload() for _ in range(5)))[2]
+            if name == "lock":
+                check_records(nodes)
     print(counts)
     if os.environ.get("REWRITE"):
         LIMITS.write_text("".join(f"{name} {count}\n" for name, count in counts.items()))
