@@ -22,7 +22,7 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
                const void *data, uint64_t extra_bytes)
 {
     const struct event_kind *told = NULL;
-    for (size_t i = 0; i < primitive->event_count; i++)
+    for (size_t i = 0; !told && i < primitive->event_count; i++)
         if (primitive->events[i].code == kind) told = &primitive->events[i];
     CHECK(told && path.size && path.size <= EVENT_PATH_MAX);
     budget_move(apply, MOVED_EVENT + path.size);
