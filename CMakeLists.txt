@@ -84,7 +84,7 @@ function(layer name)
   endif()
 endfunction()
 
-layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c)
+layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c lib/coord/primitive/*/*/*.c)
 target_include_directories(lib PUBLIC lib)
 layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::ZSTD ${CMAKE_DL_LIBS})
 layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::XCRYPT PkgConfig::Z OpenSSL::SSL Threads::Threads)

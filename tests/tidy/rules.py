@@ -16,6 +16,8 @@ TOP_FILES = {"CMakeLists.txt", "README.md", "LICENSE", ".clang-format", ".clang-
 PRODUCT = ("lib/", "storage/", "api/", "coordd/")
 CLIENTS = "api/clients/"  # The client libraries, each in the layout that is usual for its language.
 CONSOLE = "api/console/"  # The files of the web console, which are built into the program.
+LAYERS = ("contract", "rows", "transitions", "operations")  # The folders of a layered primitive, from the bottom up.
+LAYER = re.compile(rf"coord/primitive/(\w+)/({'|'.join(LAYERS)})/")
 
 C_LIBRARY = {"assert.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h", "stdbool.h", "stddef.h", "stdint.h",
              "stdio.h", "stdlib.h", "string.h"}
@@ -129,6 +131,19 @@ def engine_names_no_primitive(top):
             for number, line in enumerate(lines_of(top, name), 1) if (found := include.match(line))]
 
 
+def layers_include_downward(top):
+    """Inline functions and types leave no symbols for cycles.py. The shared header belongs to the lowest layer."""
+    found = []
+    for name in sources(top):
+        if name.startswith("lib/coord/primitive/"):
+            own = LAYERS.index(layer[2]) if (layer := LAYER.search(name)) else 0
+            found += [f"{name}:{number}: includes a header of the higher layer {used[2]}"
+                      for number, line in enumerate(lines_of(top, name), 1)
+                      if line.startswith("#include") and (used := LAYER.search(line))
+                      and used[1] == name.split("/")[3] and LAYERS.index(used[2]) > own]
+    return found
+
+
 def shared_api_names_no_protocol(top):
     """The released names of metrics and the schemes of listen addresses are allowed."""
     released = re.compile(r'("|coordd_)http_\w+|https?://')
@@ -182,9 +197,10 @@ def nothing_left_over(top):
 
 
 def readmes(top):
-    """Every folder has a README, except for the folders that only sort the files of a test suite or a client library."""
+    """Every folder has a README, except for the folders that only sort the files of a test suite, a client library or a primitive."""
     directories = {os.path.dirname(name) for name in written(top)
                    if not name.startswith(CONSOLE + "pages/") and "/seeds-" not in name and not name.startswith(".")
+                   and not LAYER.search(name)
                    and not re.match(r"(tests/(unit|script|sim|mutants|clients/drivers)|api/clients/\w+)/.*/", name)} - {""}
     return [f"{directory}: no README.md" for directory in sorted(directories)
             if not (Path(top) / directory / "README.md").is_file()]
@@ -263,4 +279,4 @@ def formatted(top):
 
 RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
          working_links, shared_api_names_no_protocol, h2o_internals_in_one_file, node_state_has_one_writer, formatted,
-         test_files_are_not_imported)
+         test_files_are_not_imported, layers_include_downward)
