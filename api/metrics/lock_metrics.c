@@ -1,7 +1,8 @@
 /* Figures of the busiest locks, by what the events of applied entries tell; and how many are held, by the
  * rows: each look reads the next STEP of them. */
 #include "api/metrics/figures.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/contract/lock_events.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 
 enum { REASONS = END_MAX_HOLD, STEP = 1000, CONTENDED_MS = 60 * 1000 };
 

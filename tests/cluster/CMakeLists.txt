@@ -20,23 +20,24 @@ if(with_line STREQUAL text)
   message(FATAL_ERROR "${list} has changed its form: teach tests/cluster/CMakeLists.txt where the line goes")
 endif()
 file(CONFIGURE OUTPUT primitives_with_next.c CONTENT "${with_line}" @ONLY)
-set(acquire ${CMAKE_SOURCE_DIR}/lib/coord/primitive/lock/lock_acquire.c)
+set(acquire ${CMAKE_SOURCE_DIR}/lib/coord/primitive/lock/contract/lock_arguments.c)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${acquire})
 file(READ ${acquire} text)
-string(REPLACE "    bool reentrant;\n" "    bool reentrant, next;\n" with_member "${text}")
-string(REPLACE "};\nconst struct record lock_acquire_record"
-  "    FIELD(99, BOOL, acquire_args, next, \"next\", .level = LEVEL_NEWEST, .about = \"new\"),\n};\nconst struct record lock_acquire_record"
+string(REPLACE "static const struct field acquire_fields"
+  "struct next_args { struct lock_acquire_args args; bool next; };\nstatic const struct field acquire_fields" with_member "${text}")
+string(REPLACE "};\nconst struct record lock_acquire_record = RECORD(\"lock_acquire\", lock_acquire_args"
+  "    FIELD(99, BOOL, next_args, next, \"next\", .level = LEVEL_NEWEST, .about = \"new\"),\n};\nconst struct record lock_acquire_record = RECORD(\"lock_acquire\", next_args"
   with_field "${with_member}")
 if(with_member STREQUAL text OR with_field STREQUAL with_member)
   message(FATAL_ERROR "${acquire} has changed its form: teach tests/cluster/CMakeLists.txt where the argument goes")
 endif()
-file(CONFIGURE OUTPUT lock_acquire_with_next.c CONTENT "${with_field}" @ONLY)
+file(CONFIGURE OUTPUT lock_arguments_with_next.c CONTENT "${with_field}" @ONLY)
 file(STRINGS ${CMAKE_SOURCE_DIR}/lib/coord/level.h level REGEX "^#define COORDD_LEVEL [0-9]+$")
 string(REGEX REPLACE "[^0-9]" "" level "${level}")
 math(EXPR next_level "${level} + 1")
 set(programs ${CMAKE_SOURCE_DIR}/coordd/main.c)
 add_executable(coordd_next ${programs} next.c ${CMAKE_CURRENT_BINARY_DIR}/primitives_with_next.c
-  ${CMAKE_CURRENT_BINARY_DIR}/lock_acquire_with_next.c
+  ${CMAKE_CURRENT_BINARY_DIR}/lock_arguments_with_next.c
   ${CMAKE_SOURCE_DIR}/lib/coord/level.c ${CMAKE_SOURCE_DIR}/coordd/node/cluster/levels.c
   ${CMAKE_SOURCE_DIR}/coordd/node/cluster/peer_info.c ${CMAKE_SOURCE_DIR}/coordd/node/startup.c
   ${CMAKE_SOURCE_DIR}/coordd/node/cluster/reports.c)

@@ -82,9 +82,10 @@ def json_rows():
     """JSON Schema cannot express the size of a JSON value, so these limits are read from the field tables."""
     for path in (TOP / "lib/coord").rglob("*.[ch]"):
         for name, bound in JSON_FIELD.findall(code(path)) if ", JSON," in path.read_text() else ():
-            nearby = (path, *path.parent.glob("*.h"), *path.parent.parent.glob("*/*.h"))
+            folder = path.parents[1] if path.parents[2].name == "primitive" else path.parent  # Skip the folder of a layer.
+            nearby = (path, *folder.rglob("*.h"), *folder.parent.glob("*/*.h"))
             home = next((file for file in nearby if f"{bound} =" in code(file)), path)
-            primitive = (path.stem if path.parent.name == "primitive" else path.parent.name).replace("_", " ")
+            primitive = (path.stem if folder.name == "primitive" else folder.name).replace("_", " ")
             yield primitive, f"`{name}`", amount(int(bound) if bound.isdigit() else constant(home, bound), "bytes")
 
 

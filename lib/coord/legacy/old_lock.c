@@ -2,7 +2,7 @@
 #include "coord/legacy/legacy.h"
 
 #include "coord/level.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 
 bool lock_waiter_is_leaving_below_2(struct lock *lock, const struct lock_request *waiter)
 {

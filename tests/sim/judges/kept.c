@@ -8,7 +8,7 @@
 #include "base/min_max.h"
 #include "coord/store/key.h"
 #include "coord/primitive/election/election.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "raft/internal.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/world/bandwidth.h"

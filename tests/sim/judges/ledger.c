@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "coord/level.h"
 #include "coord/primitive/election/election.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/contract/lock_events.h"
 #include "coord/object/simple_object.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/judges/believers.h"

@@ -7,7 +7,8 @@
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/cluster.h"
-#include "coord/primitive/lock/lock_many.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
@@ -215,7 +216,8 @@ static void answered(struct client *client, const struct answer *answer)
     }
     told_nothing(client);
     if (outcome_facts(answer->outcome)->status >= 300) return;
-    const struct operation *asked = client->locks[1] ? operation_lock_acquire_many : operation_lock_acquire;
+    const struct operation *asked =
+        operation_by_code(client->locks[1] ? LOCK_ACQUIRE_MANY_CODE : LOCK_ACQUIRE_CODE);
     if (draw(world->late ? 2 : 6))
         note_grant(client, answer);
     else

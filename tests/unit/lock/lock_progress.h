@@ -4,7 +4,7 @@
 #define COORDD_TESTS_UNIT_LOCK_LOCK_PROGRESS_H
 
 #include "base/check.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 
 enum { PROGRESS_LOCKS = 4 /* "a" and so on */, PROGRESS_CLAIMS = 200 };
 

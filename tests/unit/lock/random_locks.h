@@ -5,7 +5,7 @@
 
 #include "coord/coord.h"
 #include "coord/primitive/election/election.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "tests/support/words.h"
 
 #include <stdio.h>

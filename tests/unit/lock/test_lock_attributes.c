@@ -1,7 +1,8 @@
 // links: lib support
 /* A hold has the same attributes whether it was granted immediately or after a wait. The cases are driven by
  * LOCK_ATTRIBUTES, so they cover every attribute that is added to that list. */
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/contract/lock_arguments.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "tests/unit/bare_world.h"
 
 #include <stdio.h>

@@ -1,7 +1,8 @@
 // links: api lib support
 /* Waits for locks that began at level 1, when the level has risen. */
 #include "coord/level.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/transitions/lock_give_back.h"
 #include "tests/unit/lease/lease_test.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* Figures of single locks, from the events of entries. */
 #include "api/metrics/figures.h"
 #include "coord/lease/lease.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/transitions/lock_emit.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>
@@ -19,7 +19,7 @@ static void tell(const char *name, uint8_t kind, uint64_t time_ms, const struct 
     if (kind == LOCK_ACQUIRED)
         lock_tell_acquired(&lock, holder, time_ms - holder->since_ms, 0);
     else if (kind > LOCK_ENDED)
-        lock_tell_ended(&lock, holder, (enum end_reason)(kind - LOCK_ENDED), SLICE(""));
+        lock_tell_ended(&lock, holder, (enum end_reason)(kind - LOCK_ENDED), SLICE(""), 0);
     else
         lock_emit(&lock, (enum lock_event)kind, holder);
     figures_count(figures, apply.events.first);

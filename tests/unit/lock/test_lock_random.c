@@ -4,7 +4,8 @@
  * answers say of who holds what never lets two exclude each other at once; nobody waits in a circle, and who
  * is refused for that would have waited for ever. */
 #include "coord/coord.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"

@@ -2,7 +2,7 @@
 /* Locks within transactions: a lock is granted once an entry, nothing waits, and what is refused leaves no
  * trace. */
 #include "coord/event.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/txn/txn.h"
 #include "tests/unit/bare_world.h"
 

@@ -1,10 +1,6 @@
-/* The rows of locks. */
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 
 #include "base/check.h"
-#include "coord/object/object.h"
-
-const char *const lock_mode_choices[] = {"exclusive", "shared", "semaphore", NULL};
 
 static const struct field past_fields[] = {
     FIELD(1, UINT, lock_past, token, "token"),
@@ -95,7 +91,7 @@ static bool is_idle(struct apply *apply, struct slice name)
     return idle(&lock.row);
 }
 
-static const struct object_kind locks = {KEY_LOCK, KEY_LOCK_KEPT, LOCK_KEPT_MAX, is_idle};
+const struct object_kind lock_kind = {KEY_LOCK, KEY_LOCK_KEPT, LOCK_KEPT_MAX, is_idle};
 
 void lock_load(struct lock *lock, struct apply *apply, struct slice name)
 {
@@ -115,9 +111,9 @@ void lock_save(struct lock *lock)
     struct key key = key_with(KEY_LOCK, lock->name);
     row_put(lock->apply, key_slice(&key), &row_record, row);
     if (!lock->exists)
-        object_keep(lock->apply, &locks, lock->name);
+        object_keep(lock->apply, &lock_kind, lock->name);
     else if (idle(row))
-        object_forget_surplus(lock->apply, &locks);
+        object_forget_surplus(lock->apply, &lock_kind);
     lock->exists = true;
 }
 
@@ -237,6 +233,11 @@ void lock_delete_holder(struct lock *lock, uint64_t token)
     CHECK(row_delete(lock->apply, key_slice(&key)));
 }
 
+struct slice lock_by(const struct lock *lock, const struct holder_row *holder)
+{
+    return holder->by.size ? holder->by : lease_by(lock->apply, holder->lease);
+}
+
 /* --- waiters --- */
 
 enum { PLACE_LEFT = 2 /* first byte: behind the queue, and no part of it */ };
@@ -284,6 +285,15 @@ void lock_delete_waiter(struct lock *lock, const struct lock_request *waiter)
     CHECK(row_delete(lock->apply, key_slice(&key)));
 }
 
+uint64_t lock_position(struct lock *lock, const struct lock_request *waiter)
+{
+    struct lock_request other;
+    struct slice place = {0};
+    for (uint64_t position = 1; lock_next_waiter(lock, &place, &other); position++)
+        if (other.arrived == waiter->arrived) return position;
+    return 0;
+}
+
 /* --- attachments --- */
 
 struct slice lock_token_bytes(struct apply *apply, uint64_t token)
@@ -313,64 +323,4 @@ bool lock_awaited_by(struct lock *lock, uint64_t lease, struct lock_request *wai
         return false;
     CHECK(lock_waiter_at(lock, rest, waiter));
     return true;
-}
-
-/* --- invariants --- */
-
-static void check_holders(struct lock *lock)
-{
-    struct holder_row holder;
-    struct lease_row lease;
-    uint64_t count = 0, used = 0;
-    for (uint64_t last = 0; lock_next_holder(lock, last, &holder); last = holder.token) {
-        CHECK(holder.mode == lock->row.mode && holder.token <= lock->row.token && holder.count >= 1);
-        CHECK(lease_get_stored(lock->apply, holder.lease, &lease));
-        CHECK(lease_get(lock->apply, holder.max_hold_timer, &lease) == (holder.attributes.max_hold_ms != 0));
-        CHECK(!lock_tracks_delivery(&holder) || holder.count == grant_delivery_count(&holder.delivery));
-        count++;
-        used += holder.permits;
-    }
-    CHECK(count == lock->row.holders && used == lock->row.used);
-    CHECK((lock->row.mode == 0) == (count == 0));
-    CHECK(lock->row.mode != LOCK_EXCLUSIVE || count == 1);
-    CHECK(lock->row.mode != LOCK_SEMAPHORE || used <= lock->row.limit);
-}
-
-/* Returns how many of them wait for other locks too. */
-static uint64_t check_waiters(struct lock *lock)
-{
-    struct lock_request waiter, first = {0};
-    struct lease_row lease;
-    struct slice place = {0};
-    uint64_t count = 0, many = 0;
-    while (lock_next_waiter(lock, &place, &waiter)) {
-        if (count++ == 0) first = waiter;
-        many += waiter.many > 0;
-        if (waiter.lease) CHECK(lease_get_stored(lock->apply, waiter.lease, &lease));
-        CHECK(slice_equal(place, lock_place(lock->apply, &waiter)));
-    }
-    CHECK(count == lock->row.waiters);
-    struct holder_row replaced;
-    bool upgrade = count && first.upgrades;
-    if (upgrade) CHECK(lock_holder(lock, first.upgrades, &replaced));
-    CHECK(!count || first.many || lock->row.deferred || !lock_fits(lock, &first, upgrade ? &replaced : NULL));
-    return many;
-}
-
-void lock_check(struct rows *rows, struct arena *arena)
-{
-    struct apply apply;
-    struct key from = key_of(KEY_LOCK);
-    struct slice name;
-    uint64_t count = 0, many = 0;
-    apply_begin(&apply, rows, arena, UINT64_MAX, 0, 0);
-    for (; object_next(&apply, &from, &name); count++) {
-        struct lock lock;
-        lock_load(&lock, &apply, name);
-        lock_history(&lock);
-        check_holders(&lock);
-        many += check_waiters(&lock);
-    }
-    object_check_kept(rows, &locks, count);
-    CHECK(many == lock_many_check(&apply));
 }

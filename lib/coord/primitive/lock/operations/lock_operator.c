@@ -1,26 +1,21 @@
-/* Locks out of their course: handed over, and taken away by an operator. */
-#include "coord/legacy/details.h"
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/operations/lock_operator.h"
 
 #include "base/check.h"
+#include "coord/legacy/details.h"
 #include "coord/level.h"
+#include "coord/primitive/lock/contract/lock_arguments.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/transitions/lock_admission.h"
+#include "coord/primitive/lock/transitions/lock_advance.h"
+#include "coord/primitive/lock/transitions/lock_deadlock.h"
+#include "coord/primitive/lock/transitions/lock_delay.h"
+#include "coord/primitive/lock/transitions/lock_emit.h"
+#include "coord/primitive/lock/transitions/lock_hold.h"
+#include "coord/primitive/lock/transitions/lock_queue.h"
+#include "coord/primitive/lock/transitions/lock_response.h"
 
 /* --- transfer --- */
-
-struct transfer_args {
-    struct slice name, to;
-    uint64_t token;
-};
-static const struct field transfer_fields[] = {
-    FIELD(1, NAME, transfer_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "Name of the lock."),
-    FIELD(2, UINT, transfer_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "Fencing token of the hold."),
-    FIELD(3, TEXT, transfer_args, to, "to", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
-          .about = "Recipient: a lease ID, or the `owner` of a waiter. Of the waiters with that owner, the "
-                   "first that waits for only this lock is chosen."),
-};
-const struct record lock_transfer_record = RECORD("lock_transfer", transfer_args, transfer_fields);
 
 static bool waiter_named(struct lock *lock, struct slice owner, struct lock_request *waiter)
 {
@@ -66,7 +61,7 @@ static bool lease_may_have(struct lock *lock, uint64_t lease)
 
 void lock_transfer(struct apply *apply, const void *arguments)
 {
-    const struct transfer_args *args = arguments;
+    const struct lock_transfer_args *args = arguments;
     struct lock lock;
     struct holder_row holder, other;
     struct lock_request request;
@@ -105,45 +100,9 @@ void lock_transfer(struct apply *apply, const void *arguments)
 
 /* --- break --- */
 
-struct break_args {
-    struct slice name, reason;
-    uint64_t if_token;
-};
-static const struct field break_fields[] = {
-    FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "Name of the lock."),
-    FIELD(2, TEXT, break_args, reason, "reason", .max = 255,
-          .about = "Explanation to record in the lock's history."),
-    FIELD(3, UINT, break_args, if_token, "if_token", .level = 5, .min = 1,
-          .about = "Break the lock only if this is still the highest fencing token that it has granted."),
-};
-const struct record lock_break_record = RECORD("lock_break", break_args, break_fields);
-
-struct broken {
-    struct slice name;
-    uint64_t ended;
-};
-static const struct field broken_fields[] = {
-    FIELD(1, NAME, broken, name, "name", .about = "Name of the lock."),
-    FIELD(2, UINT, broken, ended, "ended", .about = "Number of holds that were ended."),
-};
-const struct record lock_broken_record = RECORD("lock_broken", broken, broken_fields);
-
-static void end_delay(struct lock *lock)
-{
-    uint64_t delay = lock->row.delay;
-    if (delay) lock_cooldown_cancel(lock);
-    lock->row.delay = 0;
-    lock->changed = true;
-    if (!delay) return;
-    lease_detach(lock->apply, delay, LOCK_CODE,
-                 object_tag(lock->apply, lock->name, LOCK_TAG_DELAY, slice_of(NULL, 0)));
-    lock_emit(lock, LOCK_DELAY_OVER, NULL);
-}
-
 void lock_break(struct apply *apply, const void *arguments)
 {
-    const struct break_args *args = arguments;
+    const struct lock_break_args *args = arguments;
     struct lock lock;
     struct holder_row holder;
     lock_load(&lock, apply, args->name);
@@ -155,10 +114,10 @@ void lock_break(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts(&lock, 0));
         return;
     }
-    struct broken *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct broken){args->name, lock.row.holders};
+    struct lock_break_result *result = arena_alloc(apply->arena, sizeof *result);
+    *result = (struct lock_break_result){args->name, lock.row.holders};
     while (lock_next_holder(&lock, 0, &holder)) lock_end_holder(&lock, &holder, END_BROKEN, args->reason);
-    end_delay(&lock);
+    lock_delay_break(&lock);
     apply_answer(apply, OUTCOME_OK, &lock_broken_record, result);
     lock_advance(&lock);
     lock_save(&lock);
@@ -166,34 +125,10 @@ void lock_break(struct apply *apply, const void *arguments)
 
 /* --- the request to yield --- */
 
-struct yield_args {
-    struct slice name, owner, reason;
-};
-static const struct field yield_args_fields[] = {
-    FIELD(1, NAME, yield_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "Name of the lock."),
-    FIELD(2, TEXT, yield_args, owner, "owner", .max = 255,
-          .about = "Label of the client that asks for the lock."),
-    FIELD(3, TEXT, yield_args, reason, "reason", .max = 255, .about = "Explanation to show to the holders."),
-};
-const struct record lock_yield_record = RECORD("lock_yield", yield_args, yield_args_fields);
-
-struct yielding {
-    struct slice name;
-    uint64_t holders, waiters;
-};
-static const struct field yielding_fields[] = {
-    FIELD(1, NAME, yielding, name, "name", .about = "Name of the lock."),
-    FIELD(2, UINT, yielding, holders, "holders",
-          .about = "Number of holders, which see the request at their next renewal."),
-    FIELD(3, UINT, yielding, waiters, "waiters", .about = "Number of waiters."),
-};
-const struct record lock_yielding_record = RECORD("lock_yielding", yielding, yielding_fields);
-
 /* It stands until nobody holds the lock; a later one takes its place. */
 void lock_yield(struct apply *apply, const void *arguments)
 {
-    const struct yield_args *args = arguments;
+    const struct lock_yield_args *args = arguments;
     struct lock lock;
     lock_load(&lock, apply, args->name);
     if (!lock.row.holders) {
@@ -206,7 +141,7 @@ void lock_yield(struct apply *apply, const void *arguments)
     lock.changed = true;
     lock_tell_yield(&lock);
     lock_save(&lock);
-    struct yielding *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct yielding){args->name, lock.row.holders, lock.row.waiters};
+    struct lock_yield_result *result = arena_alloc(apply->arena, sizeof *result);
+    *result = (struct lock_yield_result){args->name, lock.row.holders, lock.row.waiters};
     apply_answer(apply, OUTCOME_OK, &lock_yielding_record, result);
 }

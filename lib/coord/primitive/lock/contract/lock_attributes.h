@@ -25,7 +25,7 @@
  *
  *     X(41, TEXT, struct slice, purpose, "purpose", .level = 5, .max = 255, .about = "Why it is held.")
  *
- * README.md has the remaining steps. */
+ * ../README.md has the remaining steps. */
 #define LOCK_ADDED_ATTRIBUTES(X) X(40, DURATION, uint64_t, max_hold_ms, MAX_HOLD_ARGUMENT)
 
 #define LOCK_ATTRIBUTES(X) LOCK_ORIGINAL_ATTRIBUTES(X) LOCK_ADDED_ATTRIBUTES(X)

@@ -1,47 +1,25 @@
-/* Several locks in one request: the commands. */
-#include "coord/legacy/details.h"
-#include "coord/primitive/lock/lock_many.h"
+#include "coord/primitive/lock/operations/lock_acquire_many.h"
 
-#include "base/check.h"
-#include "coord/access/access.h"
-#include "coord/budget.h"
-#include "coord/offer.h"
+#include "coord/legacy/details.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
+#include "coord/offer.h"
+#include "coord/primitive/lock/contract/lock_arguments.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_many_row.h"
+#include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/transitions/lock_admission.h"
+#include "coord/primitive/lock/transitions/lock_advance.h"
+#include "coord/primitive/lock/transitions/lock_deadlock.h"
+#include "coord/primitive/lock/transitions/lock_delay.h"
+#include "coord/primitive/lock/transitions/lock_many.h"
+#include "coord/primitive/lock/transitions/lock_place.h"
+#include "coord/primitive/lock/transitions/lock_queue.h"
+#include "coord/primitive/lock/transitions/lock_response.h"
+#include "coord/primitive/lock/transitions/lock_upgrade.h"
+#include "coord/primitive/lock/operations/lock_acquire.h"
 
-struct acquire_args {
-    struct lock_attributes attributes;
-    struct list names;
-    uint64_t ttl_ms, lease, wait_ms, mode, priority;
-    bool any;
-};
-LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
-
-static const char *const modes[] = {"exclusive", "shared", NULL};
-static const struct field acquire_fields[] = {
-    FIELD(1, TEXTS, acquire_args, names, "names", .flags = FIELD_REQUIRED, .max = LOCK_MANY_MAX,
-          .about = "Names of the locks."),
-    FIELD(2, DURATION, acquire_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,
-          .about = "TTL of the implicit lease that the holds share (default: 30s). It cannot be combined "
-                   "with `lease`."),
-    FIELD(3, LEASE, acquire_args, lease, "lease",
-          .about = "Existing lease to attach the holds to, instead of an implicit lease."),
-    LOCK_OWNER_ARGUMENT(4),
-    FIELD(5, DURATION, acquire_args, wait_ms, "wait", .max = 600000,
-          .about = "How long to wait if the locks are not available. With 0, the request fails immediately "
-                   "instead."),
-    FIELD(6, CHOICE, acquire_args, mode, "mode", .choices = modes, .initial = LOCK_EXCLUSIVE,
-          .about = "Mode in which to hold each of the locks."),
-    FIELD(7, UINT, acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,
-          .about = "Priority in the queue. Waiters with a higher number are served first."),
-    FIELD(8, BOOL, acquire_args, any, "any",
-          .about = "Whether to acquire only the first available lock in `names` instead of all of them."),
-    LOCK_META_ARGUMENT(9),
-    LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
-};
-const struct record lock_many_record = RECORD("lock_acquire_many", acquire_args, acquire_fields);
-
-static const char *senseless(const struct apply *apply, const struct acquire_args *args)
+static const char *senseless(const struct apply *apply, const struct lock_many_args *args)
 {
     const struct slice *names = args->names.items;
     if (args->lease && args->ttl_ms)
@@ -59,7 +37,7 @@ static const char *senseless(const struct apply *apply, const struct acquire_arg
     return NULL;
 }
 
-static struct lock_request *request_of(struct apply *apply, const struct acquire_args *args)
+static struct lock_request *request_of(struct apply *apply, const struct lock_many_args *args)
 {
     struct lock_request *request = arena_alloc(apply->arena, sizeof *request);
     *request = (struct lock_request){.attributes = args->attributes,
@@ -353,7 +331,7 @@ static void end_due_cooldowns(struct apply *apply, struct list names)
 
 void lock_acquire_many(struct apply *apply, const void *arguments)
 {
-    const struct acquire_args *args = arguments;
+    const struct lock_many_args *args = arguments;
     const char *why = senseless(apply, args);
     if (why) {
         apply_invalid(apply, slice_text(why));
@@ -368,135 +346,4 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
     lease_pin_below_9(apply, args->lease, LOCK_CODE, first);
     acquire(apply, &many, args->wait_ms > 0, room);
     lease_unpin_below_9(apply, args->lease, LOCK_CODE, first);
-}
-
-/* --- giving them back --- */
-
-struct release_args {
-    uint64_t lease, token;
-    uint64_t request, reason; /* as of lock.release */
-    struct list locks;        /* struct lock_granted_item: that the request was granted */
-};
-static const struct field release_args_fields[] = {
-    FIELD(1, LEASE, release_args, lease, "lease", .flags = FIELD_REQUIRED,
-          .about = "Lease that the holds are attached to."),
-    FIELD(2, UINT, release_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "Fencing token of the holds."),
-    FIELD(3, UINT, release_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
-    FIELD(4, CHOICE, release_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 2,
-          .choices = end_reason_choices),
-    FIELD(5, LIST, release_args, locks, "locks", .flags = FIELD_HIDDEN, .level = 2,
-          .record = &lock_granted_item_record),
-};
-const struct record lock_release_many_args_record =
-    RECORD("lock_release_many", release_args, release_args_fields);
-
-struct released {
-    struct list names;
-    uint64_t token;
-};
-static const struct field released_fields[] = {
-    FIELD(1, TEXTS, released, names, "names", .about = "Names of the locks that were released."),
-    FIELD(2, UINT, released, token, "token", .about = "Fencing token of the holds."),
-};
-const struct record lock_released_many_record = RECORD("locks_released", released, released_fields);
-
-struct found {
-    uint64_t token;
-    struct slice *names;
-    size_t count, room;
-};
-
-/* The hold has a later token when it was upgraded since. */
-static bool was_granted_as(struct apply *apply, const struct found *found, struct slice name, uint64_t token)
-{
-    struct lock held = {.apply = apply, .name = name, .row = {.holders = 1}};
-    struct holder_row holder;
-    if (token <= found->token || !rule_holds(apply, RULE_RELEASE_MANY_UPGRADED)) return token == found->token;
-    return lock_holder(&held, found->token, &holder) && holder.token == token;
-}
-
-static void find_hold(struct apply *apply, uint8_t primitive, struct slice what, void *context)
-{
-    struct found *found = context;
-    struct slice name, rest;
-    uint64_t token;
-    char kind;
-    budget_spend(apply, BUDGET_ATTACHMENT);
-    if (primitive != LOCK_CODE) return;
-    CHECK(object_parse_tag(what, &name, &kind, &rest));
-    if (kind != LOCK_TAG_HOLDER || !take_u64be(&rest, &token) || !was_granted_as(apply, found, name, token))
-        return;
-    if (found->count == found->room) {
-        if (!rule_holds(apply, RULE_RELEASE_MANY_ALL)) return;
-        struct slice *more = arena_alloc(apply->arena, 2 * found->room * sizeof *more);
-        memcpy(more, found->names, found->count * sizeof *more);
-        found->names = more;
-        found->room *= 2;
-    }
-    found->names[found->count++] = name;
-}
-
-/* The lease may have more by that token, since another request. */
-static void take_back(struct apply *apply, const struct release_args *args)
-{
-    const struct lock_granted_item *items = args->locks.items;
-    uint64_t *leases = arena_alloc(apply->arena, args->locks.count * sizeof *leases);
-    struct lock lock;
-    budget_spend(apply, args->locks.count * BUDGET_EVENT);
-    for (size_t i = 0; i < args->locks.count; i++) {
-        lock_load(&lock, apply, items[i].name);
-        leases[i] = lock_roll_back(&lock, items[i].token, args->request);
-        lock_save(&lock);
-    }
-    for (size_t i = 0; i < args->locks.count; i++) {
-        if (!leases[i]) continue;
-        lock_load(&lock, apply, items[i].name);
-        lock_fail_if_deadlocked(&lock, leases[i]);
-        lock_save(&lock);
-    }
-}
-
-/* A node's session has what many hold by their connections, and a lease of the time before access control is
- * anybody's: each lock is looked at. False: the request is answered. */
-static bool may_release(struct apply *apply, const struct found *found)
-{
-    for (size_t i = 0; apply->restricted && i < found->count; i++) {
-        struct slice path = arena_printf(apply->arena, "/locks/%.*s", SLICE_ARGS(found->names[i]));
-        struct lock lock;
-        struct holder_row holder;
-        lock_load(&lock, apply, found->names[i]);
-        CHECK(lock_holder(&lock, found->token, &holder));
-        if (!access_allows(apply, MAY_USE, path) || !lock_is_own(&lock, &holder)) return false;
-    }
-    return true;
-}
-
-/* A transaction may have taken more of them in its entry than one request can. */
-void lock_release_many(struct apply *apply, const void *arguments)
-{
-    const struct release_args *args = arguments;
-    struct found found = {.token = args->token, .room = LOCK_MANY_MAX};
-    found.names = arena_alloc(apply->arena, found.room * sizeof *found.names);
-    budget_spend(apply, BUDGET_OPERATION);
-    if (args->request) {
-        take_back(apply, args);
-        apply_answer(apply, OUTCOME_OK, NULL, NULL);
-        return;
-    }
-    if (!lease_is_own(apply, args->lease)) return;
-    lease_each_attachment(apply, args->lease, SIZE_MAX, find_hold, &found);
-    if (!may_release(apply, &found)) return;
-    budget_spend(apply, found.count * BUDGET_EVENT);
-    for (size_t i = 0; i < found.count; i++) {
-        struct lock lock;
-        struct holder_row holder;
-        lock_load(&lock, apply, found.names[i]);
-        CHECK(lock_holder(&lock, args->token, &holder));
-        lock_give_back(&lock, &holder, args->reason ? (enum end_reason)args->reason : END_RELEASED);
-        lock_save(&lock);
-    }
-    struct released *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct released){{found.names, found.count}, args->token};
-    apply_answer(apply, OUTCOME_OK, &lock_released_many_record, result);
 }

@@ -13,12 +13,15 @@
  *
  * The search looks at SEARCH_MAX pairs at most: first along those who hold locks, as far as that goes, then
  * along the queues. A circle that is too large is not seen, and ends with the wait of one of its members. */
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/transitions/lock_deadlock.h"
 
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_many_row.h"
+#include "coord/primitive/lock/rows/lock_row.h"
 
 enum { SEARCH_MAX = 1000, DEPENDENTS_MAX = 64 };
 

@@ -1,21 +1,11 @@
-/* Upgrades of holds, and the rollback of grants that were not delivered.
- *
- * An upgraded hold gets a new token and keeps its hold count. Its earlier tokens stay valid, because some
- * callers have no other: a function that acquired the lock before a nested function upgraded it, or a
- * client that never received the response to its upgrade.
- *
- * A grant whose response was not delivered is rolled back (grant_delivery.h). A hold ends if no remaining
- * request was notified of it. If the same is true of an upgrade, the hold returns to its earlier mode and
- * permits and keeps its token.
- *
- * Invariant: each earlier token has a row that describes the hold as it was. The row's `now` is the token
- * of the hold that lists it in `former`. */
-#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/lock/transitions/lock_upgrade.h"
 
 #include "base/check.h"
-#include "coord/access/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
+#include "coord/primitive/lock/contract/lock_events.h"
+#include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/transitions/lock_emit.h"
 
 static uint64_t *former(const struct holder_row *holder)
 {
@@ -106,11 +96,16 @@ bool lock_record_delivery(struct lock *lock, struct holder_row *holder, bool aga
     return provisional;
 }
 
-/* --- rollback --- */
+void lock_downgrade(struct lock *lock, struct holder_row *holder, uint64_t mode, uint64_t permits)
+{
+    lock->row.used -= holder->permits - permits;
+    lock->row.mode = holder->mode = mode;
+    holder->permits = permits;
+}
 
-/* Undoes the upgrades of which no client was notified. If the list of earlier tokens is full, some may
- * have been dropped and the history is uncertain, so nothing is undone. */
-static void roll_back_upgrades(struct lock *lock, struct holder_row *holder)
+/* If the list of earlier tokens is full, some may have been dropped and the history is uncertain, so nothing
+ * is undone. */
+void lock_roll_back_upgrades(struct lock *lock, struct holder_row *holder)
 {
     struct holder_row step = *holder;
     size_t count = holder->former.count < LOCK_FORMER_MAX ? holder->former.count : 0;
@@ -118,51 +113,7 @@ static void roll_back_upgrades(struct lock *lock, struct holder_row *holder)
         CHECK(lock_holder_row(lock, former(holder)[--count], &step));
     bool shared = holder->mode == LOCK_EXCLUSIVE && step.mode == LOCK_SHARED;
     if (!shared && step.permits >= holder->permits) return;
-    lock->row.used -= holder->permits - step.permits;
-    lock->row.mode = holder->mode = step.mode;
-    holder->permits = step.permits;
+    lock_downgrade(lock, holder, step.mode, step.permits);
     lock_put_holder(lock, holder);
     lock_emit(lock, LOCK_DOWNGRADED, holder);
-}
-
-void lock_fail_if_deadlocked(struct lock *lock, uint64_t lease)
-{
-    struct lock_request waiter;
-    struct list cycle;
-    if (!lock_awaited_by(lock, lease, &waiter) || waiter.lease != lease || waiter.many) return;
-    if (!lock_closes_cycle(lock->apply, &waiter, &(struct loaded_locks){lock, 1, NULL}, &cycle)) return;
-    lock_dequeue(lock, &waiter);
-    /* The waiter's rights are not known here. */
-    if (access_is_on(lock->apply->rows)) lock_veil_cycle(lock, cycle, NULL);
-    if (waiter.answer_index)
-        apply_answer_to(lock->apply, waiter.answer_index, OUTCOME_DEADLOCK, &lock_held_record,
-                        lock_facts_of_cycle(lock, cycle));
-    lock_advance(lock);
-}
-
-uint64_t lock_roll_back(struct lock *lock, uint64_t token, uint64_t request)
-{
-    struct holder_row holder;
-    if (!lock_holder(lock, token, &holder)) return 0;
-    uint64_t count = holder.count;
-    if (grant_delivery_revert(lock->apply, &holder.delivery, token > request ? token : request))
-        holder.count = grant_delivery_count(&holder.delivery);
-    else if (!lock_tracks_delivery(&holder) && lease_was_made_for(lock->apply, holder.lease, request))
-        holder.count--;
-    else
-        return 0;
-    if (!holder.count) {
-        holder.count = 1;
-        holder.attributes.delay_ms = 0; /* No client has worked under this hold. */
-        lock_give_back(lock, &holder, END_CLIENT_GONE);
-        return holder.lease;
-    }
-    roll_back_upgrades(lock, &holder);
-    lock_note_holder(lock, &holder);
-    if (holder.count != count) {
-        lock->changed = true;
-        lock_emit(lock, LOCK_COUNTED, &holder);
-    }
-    lock_advance(lock);
-    return 0;
 }

@@ -1,105 +1,18 @@
-/* Locks: the commands. Operation codes 40 to 59. */
+/* The operations and hooks that locks register with the engine. Operation codes 40 to 59. */
 #include "coord/primitive/lock/lock.h"
 
-#include "base/check.h"
-
-/* --- release --- */
-
-struct release_args {
-    struct slice name;
-    uint64_t token;
-    uint64_t request; /* the entry whose client was never told of it: it is taken back (undo_args) */
-    uint64_t reason;  /* CLIENT_GONE: by the node that had the client; 0: released */
-    uint64_t cooldown_ms;
-};
-static const struct field release_args_fields[] = {
-    FIELD(1, NAME, release_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "Name of the lock."),
-    FIELD(2, UINT, release_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "Fencing token of the hold."),
-    FIELD(3, UINT, release_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
-    FIELD(4, CHOICE, release_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 2,
-          .choices = end_reason_choices),
-    FIELD(5, DURATION, release_args, cooldown_ms, "cooldown", .level = 7, .max = LEASE_KEYS_TTL_MAX_MS,
-          .about = "How long the lock stays unavailable after this release of an exclusive hold, so that "
-                   "other hosts do not repeat a short job. It is reported as a lock delay."),
-};
-static const struct record release_args_record =
-    RECORD("lock_release_args", release_args, release_args_fields);
-
-struct release_result {
-    struct slice name;
-    uint64_t token, count;
-    bool released;
-};
-static const struct field release_fields[] = {
-    FIELD(1, NAME, release_result, name, "name", .about = "Name of the lock."),
-    FIELD(2, UINT, release_result, token, "token", .about = "Fencing token of the hold."),
-    FIELD(3, BOOL, release_result, released, "released",
-          .about = "Whether the hold has ended. It is false if a reentrant hold needs further releases."),
-    FIELD(4, UINT, release_result, count, "count",
-          .about = "Number of further releases that a reentrant hold needs."),
-};
-static const struct record release_record = RECORD("lock_release", release_result, release_fields);
-
-static void answer_release(struct lock *lock, uint64_t token, uint64_t count)
-{
-    struct release_result *result = arena_alloc(lock->apply->arena, sizeof *result);
-    *result = (struct release_result){lock->name, token, count, count == 0};
-    apply_answer(lock->apply, OUTCOME_OK, &release_record, result);
-}
-
-/* A release that comes twice, because the first answer was lost, is not an error while the history remembers
- * it. */
-static bool was_released(const struct lock *lock, uint64_t token)
-{
-    const struct lock_past *past = lock_past_of(lock, token);
-    return past && past->reason == END_RELEASED;
-}
-
-/* Once: it may have been taken several times. */
-void lock_give_back(struct lock *lock, struct holder_row *holder, enum end_reason reason)
-{
-    if (--holder->count) {
-        if (lock_tracks_delivery(holder) && !grant_delivery_cancel_own(lock->apply, &holder->delivery))
-            grant_delivery_add(lock->apply, &holder->delivery, DELIVERY_RELEASED);
-        lock_put_holder(lock, holder);
-        lock_emit(lock, LOCK_COUNTED, holder);
-    } else {
-        lock_end_holder(lock, holder, reason, slice_of(NULL, 0));
-        lock_advance(lock);
-    }
-}
-
-static void release(struct apply *apply, const void *arguments)
-{
-    const struct release_args *args = arguments;
-    struct lock lock;
-    struct holder_row holder;
-    lock_load(&lock, apply, args->name);
-    if (args->request) {
-        uint64_t lease = lock_roll_back(&lock, args->token, args->request);
-        if (lease) lock_fail_if_deadlocked(&lock, lease);
-        answer_release(&lock, args->token, 0);
-    } else if (lock_holder(&lock, args->token, &holder)) {
-        if (!lock_is_own(&lock, &holder)) return;
-        if (args->cooldown_ms && !lock_cooldown_allowed(&lock, &holder)) return;
-        holder.cooldown_ms = args->cooldown_ms;
-        answer_release(&lock, args->token, holder.count - 1);
-        lock_give_back(&lock, &holder, args->reason ? (enum end_reason)args->reason : END_RELEASED);
-    } else if (was_released(&lock, args->token)) {
-        answer_release(&lock, args->token, 0);
-    } else {
-        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
-    }
-    lock_save(&lock);
-}
-
-static uint64_t release_successor(struct apply *apply, const void *arguments)
-{
-    const struct release_args *args = arguments;
-    return lock_successor(apply, args->name);
-}
+#include "coord/primitive/lock/contract/lock_arguments.h"
+#include "coord/primitive/lock/contract/lock_events.h"
+#include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/operations/lock_acquire.h"
+#include "coord/primitive/lock/operations/lock_acquire_many.h"
+#include "coord/primitive/lock/operations/lock_check.h"
+#include "coord/primitive/lock/operations/lock_hooks.h"
+#include "coord/primitive/lock/operations/lock_operator.h"
+#include "coord/primitive/lock/operations/lock_release.h"
+#include "coord/primitive/lock/operations/lock_renew.h"
+#include "coord/primitive/lock/operations/lock_view.h"
 
 /* While a lease ends, what is attached to it goes one by one. */
 static bool lock_is_current(struct apply *apply, struct slice name, uint64_t token)
@@ -110,11 +23,6 @@ static bool lock_is_current(struct apply *apply, struct slice name, uint64_t tok
     lock_load(&lock, apply, name);
     return lock_holder(&lock, token, &holder) && lease_get(apply, holder.lease, &lease);
 }
-
-/* --- table --- */
-
-/* Positions in the table of operations, up to the last row that other code refers to. */
-enum { OP_ACQUIRE, OP_ACQUIRE_MANY };
 
 static const struct tool acquire_tool = {
     .arguments = "name ttl=5m owner wait mode",
@@ -166,52 +74,50 @@ static const struct tool list_tool = {
 };
 
 static const struct operation operations[] = {
-    [OP_ACQUIRE] =
-        {.code = 40,
-         .name = "lock.acquire",
-         .tool = &acquire_tool,
-         .may = MAY_USE,
-         .on = "/locks/{name}",
-         .method = "POST",
-         .path = "/v1/locks/{name}/acquire",
-         .kind = OPERATION_COMMAND,
-         .flags = OPERATION_GROWS | OPERATION_WAITS,
-         .effect = EFFECT_STARTS,
-         .args = &lock_acquire_record,
-         .result = &lock_grant_record,
-         .refusal = &lock_held_record,
-         .apply = lock_acquire,
-         .queues = lock_acquire_queues,
-         .undo = "lock.release",
-         .about = "Acquires a lock, optionally waiting for it.",
-         .description =
-             "The hold lasts until it is released, its lease ends or its `max_hold` has passed. If the named "
-             "lease already holds the lock, the response is 200 and describes the existing hold. A request "
-             "for a stronger mode or more permits upgrades that hold and returns a new token.",
-         .outcomes =
-             "created ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
-             "too_many_waiters senseless wait_broken_off session_over lease_not_found lease_over lease_full"},
-    [OP_ACQUIRE_MANY] =
-        {.code = 48,
-         .name = "lock.acquire_many",
-         .tool = &acquire_many_tool,
-         .may = MAY_USE,
-         .on = "/locks/{names}",
-         .method = "POST",
-         .path = "/v1/locks/acquire",
-         .kind = OPERATION_COMMAND,
-         .flags = OPERATION_GROWS | OPERATION_WAITS,
-         .effect = EFFECT_STARTS,
-         .args = &lock_many_record,
-         .result = &lock_many_grant_record,
-         .refusal = &lock_held_record,
-         .apply = lock_acquire_many,
-         .undo = "lock.release_many",
-         .about = "Acquires several locks atomically, or the first of them that is available.",
-         .description = "The locks share one fencing token and one lease. The request holds none of them "
-                        "while it waits. Release them together with `lock.release_many`.",
-         .outcomes = "created ok lock_held partly_held deadlock mode_conflict too_many_waiters senseless "
-                     "wait_broken_off session_over lease_not_found lease_over lease_full"},
+    {.code = LOCK_ACQUIRE_CODE,
+     .name = "lock.acquire",
+     .tool = &acquire_tool,
+     .may = MAY_USE,
+     .on = "/locks/{name}",
+     .method = "POST",
+     .path = "/v1/locks/{name}/acquire",
+     .kind = OPERATION_COMMAND,
+     .flags = OPERATION_GROWS | OPERATION_WAITS,
+     .effect = EFFECT_STARTS,
+     .args = &lock_acquire_record,
+     .result = &lock_grant_record,
+     .refusal = &lock_held_record,
+     .apply = lock_acquire,
+     .queues = lock_acquire_queues,
+     .undo = "lock.release",
+     .about = "Acquires a lock, optionally waiting for it.",
+     .description =
+         "The hold lasts until it is released, its lease ends or its `max_hold` has passed. If the named "
+         "lease already holds the lock, the response is 200 and describes the existing hold. A request "
+         "for a stronger mode or more permits upgrades that hold and returns a new token.",
+     .outcomes =
+         "created ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
+         "too_many_waiters senseless wait_broken_off session_over lease_not_found lease_over lease_full"},
+    {.code = LOCK_ACQUIRE_MANY_CODE,
+     .name = "lock.acquire_many",
+     .tool = &acquire_many_tool,
+     .may = MAY_USE,
+     .on = "/locks/{names}",
+     .method = "POST",
+     .path = "/v1/locks/acquire",
+     .kind = OPERATION_COMMAND,
+     .flags = OPERATION_GROWS | OPERATION_WAITS,
+     .effect = EFFECT_STARTS,
+     .args = &lock_many_record,
+     .result = &lock_many_grant_record,
+     .refusal = &lock_held_record,
+     .apply = lock_acquire_many,
+     .undo = "lock.release_many",
+     .about = "Acquires several locks atomically, or the first of them that is available.",
+     .description = "The locks share one fencing token and one lease. The request holds none of them "
+                    "while it waits. Release them together with `lock.release_many`.",
+     .outcomes = "created ok lock_held partly_held deadlock mode_conflict too_many_waiters senseless "
+                 "wait_broken_off session_over lease_not_found lease_over lease_full"},
     {.code = 49,
      .name = "lock.release_many",
      .tool = &release_many_tool,
@@ -235,11 +141,11 @@ static const struct operation operations[] = {
      .path = "/v1/locks/{name}/release",
      .kind = OPERATION_COMMAND,
      .effect = EFFECT_ENDS,
-     .args = &release_args_record,
-     .result = &release_record,
+     .args = &lock_release_args_record,
+     .result = &lock_release_record,
      .refusal = &lock_held_record,
-     .apply = release,
-     .successor = release_successor,
+     .apply = lock_release,
+     .successor = lock_release_successor,
      .about = "Releases a lock, which then goes to the next waiter.",
      .description = "A reentrant hold ends after as many releases as acquisitions. Repeating the final "
                     "release succeeds while the hold is in the lock's history.",
@@ -409,8 +315,6 @@ static const struct operation operations[] = {
      .about = "Lists locks in name order.",
      .outcomes = "ok"},
 };
-const struct operation *const operation_lock_acquire = &operations[OP_ACQUIRE];
-const struct operation *const operation_lock_acquire_many = &operations[OP_ACQUIRE_MANY];
 
 static bool is_free(struct apply *apply, const struct condition *condition)
 {
