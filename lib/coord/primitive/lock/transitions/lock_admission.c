@@ -1,6 +1,5 @@
 #include "coord/primitive/lock/transitions/lock_admission.h"
 
-#include "coord/level.h"
 #include "coord/primitive/lock/rows/lock_many_row.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 
@@ -15,12 +14,6 @@ bool lock_is_first(struct lock *lock, const struct lock_request *request)
 bool lock_is_ready(struct lock *lock, const struct lock_request *request)
 {
     return lock_fits(lock, request, NULL) && lock_is_first(lock, request);
-}
-
-enum outcome lock_waiter_ended(struct apply *apply, const struct lock_request *waiter)
-{
-    if (!rule_holds(apply, RULE_WAITS_ATTENDED)) return (enum outcome)0;
-    return waiter_ended(apply, lock_waiter(waiter));
 }
 
 bool lock_many_choose(struct lock *locks, const struct lock_many *many, struct lock_chosen *chosen)

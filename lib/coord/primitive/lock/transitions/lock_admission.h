@@ -3,6 +3,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_ADMISSION_H
 #define COORDD_COORD_PRIMITIVE_LOCK_ADMISSION_H
 
+#include "coord/level.h"
 #include "coord/thresholds.h"
 #include "coord/primitive/lock/rows/lock_many_row.h"
 
@@ -30,7 +31,11 @@ bool lock_is_first(struct lock *lock, const struct lock_request *request);
 /* Returns whether the request fits and is first. */
 bool lock_is_ready(struct lock *lock, const struct lock_request *request);
 /* Returns why the waiter can no longer be granted anything, or 0. See waiter_ended in waiters.h. */
-enum outcome lock_waiter_ended(struct apply *apply, const struct lock_request *waiter);
+static inline enum outcome lock_waiter_ended(struct apply *apply, const struct lock_request *waiter)
+{
+    if (!rule_holds(apply, RULE_WAITS_ATTENDED)) return (enum outcome)0;
+    return waiter_ended(apply, lock_waiter(waiter));
+}
 
 /* The range of locks that lock_many_choose selects for a grant: all of them, or with `any` the first that
  * is ready. lock_many_choose returns false if the request has to wait. */

@@ -69,7 +69,7 @@ static bool first_grantable(struct lock *lock, struct lock_request *first)
 void lock_advance(struct lock *lock)
 {
     struct lock_request first;
-    if (!first_grantable(lock, &first)) return;
+    if (!lock->row.waiters || !first_grantable(lock, &first)) return;
     if (!first.many && lock_may_grant(lock)) {
         lock_grant(lock, &first);
         lock_dequeue(lock, &first); /* The order matters; see lock_grant. */

@@ -75,14 +75,6 @@ const struct lock_view *lock_facts_of_cycle(struct lock *lock, struct list cycle
     return view;
 }
 
-const struct yield_request *lock_yield_of(const struct lock *lock)
-{
-    if (!lock->row.yield_ms) return NULL;
-    struct yield_request *asked = arena_alloc(lock->apply->arena, sizeof *asked);
-    *asked = (struct yield_request){lock->row.yield_ms, lock->row.yield_owner, lock->row.yield_reason};
-    return asked;
-}
-
 bool lock_is_own(const struct lock *lock, const struct holder_row *holder)
 {
     return !lock->apply->restricted || access_is_own(lock->apply, lock_by(lock, holder), holder->token);

@@ -11,7 +11,13 @@ struct lock_hold_view *lock_shown_hold(const struct lock *lock, const struct hol
 /* Returns a view that has only the lock's name and row. */
 struct lock_view *lock_new_view(const struct lock *lock);
 /* Returns the pending request to yield the lock, or NULL. */
-const struct yield_request *lock_yield_of(const struct lock *lock);
+static inline const struct yield_request *lock_yield_of(const struct lock *lock)
+{
+    if (!lock->row.yield_ms) return NULL;
+    struct yield_request *asked = arena_alloc(lock->apply->arena, sizeof *asked);
+    *asked = (struct yield_request){lock->row.yield_ms, lock->row.yield_owner, lock->row.yield_reason};
+    return asked;
+}
 
 /* The "facts" are the details of an error response, for lock_held_record. `position` is that of the caller's
  * lease in the queue, or 0. */
