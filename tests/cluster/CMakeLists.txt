@@ -24,7 +24,8 @@ set(acquire ${CMAKE_SOURCE_DIR}/lib/coord/primitive/lock/contract/lock_arguments
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${acquire})
 file(READ ${acquire} text)
 string(REPLACE "static const struct field acquire_fields"
-  "struct next_args { struct lock_acquire_args args; bool next; };\nstatic const struct field acquire_fields" with_member "${text}")
+  "#include \"coord/level.h\"\nstruct next_args { struct lock_acquire_args args; bool next; };\nstatic const struct field acquire_fields"
+  with_member "${text}")
 string(REPLACE "};\nconst struct record lock_acquire_record = RECORD(\"lock_acquire\", lock_acquire_args"
   "    FIELD(99, BOOL, next_args, next, \"next\", .level = LEVEL_NEWEST, .about = \"new\"),\n};\nconst struct record lock_acquire_record = RECORD(\"lock_acquire\", next_args"
   with_field "${with_member}")
