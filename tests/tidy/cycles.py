@@ -116,7 +116,8 @@ def unnamed_cycles(graph: Graph, named: Mapping[str, set[str]]) -> list[str]:
     found = tangles(graph)
     complaints = [f"the cycle '{name}' has more than {CYCLE_FILES_MAX} files"
                   for name, files in named.items() if len(files) > CYCLE_FILES_MAX]
-    complaints += [f"the cycle '{name}' does not exist as it is listed" for name, files in named.items() if sorted(files) not in found]
+    complaints += [f"the cycle '{name}' does not exist as it is listed"
+                   for name, files in named.items() if sorted(files) not in found]
     for files in found:
         if set(files) not in named.values():
             inside = {user: {used: graph[user][used] for used in graph[user] if used in files} for user in files}
@@ -129,7 +130,8 @@ def upward_uses(graph: Graph) -> list[str]:
     folder = {file: Path(file).parts[0] for file in graph}
     rank = {file: LAYERS.index(folder[file]) for file in graph if folder[file] in LAYERS}
     old = {file: graph[file] if folder[file] == "legacy" else {} for file in graph}
-    rank |= {file: max((rank.get(used, 0) for used in reachable(old, file)), default=0) for file in graph if folder[file] == "legacy"}
+    rank |= {file: max((rank.get(used, 0) for used in reachable(old, file)), default=0)
+             for file in graph if folder[file] == "legacy"}
     return [f"{file} is in no layer" for file in sorted(graph.keys() - rank.keys())] + [
         f"{user} uses the higher layer of {used} ({', '.join(sorted(symbols))})"
         for user in sorted(rank) for used, symbols in sorted(graph[user].items()) if rank.get(used, 0) > rank[user]]

@@ -21,7 +21,7 @@
         FIELD(9, UINT, lock_acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,                    \
               .about = "Priority in the queue. Waiters with a higher number are served first."),             \
         FIELD(10, DURATION, lock_attributes, delay_ms, "delay", .max = LOCK_DELAY_MAX_MS,                    \
-              .about = delay_about),                                                                         \
+              .about = (delay_about)),                                                                       \
         LOCK_META_ARGUMENT(11)
 #define ON_CONFLICT                                                                                          \
     FIELD(13, CHOICE, lock_acquire_args, on_conflict, "on_conflict", .level = 3,                             \
