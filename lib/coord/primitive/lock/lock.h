@@ -139,7 +139,8 @@ static inline bool lock_tracks_delivery(const struct holder_row *holder)
     return holder->delivery.steps.size || holder->delivery.before;
 }
 
-/* A lock that the current entry has loaded into memory. The entry changes it and then calls lock_save. */
+/* A lock that the current entry has loaded into memory. The entry changes it and then calls lock_save. Only
+ * one copy of a lock may be changed at a time (../README.md). */
 struct lock {
     struct apply *apply;
     struct slice name;

@@ -8,7 +8,6 @@
 #include "coord/offer.h"
 #include "coord/watch/watch.h"
 #include "coord/primitive/lock/contract/lock_arguments.h"
-#include "coord/primitive/lock/contract/lock_events.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/primitive/lock/transitions/lock_admission.h"
@@ -103,7 +102,7 @@ bool lock_mode_agrees(struct lock *lock, const struct lock_request *request)
     return false;
 }
 
-/* A transaction cannot wait. Returns false after an error response if the lock cannot be granted immediately. */
+/* A transaction cannot wait. Responds with an error and returns false unless the grant is immediate. */
 static bool txn_can_grant(struct lock *lock, const struct lock_request *request,
                           const struct holder_row *replaced)
 {
@@ -130,7 +129,7 @@ static bool can_wait(struct lock *lock, const struct lock_request *request)
     return false;
 }
 
-/* Queues the request, unless that would deadlock. An upgrade that fits is granted right away by lock_advance. */
+/* Queues the request, unless that would deadlock. lock_advance immediately grants an upgrade that fits. */
 static void queue_up(struct lock *lock, const struct lock_request *request)
 {
     struct lock before = *lock;
@@ -144,7 +143,7 @@ static void queue_up(struct lock *lock, const struct lock_request *request)
         return;
     }
     lock_advance(lock);
-    if (!lock->apply->settled) apply_waits(lock->apply);
+    if (!lock->apply->settled) apply_waits(lock->apply); /* It has no response yet. */
 }
 
 /* For on_conflict=takeover, finds the oldest hold of the same owner that the request can replace. A hold with a
@@ -163,7 +162,7 @@ static bool former_hold(struct lock *lock, const struct lock_request *request, s
     return false;
 }
 
-/* Grants the lock ahead of the queue in place of that hold. Returns false, without a response, if there is none. */
+/* Replaces that hold, ahead of the queue. Returns false, without a response, if there is no such hold. */
 static bool take_over(struct lock *lock, const struct lock_request *request)
 {
     struct holder_row former;
@@ -187,6 +186,7 @@ static void acquire_new(struct lock *lock, struct lock_request *request, bool wa
     struct list cycle;
     if (take_over(lock, request)) return;
     bool fits = lock_fits(lock, request, NULL) && lock_is_first(lock, request);
+    /* Even a grant can deadlock: a high priority passes waiters that this lease waits for at another lock. */
     if (!fits && !wait)
         refuse(lock, OUTCOME_LOCK_HELD, 0);
     else if (lock->apply->in_txn && !txn_can_grant(lock, request, NULL))
@@ -208,7 +208,7 @@ static bool requests_less(const struct lock_request *request, const struct holde
     return request->mode == LOCK_SHARED && holder->mode == LOCK_EXCLUSIVE;
 }
 
-/* Responds with the existing hold if the request needs no more than that, and otherwise takes_over false. A
+/* Responds with the existing hold if the request needs no more than that, and otherwise returns false. A
  * request for less downgrades the hold, unless it is nested in an outer one (reentrant). */
 static bool serve_from_hold(struct lock *lock, const struct lock_request *request, struct holder_row *holder,
                             bool reentrant)

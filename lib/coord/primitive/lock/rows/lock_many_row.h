@@ -1,4 +1,4 @@
-/* The row of a request that waits for several locks. Its key is `arrived`, the entry that queued the request. */
+/* The row of a request that waits for several locks. Its key is the entry that queued it, `arrived`. */
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_MANY_ROW_H
 #define COORDD_COORD_PRIMITIVE_LOCK_MANY_ROW_H
 

@@ -22,7 +22,7 @@ void lock_many_grant(struct apply *apply, struct lock *locks, const struct lock_
 void lock_many_answer(struct apply *apply, const struct lock_many *many, uint64_t lease,
                       uint64_t max_hold_timer, struct lock_granted_item *items, size_t count);
 
-/* The remaining functions load the locks themselves. Save all changes before the call, and load again after it. */
+/* The remaining functions load the locks themselves. Save before the call, and load again after it. */
 
 /* Adds the request to the queue of each lock. If its row and waiters already exist, they are overwritten. */
 void lock_many_wait(struct apply *apply, const struct lock_many *many);

@@ -2,7 +2,6 @@
 
 #include "coord/level.h"
 #include "coord/primitive/lock/rows/lock_row.h"
-#include "coord/primitive/lock/transitions/lock_admission.h"
 #include "coord/primitive/lock/transitions/lock_place.h"
 
 static struct slice waiter_tag(struct lock *lock, const struct lock_request *waiter)

@@ -1,5 +1,5 @@
-/* Builds the responses that several operations share, and those that a transition sends to a waiter. No function
- * here changes a lock. The results are allocated in the entry's arena. */
+/* Builds the responses that several operations share, and those that a transition sends to a waiter. No
+ * function here changes a lock. The results are allocated in the entry's arena. */
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_RESPONSE_H
 #define COORDD_COORD_PRIMITIVE_LOCK_RESPONSE_H
 
