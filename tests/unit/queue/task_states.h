@@ -33,7 +33,7 @@ static inline uint32_t task_looks(struct apply *apply, const struct task *task)
     const uint64_t numbers[] = {task->priority, task->deadline_ms, task->timeout_ms};
     struct task_body body;
     task_body(apply, task, &body);
-    return crc32c(crc32c(0, numbers, sizeof numbers), body.payload.data, body.payload.size);
+    return crc32c(crc32c(0, numbers, sizeof numbers), body.content.payload.data, body.content.payload.size);
 }
 
 #endif

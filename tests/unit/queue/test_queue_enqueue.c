@@ -18,7 +18,7 @@ static struct slice payload_of(struct coord_world *world, uint64_t id)
     struct task task = task_of(world, id);
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     task_body(&apply, &task, &body);
-    return body.payload;
+    return body.content.payload;
 }
 
 /* --- how a task begins --- */

@@ -47,6 +47,7 @@
 #include "coord/lease/lease.h"
 #include "coord/object/object.h"
 #include "coord/primitive/queue/queue_index.h"
+#include "coord/primitive/queue/task_options.h"
 #include "coord/object/storage_quota.h"
 
 enum {
@@ -343,18 +344,12 @@ struct task {
 enum task_stage { STAGE_NONE, STAGE_GROUP, STAGE_KEY, STAGE_READY };
 
 struct task_body {
-    struct slice payload; /* JSON */
-    struct list after;    /* uint64_t: the IDs of the parent tasks. */
-    struct slice origin;  /* "mail/17" for a dead letter, "@nightly" for a schedule's task. */
-    bool is_letter;       /* The task is a dead letter, that is, a copy of a dead task. */
-    struct slice headers; /* A JSON object of strings, or empty. */
+    struct task_content content;
+    struct list after;   /* uint64_t: the IDs of the parent tasks. */
+    struct slice origin; /* "mail/17" for a dead letter, "@nightly" for a schedule's task. */
+    bool is_letter;      /* The task is a dead letter, that is, a copy of a dead task. */
 };
 extern const struct record task_body_record;
-/* Returns the size of what the client has supplied. */
-static inline size_t task_body_size(const struct task_body *body)
-{
-    return body->payload.size + body->headers.size;
-}
 
 /* --- queue_row.c --- */
 bool task_get(struct apply *apply, uint64_t id, struct task *task);
@@ -380,7 +375,7 @@ struct slice task_ready_key(struct key *key, const struct task *task);
 bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t *id);
 
 /* --- queue_body.c --- */
-/* Like task_body, but does not copy the payload and headers. They are valid only until the next put or delete. */
+/* Like task_body, but does not copy the content, which is valid only until the next put or delete. */
 void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body);
 /* Deletes the body, the result and the long errors of a task that is being deleted, or defers that. */
 void task_delete_contents(struct apply *apply, const struct task *task);
@@ -505,15 +500,11 @@ uint64_t rate_taken(uint64_t rate, const struct queue_config *config, uint64_t r
 
 /* --- creating tasks: queue_enqueue.c --- */
 
-/* A task as a request, a schedule or a dead letter specifies it. Zero selects the default. */
+/* A task as a request, a schedule or a dead letter specifies it. */
 struct task_spec {
+    struct task_options options;
     uint64_t id; /* The ID that a batch has chosen, or 0 for task_new_id. */
-    struct slice payload, headers, key, group, origin;
-    uint64_t priority; /* The priority plus 1, or 0 for the default. */
-    /* deadline_ms is a duration from now. */
-    uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
-    uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
-    struct list after;           /* struct slice: the IDs of the parent tasks. */
+    struct slice origin;
     bool is_letter;              /* The task is a dead letter, and `origin` names its source. */
     bool is_firing;              /* The timer of a schedule creates the task. */
     const struct task *original; /* The dead task from which a dead letter inherits its error, or NULL. */

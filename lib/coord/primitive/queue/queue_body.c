@@ -20,7 +20,8 @@ void task_body_peek(struct apply *apply, const struct task *task, struct task_bo
         fatal(
             "the state is damaged: the body of a task cannot be decoded; restore this node from the others");
     body->origin = arena_copy(apply->arena, body->origin);
-    budget_move(apply, task_body_size(body) / CHECKSUM_SPEEDUP + body->after.count * sizeof(uint64_t));
+    budget_move(apply,
+                task_content_size(&body->content) / CHECKSUM_SPEEDUP + body->after.count * sizeof(uint64_t));
 }
 
 static void delete_row(struct apply *apply, enum key_kind kind, uint64_t id)

@@ -136,7 +136,8 @@ static const struct field task_fields[] = {
     FIELD(1, TEXT, claimed_task, id, "id", .about = "ID of the task."),
     FIELD(2, UINT, claimed_task, token, "token",
           .about = "Fencing token of this attempt. Every request about this claim must include it."),
-    FIELD(3, JSON, claimed_task, payload, "payload", .about = "Payload of the task, as it was enqueued."),
+    FIELD(3, JSON, claimed_task, content.payload, "payload",
+          .about = "Payload of the task, as it was enqueued."),
     FIELD(4, UINT, claimed_task, attempts, "attempt", .about = "Number of this attempt, starting at 1."),
     FIELD(5, UINT, claimed_task, attempts, "attempts",
           .about = "Number of times the task has been claimed, including this claim."),
@@ -173,10 +174,11 @@ static const struct field task_fields[] = {
                    "original task."),
     FIELD(20, CHOICE, claimed_task, dead_reason, "dead_reason", .choices = dead_reason_choices, .level = 5,
           .about = "For a dead-letter copy, why the original task died. It is null for other tasks."),
-    FIELD(21, JSON, claimed_task, headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
+    FIELD(21, JSON, claimed_task, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task. The field is omitted if there are none."),
     FIELD(22, TEXT, claimed_task, queue, "queue", .flags = FIELD_NULL, .level = 7,
           .about = "Queue of the task. It is null below cluster feature level 7."),
+    TASK_CONTENT_FIELDS(claimed_task, content) /* 50 to 59 */
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 

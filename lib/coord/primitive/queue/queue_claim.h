@@ -28,7 +28,8 @@ struct task_input {
 };
 
 struct claimed_task {
-    struct slice id, queue, payload, headers, key, group, progress, origin, error;
+    struct task_content content;
+    struct slice id, queue, key, group, progress, origin, error;
     uint64_t token, attempts, failures, losses, priority, lease, expires;
     uint64_t enqueued_ms, timeout_ms, deadline_ms, dead_reason;
     struct list inputs; /* struct task_input */

@@ -22,9 +22,15 @@ static bool read_letter(struct queue *queue, const struct task *task, struct are
     CHECK(!slice_equal(name, queue->name)); /* A queue must not be loaded twice. */
     task_body_peek(queue->apply, task, body);
     if (body->is_letter) return false;
-    body->payload = arena_copy(scratch, body->payload);
-    body->headers = arena_copy(scratch, body->headers);
+    *body = *(const struct task_body *)record_copy(&task_body_record, body, scratch, NULL, NULL);
     return true;
+}
+
+/* Returns the options that pass from a task to its copy, and back. Times and limits apply to only one queue. */
+static struct task_options inherited_options(const struct task *task, const struct task_body *body)
+{
+    return (struct task_options){
+        .content = body->content, .key = task->key, .group = task->group, .priority = task->priority};
 }
 
 static void send_letter(struct queue *queue, struct task *task, const struct task_body *body)
@@ -34,16 +40,12 @@ static void send_letter(struct queue *queue, struct task *task, const struct tas
     struct slice detail;
     struct enqueued made;
     struct task stored;
-    struct task_spec spec = {.payload = body->payload,
-                             .headers = body->headers,
-                             .key = task->key,
-                             .group = task->group,
+    struct task_spec spec = {.options = inherited_options(task, body),
                              .origin = arena_printf(apply->arena, "%.*s/%llu", SLICE_ARGS(queue->name),
                                                     (unsigned long long)task->id),
-                             .priority = task->priority + 1,
-                             .dedup = DEDUP_OFF,
                              .is_letter = true,
                              .original = linked ? task : NULL};
+    spec.options.dedup = DEDUP_OFF;
     enum outcome outcome = queue_enqueue(apply, queue->config.dead_letter, &spec, &made, &detail);
     if (outcome != OUTCOME_CREATED || !linked || !task_get(apply, task->id, &stored)) return;
     stored.copy = task->copy = task_id_of(made.id);
@@ -123,7 +125,7 @@ struct slice dead_letter_source(struct redrive *redrive, const struct task *task
     struct slice source = {0};
     struct task_body body;
     task_body_peek(redrive->queue->apply, task, &body);
-    *redrive->looked += task_body_size(&body) / BUDGET_BYTES;
+    *redrive->looked += task_content_size(&body.content) / BUDGET_BYTES;
     if (body.is_letter) parse_origin(body.origin, &source);
     return source;
 }
@@ -177,13 +179,9 @@ static bool enqueue_again(struct queue *source, const struct task *copy, const s
 {
     struct enqueued made;
     struct slice detail;
-    struct task_spec spec = {.payload = body->payload,
-                             .headers = body->headers,
-                             .key = copy->key,
-                             .group = copy->group,
-                             .priority = copy->priority + 1,
-                             .duplicate = DUPLICATE_REJECT,
+    struct task_spec spec = {.options = inherited_options(copy, body),
                              .moved_from = task_is_needed(copy) ? (struct slice){0} : copy->queue};
+    spec.options.duplicate = DUPLICATE_REJECT;
     return source->exists && queue_add(source, &spec, &made, &detail) == OUTCOME_CREATED;
 }
 

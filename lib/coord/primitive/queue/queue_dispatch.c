@@ -219,11 +219,10 @@ static void show(struct apply *apply, struct offer *offer)
     const struct task *task = &offer->task;
     struct task_body body;
     task_body(apply, task, &body);
-    offer->bytes = task_body_size(&body) + body.origin.size + task->progress.size + task->key.size +
-                   task->group.size + TASK_BYTES;
+    offer->bytes = task_content_size(&body.content) + body.origin.size + task->progress.size +
+                   task->key.size + task->group.size + TASK_BYTES;
     offer->shown = (struct claimed_task){.id = task_id_text(apply, task->id),
-                                         .payload = body.payload,
-                                         .headers = body.headers,
+                                         .content = body.content,
                                          .key = task->key,
                                          .group = task->group,
                                          .progress = task->progress,

@@ -79,50 +79,52 @@ static void refuse(struct queue *queue, enum outcome outcome, const struct enque
 
 /* --- keys --- */
 
-static uint64_t dedup_of(const struct queue *queue, const struct task_spec *spec)
+static uint64_t dedup_of(const struct queue *queue, const struct task_options *options)
 {
-    if (!spec->key.size) return DEDUP_OFF;
-    return spec->dedup ? spec->dedup : queue->config.dedup;
+    if (!options->key.size) return DEDUP_OFF;
+    return options->dedup ? options->dedup : queue->config.dedup;
 }
 
 /* --- times and limits --- */
 
-static uint64_t starts_ms(const struct queue *queue, const struct task_spec *spec)
+static uint64_t starts_ms(const struct queue *queue, const struct task_options *options)
 {
-    return spec->delay_ms ? queue->apply->time_ms + spec->delay_ms : spec->not_before_ms;
+    return options->delay_ms ? queue->apply->time_ms + options->delay_ms : options->not_before_ms;
 }
 
-static void set_start(const struct queue *queue, const struct task_spec *spec, struct task *task)
+static void set_start(const struct queue *queue, const struct task_options *options, struct task *task)
 {
-    task->not_before_ms = starts_ms(queue, spec);
-    task->by_wall_time = !spec->delay_ms && spec->not_before_ms && rule_holds(queue->apply, RULE_WALL_TIME);
+    task->not_before_ms = starts_ms(queue, options);
+    task->by_wall_time =
+        !options->delay_ms && options->not_before_ms && rule_holds(queue->apply, RULE_WALL_TIME);
 }
 
-static void set_limits(const struct queue *queue, const struct task_spec *spec, struct task *task)
+static void set_limits(const struct queue *queue, const struct task_options *options, struct task *task)
 {
-    task->priority = spec->priority ? spec->priority - 1 : QUEUE_PRIORITY_DEFAULT;
-    task->ttl_ms = spec->ttl_ms ? spec->ttl_ms : queue->config.ttl_ms;
-    task->timeout_ms = spec->timeout_ms ? spec->timeout_ms : queue->config.timeout_ms;
-    task->deadline_ms = spec->deadline_ms ? queue->apply->time_ms + spec->deadline_ms : 0;
-    task->max_attempts = spec->max_attempts;
-    task->max_losses = spec->max_losses;
+    task->priority = options->priority;
+    task->ttl_ms = options->ttl_ms ? options->ttl_ms : queue->config.ttl_ms;
+    task->timeout_ms = options->timeout_ms ? options->timeout_ms : queue->config.timeout_ms;
+    task->deadline_ms = options->deadline_ms ? queue->apply->time_ms + options->deadline_ms : 0;
+    task->max_attempts = options->max_attempts;
+    task->max_losses = options->max_losses;
 }
 
 /* --- duplicates --- */
 
 /* Where the request says nothing of the time, it stays. Below level 3 one that was ready stayed so. */
-static void replace_start(struct queue *queue, const struct task_spec *spec, struct task *task)
+static void replace_start(struct queue *queue, const struct task_options *options, struct task *task)
 {
-    if (task->attempts || !starts_ms(queue, spec)) return;
+    if (task->attempts || !starts_ms(queue, options)) return;
     if (task->state != TASK_READY || rule_holds(queue->apply, RULE_REPLACED_TASKS))
-        set_start(queue, spec, task);
+        set_start(queue, options, task);
 }
 
 /* The time that it waits for stays, and comes after the new deadline. */
-static bool would_be_late(struct queue *queue, const struct task_spec *spec, const struct task *task)
+static bool would_be_late(struct queue *queue, const struct task_options *options, const struct task *task)
 {
-    uint64_t deadline_ms = queue->apply->time_ms + spec->deadline_ms;
-    return spec->deadline_ms && !starts_ms(queue, spec) && task->state == TASK_SCHEDULED && !task->attempts &&
+    uint64_t deadline_ms = queue->apply->time_ms + options->deadline_ms;
+    return options->deadline_ms && !starts_ms(queue, options) && task->state == TASK_SCHEDULED &&
+           !task->attempts &&
            task->not_before_ms - (task->by_wall_time ? wall_time_ahead_ms(queue->apply->rows) : 0) >=
                deadline_ms &&
            rule_holds(queue->apply, RULE_REPLACED_DEADLINE);
@@ -135,10 +137,10 @@ static void store_replaced(struct queue *queue, struct task *task)
 }
 
 /* A ready one may have to wait again, or to go before others. */
-static void replace_place(struct queue *queue, const struct task_spec *spec, struct task *task,
+static void replace_place(struct queue *queue, const struct task_options *options, struct task *task,
                           uint64_t priority_before)
 {
-    if (!task->attempts && starts_ms(queue, spec) && task_is_to_come(queue->apply, task)) {
+    if (!task->attempts && starts_ms(queue, options) && task_is_to_come(queue->apply, task)) {
         task->expires_ms = 0;
         task_enter(queue, task, TASK_SCHEDULED);
         return;
@@ -172,21 +174,20 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
     const struct task before = *task;
     struct task_body body;
     task_body_peek(apply, task, &body);
-    budget_move(apply, task_body_size(&body));
-    body.payload = spec->payload;
-    body.headers = spec->headers;
+    budget_move(apply, task_content_size(&body.content));
+    body.content = spec->options.content;
     body.origin = spec->origin;
     task_put_body(apply, task, &body);
     task_usage_set_body(queue, task, &body);
-    set_limits(queue, spec, task);
-    if (rule_holds(apply, RULE_REPLACED_DEDUP)) task->dedup = dedup_of(queue, spec);
+    set_limits(queue, &spec->options, task);
+    if (rule_holds(apply, RULE_REPLACED_DEDUP)) task->dedup = dedup_of(queue, &spec->options);
     if (task->state == TASK_READY || task->expires_ms)
         task->expires_ms = task->ttl_ms ? apply->time_ms + task->ttl_ms : 0;
-    replace_start(queue, spec, task);
+    replace_start(queue, &spec->options, task);
     if (task->state == TASK_SCHEDULED && !task_is_to_come(apply, task))
         start_replaced(queue, task, &before);
     else if (task->state == TASK_READY && rule_holds(apply, RULE_REPLACED_TASKS))
-        replace_place(queue, spec, task, before.priority);
+        replace_place(queue, &spec->options, task, before.priority);
     else
         store_replaced(queue, task);
 }
@@ -196,13 +197,13 @@ static enum outcome answer_duplicate(struct queue *queue, const struct task_spec
 {
     made->id = task_id_text(queue->apply, owner->id);
     made->state = owner->state;
-    if (spec->duplicate == DUPLICATE_REJECT) return OUTCOME_TASK_DUPLICATE;
-    if (spec->duplicate == DUPLICATE_REPLACE && would_be_late(queue, spec, owner)) {
+    if (spec->options.duplicate == DUPLICATE_REJECT) return OUTCOME_TASK_DUPLICATE;
+    if (spec->options.duplicate == DUPLICATE_REPLACE && would_be_late(queue, &spec->options, owner)) {
         *detail = SLICE("deadline would pass before the existing task with this key can be claimed; use a "
                         "longer deadline, or also set delay or not_before");
         return OUTCOME_SENSELESS;
     }
-    if (spec->duplicate == DUPLICATE_REPLACE && owner->state != TASK_CLAIMED) {
+    if (spec->options.duplicate == DUPLICATE_REPLACE && owner->state != TASK_CLAIMED) {
         if (!task_usage_admits(queue, spec, owner, detail)) return OUTCOME_STORAGE_QUOTA;
         replace(queue, spec, owner);
     }
@@ -271,11 +272,11 @@ static struct slice add_parents(struct apply *apply, struct task *task, struct l
 
 /* A task with that key is there, and is what is asked for. One that is to be over before the new one begins
  * is not: its key goes on to the new one. */
-static bool is_there(struct queue *queue, const struct task_spec *spec, struct list parents,
+static bool is_there(struct queue *queue, const struct task_options *options, struct list parents,
                      struct task *owner)
 {
     struct apply *apply = queue->apply;
-    if (dedup_of(queue, spec) == DEDUP_OFF || !task_key_owner(queue, spec->key, owner)) return false;
+    if (dedup_of(queue, options) == DEDUP_OFF || !task_key_owner(queue, options->key, owner)) return false;
     return !task_gives_key_up(apply, owner) && !(rule_holds(apply, RULE_KEY_PASSES_TO_CHILD) &&
                                                  stands_before(parents.items, parents.count, owner->id));
 }
@@ -293,18 +294,19 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
                  struct enqueued *made)
 {
     struct apply *apply = queue->apply;
-    uint64_t dedup = dedup_of(queue, spec);
+    uint64_t dedup = dedup_of(queue, &spec->options);
     struct task task = {.id = spec->id ? spec->id : task_new_id(apply),
                         .queue = queue->name,
-                        .key = spec->key,
-                        .group = spec->group,
+                        .key = spec->options.key,
+                        .group = spec->options.group,
                         .owns_key = dedup != DEDUP_OFF,
-                        .dedup = spec->key.size ? dedup : 0,
-                        .on_dep_fail = spec->on_dep_fail ? spec->on_dep_fail : DEP_FAIL_CANCEL};
-    struct task_body body = {spec->payload, parents, spec->origin, spec->is_letter, spec->headers};
+                        .dedup = spec->options.key.size ? dedup : 0,
+                        .on_dep_fail =
+                            spec->options.on_dep_fail ? spec->options.on_dep_fail : DEP_FAIL_CANCEL};
+    struct task_body body = {spec->options.content, parents, spec->origin, spec->is_letter};
     if (spec->original) inherit_failure(queue, &task, spec->original);
-    set_start(queue, spec, &task);
-    set_limits(queue, spec, &task);
+    set_start(queue, &spec->options, &task);
+    set_limits(queue, &spec->options, &task);
     struct slice over = add_parents(apply, &task, parents);
     enum task_state state = task.needs                      ? TASK_BLOCKED
                             : task_is_to_come(apply, &task) ? TASK_SCHEDULED
@@ -328,8 +330,9 @@ enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct
     if (queue->row.deleting)
         *detail = SLICE("the queue is being deleted; retry when the deletion has finished");
     if (queue->row.deleting || (queue->row.draining && !letter)) return OUTCOME_QUEUE_DRAINING;
-    if (!read_parents(queue->apply, spec->after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
-    if (is_there(queue, spec, parents, &owner)) return answer_duplicate(queue, spec, &owner, made, detail);
+    if (!read_parents(queue->apply, spec->options.after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
+    if (is_there(queue, &spec->options, parents, &owner))
+        return answer_duplicate(queue, spec, &owner, made, detail);
     if (queue->config.max_len && length(&queue->row) >= queue->config.max_len) return OUTCOME_QUEUE_FULL;
     if (!task_usage_admits(queue, spec, NULL, detail)) return OUTCOME_STORAGE_QUOTA;
     make(queue, spec, parents, made);
@@ -355,63 +358,59 @@ enum outcome queue_enqueue(struct apply *apply, struct slice name, const struct 
 
 /* --- the operations --- */
 
-struct enqueue_args {
-    struct slice queue; /* of one */
-    uint64_t priority;
-    struct task_spec spec;
-};
 static const struct field one_fields[] = {
     FIELD(1, NAME, enqueue_args, queue, "queue", .flags = FIELD_REQUIRED, .max = 255,
           .about = "Name of the queue, which is created on first use."),
-    FIELD(2, JSON, enqueue_args, spec.payload, "payload", .max = QUEUE_PAYLOAD_MAX,
+    FIELD(2, JSON, enqueue_args, options.content.payload, "payload", .max = QUEUE_PAYLOAD_MAX,
           .about = "Any JSON value that describes the work. The worker receives it unchanged."),
-    FIELD(3, UINT, enqueue_args, priority, "priority", .max = QUEUE_PRIORITY_MAX,
+    FIELD(3, UINT, enqueue_args, options.priority, "priority", .max = QUEUE_PRIORITY_MAX,
           .max_first = QUEUE_PRIORITY_AGING_MAX, .max_level = 7, .initial = QUEUE_PRIORITY_DEFAULT,
           .about = "Priority of the task; 0 is the most urgent. A waiting task gains priority according to "
                    "the queue's `aging`, unless the number is above 15."),
-    FIELD(4, DURATION, enqueue_args, spec.delay_ms, "delay", .max = QUEUE_DURATION_MAX_MS,
+    FIELD(4, DURATION, enqueue_args, options.delay_ms, "delay", .max = QUEUE_DURATION_MAX_MS,
           .about = "Delay before the task can be claimed. It cannot be combined with `not_before`."),
-    FIELD(5, TIME, enqueue_args, spec.not_before_ms, "not_before", .flags = FIELD_WALL_TIME,
+    FIELD(5, TIME, enqueue_args, options.not_before_ms, "not_before", .flags = FIELD_WALL_TIME,
           .about = "Earliest time at which the task can be claimed. It cannot be combined with `delay`."),
-    FIELD(6, TEXT, enqueue_args, spec.key, "key", .max = QUEUE_KEY_MAX,
+    FIELD(6, TEXT, enqueue_args, options.key, "key", .max = QUEUE_KEY_MAX,
           .about = "Deduplication key. While a task holds the key, enqueuing another task with that key "
                    "creates no new task. The exceptions are a new task that depends on the holder, and a "
                    "holder that is being cancelled."),
-    FIELD(7, TEXT, enqueue_args, spec.group, "group", .max = QUEUE_KEY_MAX,
+    FIELD(7, TEXT, enqueue_args, options.group, "group", .max = QUEUE_KEY_MAX,
           .about = "Task group. By default, the tasks of a group run one at a time, in FIFO order."),
-    FIELD(8, TEXTS, enqueue_args, spec.after, "after", .max = QUEUE_AFTER_MAX,
+    FIELD(8, TEXTS, enqueue_args, options.after, "after", .max = QUEUE_AFTER_MAX,
           .about = "IDs of tasks, in any queue, that must be done before this task can run. In a batch, `#1` "
                    "refers to the first task of the batch, which must come before this one."),
-    FIELD(9, CHOICE, enqueue_args, spec.on_dep_fail, "on_dep_fail", .choices = dep_fail_choices,
+    FIELD(9, CHOICE, enqueue_args, options.on_dep_fail, "on_dep_fail", .choices = dep_fail_choices,
           .about = "What happens if a dependency is dead, cancelled or expired: `cancel` this task (the "
                    "default), `run` it anyway, or `hold` it until the dead dependency is redriven and done."),
-    FIELD(10, DURATION, enqueue_args, spec.ttl_ms, "ttl", .max = QUEUE_DURATION_MAX_MS,
+    FIELD(10, DURATION, enqueue_args, options.ttl_ms, "ttl", .max = QUEUE_DURATION_MAX_MS,
           .about = "How long the task may wait for its first claim after it becomes ready, before it "
                    "expires. 0 selects the queue's setting."),
-    FIELD(11, DURATION, enqueue_args, spec.timeout_ms, "timeout", .max = QUEUE_DURATION_MAX_MS,
+    FIELD(11, DURATION, enqueue_args, options.timeout_ms, "timeout", .max = QUEUE_DURATION_MAX_MS,
           .about = "Maximum duration of one attempt, even if the worker renews its lease. 0 selects the "
                    "queue's setting."),
-    FIELD(12, DURATION, enqueue_args, spec.deadline_ms, "deadline", .max = QUEUE_DURATION_MAX_MS,
+    FIELD(12, DURATION, enqueue_args, options.deadline_ms, "deadline", .max = QUEUE_DURATION_MAX_MS,
           .about = "Duration from now after which the task becomes dead if it has not finished. 0 means no "
                    "deadline."),
     FIELD(
-        13, UINT, enqueue_args, spec.max_attempts, "max_attempts", .max = 1000000,
+        13, UINT, enqueue_args, options.max_attempts, "max_attempts", .max = 1000000,
         .about =
             "Number of failed or lost attempts after which the task is dead. 0 selects the queue's setting."),
-    FIELD(14, UINT, enqueue_args, spec.max_losses, "max_losses", .max = 1000000,
+    FIELD(14, UINT, enqueue_args, options.max_losses, "max_losses", .max = 1000000,
           .about = "Number of lost attempts after which the task is dead. 0 selects the queue's setting."),
-    FIELD(15, CHOICE, enqueue_args, spec.dedup, "dedup", .choices = dedup_choices,
+    FIELD(15, CHOICE, enqueue_args, options.dedup, "dedup", .choices = dedup_choices,
           .about = "How long the task holds its key: until it finishes (`live`), until it is claimed "
                    "(`waiting`), or not at all (`off`). The default is the queue's setting."),
-    FIELD(16, CHOICE, enqueue_args, spec.duplicate, "duplicate", .choices = duplicate_choices,
+    FIELD(16, CHOICE, enqueue_args, options.duplicate, "duplicate", .choices = duplicate_choices,
           .about = "What happens if another task holds the key: return that task (`existing`, the default), "
                    "fail (`reject`), or overwrite its payload and options unless it is claimed (`replace`). "
                    "A replaced task keeps its ID, group, dependencies and position, and its start time "
                    "unless the request sets one."),
-    FIELD(17, JSON, enqueue_args, spec.headers, "headers", .flags = FIELD_STRING_MAP,
+    FIELD(17, JSON, enqueue_args, options.content.headers, "headers", .flags = FIELD_STRING_MAP,
           .max = QUEUE_HEADERS_MAX, .level = 6,
           .about = "Metadata that each claim returns, such as a trace context. It is a JSON object of "
                    "strings, also in a query string."),
+    TASK_CONTENT_FIELDS(enqueue_args, options.content) /* 50 to 59 */
 };
 const struct record queue_enqueue_record = RECORD("queue_enqueue", enqueue_args, one_fields);
 /* One of many: without the queue. */
@@ -435,38 +434,31 @@ static const struct field many_fields[] = {
 };
 const struct record queue_enqueue_many_record = RECORD("queue_enqueue_many", enqueue_many_args, many_fields);
 
-static const char *senseless(const struct apply *apply, const struct task_spec *spec)
+static const char *senseless(const struct apply *apply, const struct task_options *options)
 {
-    uint64_t wait_ms = spec->delay_ms;
-    if (spec->not_before_ms > wall_time_ms(apply)) wait_ms = spec->not_before_ms - wall_time_ms(apply);
-    if (spec->delay_ms && spec->not_before_ms)
+    uint64_t wait_ms = options->delay_ms;
+    if (options->not_before_ms > wall_time_ms(apply)) wait_ms = options->not_before_ms - wall_time_ms(apply);
+    if (options->delay_ms && options->not_before_ms)
         return DETAIL(apply, OLD_TWO_STARTS,
                       "delay and not_before cannot be combined; specify only one of them");
     if (wait_ms > QUEUE_DURATION_MAX_MS)
         return DETAIL(apply, OLD_LATE_START, "not_before must be at most 366 days in the future");
-    if (spec->deadline_ms && wait_ms >= spec->deadline_ms)
+    if (options->deadline_ms && wait_ms >= options->deadline_ms)
         return DETAIL(
             apply, OLD_EARLY_DEADLINE,
             "deadline would pass before the task can be claimed; use a longer deadline or an earlier start");
-    if (!spec->key.size && (spec->dedup || spec->duplicate))
+    if (!options->key.size && (options->dedup || options->duplicate))
         return DETAIL(apply, OLD_DEDUP_KEY, "dedup and duplicate require a key; set key, or omit them");
-    if (spec->dedup == DEDUP_OFF && spec->duplicate)
+    if (options->dedup == DEDUP_OFF && options->duplicate)
         return DETAIL(apply, OLD_DEDUP_OFF, "duplicate has no effect with dedup=off; omit one of them");
     return NULL;
-}
-
-static struct task_spec spec_of(const struct enqueue_args *args)
-{
-    struct task_spec spec = args->spec;
-    spec.priority = args->priority + 1;
-    return spec;
 }
 
 void queue_enqueue_one(struct apply *apply, const void *arguments)
 {
     const struct enqueue_args *args = arguments;
-    const char *why = senseless(apply, &args->spec);
-    struct task_spec spec = spec_of(args);
+    const char *why = senseless(apply, &args->options);
+    struct task_spec spec = {.options = args->options};
     struct enqueued *made = arena_alloc(apply->arena, sizeof *made);
     struct slice detail;
     struct queue queue;
@@ -487,17 +479,17 @@ void queue_enqueue_one(struct apply *apply, const void *arguments)
 }
 
 /* "#3" in `after`, of the tasks before it: that one's id. What names no such task stays, and is not found. */
-static void name_earlier(struct apply *apply, struct task_spec *spec, const struct enqueued *made,
+static void name_earlier(struct apply *apply, struct task_options *options, const struct enqueued *made,
                          size_t count)
 {
-    const struct slice *texts = spec->after.items;
-    struct slice *named = arena_alloc(apply->arena, spec->after.count * sizeof *named);
-    for (size_t i = 0; i < spec->after.count; i++) {
+    const struct slice *texts = options->after.items;
+    struct slice *named = arena_alloc(apply->arena, options->after.count * sizeof *named);
+    for (size_t i = 0; i < options->after.count; i++) {
         bool earlier = texts[i].size && texts[i].data[0] == '#';
         uint64_t position = earlier ? task_id_of(slice_skip(texts[i], 1)) : 0;
         named[i] = position && position <= count ? made[position - 1].id : texts[i];
     }
-    spec->after.items = named;
+    options->after.items = named;
 }
 
 /* False: one is refused, and *which says it; what was written before it is still there. */
@@ -507,9 +499,8 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
     const struct enqueue_args *items = args->tasks.items;
     uint64_t last_id = task_last_id(queue->apply), created = 0;
     for (size_t i = 0; i < args->tasks.count; i++) {
-        struct task_spec spec = spec_of(&items[i]);
-        spec.id = last_id + created + 1;
-        if (spec.after.count) name_earlier(queue->apply, &spec, made, i);
+        struct task_spec spec = {.options = items[i].options, .id = last_id + created + 1};
+        if (spec.options.after.count) name_earlier(queue->apply, &spec.options, made, i);
         *which = i;
         *outcome = queue_add(queue, &spec, &made[i], detail);
         if (is_made(*outcome) && i && budget_moved_over(queue->apply, MOVED_REJECT))
@@ -560,8 +551,8 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
         apply_invalid(apply,
                       slice_text(DETAIL(apply, OLD_NO_TASKS, "tasks is empty; specify at least one task")));
     for (size_t i = 0; i < args->tasks.count; i++) {
-        const char *why = senseless(apply, &items[i].spec);
-        needed += items[i].spec.after.count;
+        const char *why = senseless(apply, &items[i].options);
+        needed += items[i].options.after.count;
         if (needed > AFTER_TOGETHER_MAX)
             why = DETAIL(apply, OLD_AFTER_SIZE,
                          "the after lists of the batch have more than 10,000 IDs in total; split the batch");

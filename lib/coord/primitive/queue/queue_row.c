@@ -163,11 +163,12 @@ static const struct field task_fields[] = {
 static const struct record task_record = RECORD("task_row", task, task_fields);
 
 static const struct field body_fields[] = {
-    FIELD(1, JSON, task_body, payload, "payload"),
+    FIELD(1, JSON, task_body, content.payload, "payload"),
     FIELD(2, LEASES, task_body, after, "after"),
     FIELD(3, TEXT, task_body, origin, "origin"),
     FIELD(4, BOOL, task_body, is_letter, "is_letter"),
-    FIELD(5, JSON, task_body, headers, "headers", .level = 6),
+    FIELD(5, JSON, task_body, content.headers, "headers", .level = 6),
+    TASK_CONTENT_FIELDS(task_body, content) /* 50 to 59 */
 };
 const struct record task_body_record = RECORD("task_body_row", task_body, body_fields);
 
@@ -392,7 +393,7 @@ void task_body(struct apply *apply, const struct task *task, struct task_body *b
 {
     struct key key;
     if (task->is_plain)
-        *body = (struct task_body){.payload = task->plain_payload};
+        *body = (struct task_body){.content.payload = task->plain_payload};
     else
         CHECK(row_get(apply, numbered(&key, KEY_TASK_BODY, task->id), &task_body_record, body));
 }
@@ -401,10 +402,11 @@ void task_body(struct apply *apply, const struct task *task, struct task_body *b
 void task_put_body(struct apply *apply, struct task *task, const struct task_body *body)
 {
     struct key key;
-    if (body->payload.size > QUEUE_PLAIN_PAYLOAD_MAX || body->after.count || body->origin.size ||
-        body->is_letter || body->headers.size)
+    const struct slice payload = body->content.payload;
+    if (payload.size > QUEUE_PLAIN_PAYLOAD_MAX || task_content_size(&body->content) > payload.size ||
+        body->after.count || body->origin.size || body->is_letter)
         task->is_plain = false;
-    task->plain_payload = task->is_plain ? body->payload : slice_of(NULL, 0);
+    task->plain_payload = task->is_plain ? payload : slice_of(NULL, 0);
     if (!task->is_plain) row_put(apply, numbered(&key, KEY_TASK_BODY, task->id), &task_body_record, body);
 }
 

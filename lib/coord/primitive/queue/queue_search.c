@@ -27,7 +27,8 @@ bool task_contains(struct apply *apply, const struct task *task, struct slice te
     struct buffer all = BUFFER_ON(memory);
     struct task_body body;
     task_body_peek(apply, task, &body);
-    const struct slice parts[] = {text, task->error, task->worker, task->key, task->group, body.payload};
+    const struct slice parts[] = {text,      task->error, task->worker,
+                                  task->key, task->group, body.content.payload};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) add_lowercase(&all, parts[i]);
     budget_move(apply, SEARCH_COST * all.size);
     bool found = memmem(all.data + text.size, all.size - text.size, all.data, text.size);

@@ -74,7 +74,8 @@ bool task_scan_next(struct task_scan *scan, struct task *task)
 
 struct task_view {
     struct task task;
-    struct slice id, payload, headers, result, origin, by;
+    struct task_content content;
+    struct slice id, result, origin, by;
     struct list after; /* struct slice */
     uint64_t max_attempts, max_losses, not_before, token, lease, expires_in_ms, revision;
     bool cancel_requested;
@@ -97,7 +98,8 @@ static const struct record attempt_record = RECORD("queue_attempt", attempt, att
         FIELD(2, NAME, task_view, task.queue, "queue", .about = "Name of the queue."),                       \
         FIELD(3, CHOICE, task_view, task.state, "state", .choices = task_state_choices,                      \
               .about = "Current state of the task."),                                                        \
-        FIELD(4, JSON, task_view, payload, "payload", .about = "Payload of the task, as it was enqueued."),  \
+        FIELD(4, JSON, task_view, content.payload, "payload",                                                \
+              .about = "Payload of the task, as it was enqueued."),                                          \
         FIELD(5, UINT, task_view, task.priority, "priority",                                                 \
               .about = "Priority of the task; 0 is the most urgent."),                                       \
         FIELD(6, TEXT, task_view, task.key, "key", .flags = FIELD_NULL,                                      \
@@ -171,8 +173,9 @@ static const struct field task_fields[] = {
     FIELD(37, TEXT, task_view, by, "by", .flags = FIELD_NULL, .level = 3,
           .about =
               "Identity that holds the claim, or null if the task is not claimed or access control was off."),
-    FIELD(38, JSON, task_view, headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
+    FIELD(38, JSON, task_view, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task. The field is omitted if there are none."),
+    TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
 };
 const struct record task_view_record = RECORD("task", task_view, task_fields);
 
@@ -200,8 +203,7 @@ static void add_rest(struct apply *apply, struct task_view *view)
     struct queue queue;
     queue_load(&queue, apply, task->queue);
     task_body(apply, task, &body);
-    view->payload = body.payload;
-    view->headers = body.headers;
+    view->content = body.content;
     view->origin = body.origin;
     view->after = texts_of(apply, body.after);
     view->task.error = task_error(apply, task);
@@ -292,8 +294,9 @@ const struct record task_list_args_record = RECORD("task_list_args", list_args, 
 
 static const struct field item_fields[] = {
     ITEM_FIELDS,
-    FIELD(21, JSON, task_view, headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
+    FIELD(21, JSON, task_view, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task, if it has any and `payload` was requested."),
+    TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
 };
 static const struct record item_record = RECORD("task_item", task_view, item_fields);
 
@@ -328,10 +331,9 @@ static size_t add_item(struct apply *apply, const struct list_args *args, struct
     add_facts(apply, item);
     if (args->payload) {
         task_body(apply, &item->task, &body);
-        item->payload = body.payload;
-        item->headers = body.headers;
+        item->content = body.content;
     }
-    return ITEM_BYTES + item->payload.size + item->headers.size + item->task.error.size;
+    return ITEM_BYTES + task_content_size(&item->content) + item->task.error.size;
 }
 
 /* --- a list of all states ---

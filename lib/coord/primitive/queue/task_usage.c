@@ -22,7 +22,7 @@ static uint64_t stored_bytes(struct apply *apply, const struct task *task)
     size_t result_size =
         task->state == TASK_DONE && rows_get(apply->rows, key_slice(&key), &result) ? result.size : 0;
     budget_move(apply, result_size);
-    return TASK_BASE_BYTES + task_body_size(&body) + result_size + task->error_bytes;
+    return TASK_BASE_BYTES + task_content_size(&body.content) + result_size + task->error_bytes;
 }
 
 static void resize(struct queue *queue, struct task *task, uint64_t bytes)
@@ -88,7 +88,7 @@ bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const 
                        struct slice *detail)
 {
     if (spec->is_letter || spec->is_firing || moves_within_quota(queue, spec)) return true;
-    uint64_t bytes = TASK_BASE_BYTES + spec->payload.size + spec->headers.size;
+    uint64_t bytes = TASK_BASE_BYTES + task_content_size(&spec->options.content);
     const struct storage_quota *quota = quota_of(queue);
     *detail = storage_quota_excess(queue->apply, quota, task_usage_saved_bytes(queue, quota->use.level_6),
                                    queue->row.bytes + bytes - (replaced ? replaced->bytes : 0));
@@ -98,7 +98,7 @@ bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const 
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body)
 {
     if (rule_holds(queue->apply, RULE_TASK_BYTES))
-        resize(queue, task, TASK_BASE_BYTES + task_body_size(body) + task->error_bytes);
+        resize(queue, task, TASK_BASE_BYTES + task_content_size(&body->content) + task->error_bytes);
 }
 
 void task_usage_add_result(struct queue *queue, struct task *task, struct slice result)

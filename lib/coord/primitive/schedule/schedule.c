@@ -24,19 +24,20 @@ static const struct field config_fields[] = {
     FIELD(5, ZONE, schedule_config, time_zone, "time_zone",
           .about = "Time zone in which `cron` is evaluated: a name such as Europe/Berlin, an offset such as "
                    "UTC+1, or a POSIX rule. The default is UTC."),
-    FIELD(6, JSON, schedule_config, payload, "payload", .max = SCHEDULE_PAYLOAD_MAX,
+    FIELD(6, JSON, schedule_config, task.content.payload, "payload", .max = SCHEDULE_PAYLOAD_MAX,
           .about = "Payload of the tasks that the schedule creates."),
-    FIELD(7, UINT, schedule_config, priority, "priority", .max = QUEUE_PRIORITY_MAX,
+    FIELD(7, UINT, schedule_config, task.priority, "priority", .max = QUEUE_PRIORITY_MAX,
           .max_first = QUEUE_PRIORITY_AGING_MAX, .max_level = 7, .initial = QUEUE_PRIORITY_DEFAULT,
           .about = "Priority of the tasks; 0 is the most urgent."),
-    FIELD(8, TEXT, schedule_config, key, "key", .max = QUEUE_KEY_MAX,
+    FIELD(8, TEXT, schedule_config, task.key, "key", .max = QUEUE_KEY_MAX,
           .about = "Deduplication key of the tasks."),
-    FIELD(9, TEXT, schedule_config, group, "group", .max = QUEUE_KEY_MAX,
+    FIELD(9, TEXT, schedule_config, task.group, "group", .max = QUEUE_KEY_MAX,
           .about = "Task group of the tasks."),
-    FIELD(10, DURATION, schedule_config, ttl_ms, "ttl", .shown = "ttl_ms", .max = SCHEDULE_DURATION_MAX_MS,
+    FIELD(10, DURATION, schedule_config, task.ttl_ms, "ttl", .shown = "ttl_ms",
+          .max = SCHEDULE_DURATION_MAX_MS,
           .about = "How long each task may wait for its first claim before it expires. 0 selects the queue's "
                    "setting."),
-    FIELD(11, DURATION, schedule_config, timeout_ms, "timeout", .shown = "timeout_ms",
+    FIELD(11, DURATION, schedule_config, task.timeout_ms, "timeout", .shown = "timeout_ms",
           .max = SCHEDULE_DURATION_MAX_MS,
           .about = "Maximum duration of one attempt of each task. 0 selects the queue's setting."),
     FIELD(12, CHOICE, schedule_config, overlap, "overlap", .choices = overlap_choices,
@@ -61,14 +62,15 @@ static const struct field config_fields[] = {
     FIELD(18, BOOL, schedule_config, paused, "paused", .flags = FIELD_DEFAULTED,
           .about = "Whether the schedule is paused. A `PUT` that omits this lifts a pause that a `PUT` set, "
                    "but keeps one from `schedule.pause` or `PATCH`."),
-    FIELD(19, JSON, schedule_config, headers, "headers", .flags = FIELD_STRING_MAP, .max = QUEUE_HEADERS_MAX,
-          .level = 6,
+    FIELD(19, JSON, schedule_config, task.content.headers, "headers", .flags = FIELD_STRING_MAP,
+          .max = QUEUE_HEADERS_MAX, .level = 6,
           .about = "Headers of the tasks that the schedule creates, as a JSON object of strings."),
-    FIELD(20, UINT, schedule_config, max_attempts, "max_attempts", .max = 1000000, .level = 6,
+    FIELD(20, UINT, schedule_config, task.max_attempts, "max_attempts", .max = 1000000, .level = 6,
           .about = "Number of failed or lost attempts after which each task is dead. 0 selects the queue's "
                    "setting."),
     FIELD(21, BOOL, schedule_config, default_paused, "default_paused", .level = 8,
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
+    TASK_CONTENT_FIELDS(schedule_config, task.content) /* 50 to 59 */
     IF_MATCH_FIELD(62, schedule_config),
     FIELD_GIVEN(63, schedule_config),
 };
@@ -106,7 +108,7 @@ static bool same(const struct schedule_config *a, const struct schedule_config *
     bool equal = slice_equal(buffer_slice(&one), buffer_slice(&other));
     buffer_free(&one);
     buffer_free(&other);
-    return equal && slice_equal(a->headers, b->headers);
+    return equal && slice_equal(a->task.content.headers, b->task.content.headers);
 }
 
 static bool same_times(const struct schedule_config *a, const struct schedule_config *b)

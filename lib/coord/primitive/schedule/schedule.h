@@ -35,6 +35,7 @@
 #include "coord/wall_time.h"
 #include "coord/event.h"
 #include "coord/object/object.h"
+#include "coord/primitive/queue/task_options.h"
 
 enum {
     SCHEDULE_CODE = 10,
@@ -69,9 +70,9 @@ extern const char *const run_outcome_choices[];
 
 /* The arguments of schedule.put, which are stored unchanged. An omitted argument is 0 or empty. */
 struct schedule_config {
-    struct slice schedule, queue, cron, time_zone, payload, headers, key, group;
-    uint64_t every_ms, priority, ttl_ms, timeout_ms, max_attempts;
-    uint64_t overlap, misfire, misfire_max, jitter_ms, start_ms, end_ms;
+    struct slice schedule, queue, cron, time_zone;
+    struct task_options task; /* The options that schedule_config_record omits are 0. */
+    uint64_t every_ms, overlap, misfire, misfire_max, jitter_ms, start_ms, end_ms;
     bool paused;
     bool default_paused;      /* The request omitted `paused`; false in rows. */
     uint64_t if_match, given; /* used only in requests; 0 in rows */

@@ -113,18 +113,11 @@ static enum outcome make_task(struct schedule *schedule, bool is_firing, struct 
                               struct enqueued *made, struct slice *detail)
 {
     const struct schedule_config *config = schedule->row.config;
-    struct task_spec spec = {.payload = config->payload,
-                             .headers = config->headers,
-                             .key = config->key,
-                             .group = config->group,
+    struct task_spec spec = {.options = config->task,
                              .origin = origin_of(schedule),
-                             .priority = config->priority + 1,
-                             .ttl_ms = config->ttl_ms,
-                             .timeout_ms = config->timeout_ms,
-                             .max_attempts = config->max_attempts,
-                             .on_dep_fail = after.count ? DEP_FAIL_RUN : 0,
-                             .is_firing = is_firing && rule_holds(schedule->apply, RULE_QUOTA_RESERVE),
-                             .after = after};
+                             .is_firing = is_firing && rule_holds(schedule->apply, RULE_QUOTA_RESERVE)};
+    spec.options.after = after;
+    if (after.count) spec.options.on_dep_fail = DEP_FAIL_RUN;
     return queue_enqueue(schedule->apply, config->queue, &spec, made, detail);
 }
 

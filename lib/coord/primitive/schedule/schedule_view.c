@@ -84,15 +84,17 @@ static const struct field view_fields[] = {
           .about = "Time zone in which the cron pattern is evaluated."),
     FIELD(6, TEXT, view, time_zone_rule, "time_zone_rule",
           .about = "POSIX rule that describes the yearly clock changes of the time zone."),
-    FIELD(7, JSON, view, config.payload, "payload",
+    FIELD(7, JSON, view, config.task.content.payload, "payload",
           .about = "Payload of the tasks that the schedule creates."),
-    FIELD(8, UINT, view, config.priority, "priority",
+    FIELD(8, UINT, view, config.task.priority, "priority",
           .about = "Priority of the tasks; 0 is the most urgent."),
-    FIELD(9, TEXT, view, config.key, "key", .flags = FIELD_NULL, .about = "Deduplication key of the tasks."),
-    FIELD(10, TEXT, view, config.group, "group", .flags = FIELD_NULL, .about = "Task group of the tasks."),
-    FIELD(11, UINT, view, config.ttl_ms, "ttl_ms", .flags = FIELD_NULL,
+    FIELD(9, TEXT, view, config.task.key, "key", .flags = FIELD_NULL,
+          .about = "Deduplication key of the tasks."),
+    FIELD(10, TEXT, view, config.task.group, "group", .flags = FIELD_NULL,
+          .about = "Task group of the tasks."),
+    FIELD(11, UINT, view, config.task.ttl_ms, "ttl_ms", .flags = FIELD_NULL,
           .about = "TTL of the tasks in milliseconds, or null if the queue's setting applies."),
-    FIELD(12, UINT, view, config.timeout_ms, "timeout_ms", .flags = FIELD_NULL,
+    FIELD(12, UINT, view, config.task.timeout_ms, "timeout_ms", .flags = FIELD_NULL,
           .about =
               "Maximum duration of one attempt in milliseconds, or null if the queue's setting applies."),
     FIELD(13, CHOICE, view, config.overlap, "overlap", .choices = overlap_choices,
@@ -122,9 +124,9 @@ static const struct field view_fields[] = {
     FIELD(30, TEXT, view, row.by, "by", .flags = FIELD_NULL, .level = 5,
           .about =
               "Identity that last set the schedule, and with whose permissions it runs, or null if unknown."),
-    FIELD(31, JSON, view, config.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
+    FIELD(31, JSON, view, config.task.content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the tasks that the schedule creates. The field is omitted if there are none."),
-    FIELD(32, UINT, view, config.max_attempts, "max_attempts", .flags = FIELD_NULL, .level = 6,
+    FIELD(32, UINT, view, config.task.max_attempts, "max_attempts", .flags = FIELD_NULL, .level = 6,
           .about = "Maximum number of attempts of each task, or null if the queue's setting applies."),
     FIELD(33, BOOL, view, row.paused_by_operator, "paused_by_operator", .level = 8,
           .about = "Whether `schedule.pause` or `PATCH` paused the schedule, so that a `PUT` without "
@@ -135,6 +137,7 @@ static const struct field view_fields[] = {
           .record = &configuration_rights_record,
           .about = "A list with one item: the permissions with which the schedule runs. Present only in the "
                    "response to a `GET` while access control is on."),
+    TASK_CONTENT_FIELDS(view, config.task.content) /* 50 to 59 */
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
 
