@@ -1,8 +1,10 @@
 /* Figures of the busiest queues: what happened is counted from the events of applied entries, how they stand
  * is looked up in the rows. */
 #include "api/metrics/figures.h"
-#include "coord/primitive/queue/queue.h"
-#include "coord/primitive/queue/queue_event.h"
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/task_row.h"
 
 enum { SHOWN = 100, SCAN_STEP = 500, LONG_WAIT_MS = 30 * 1000 };
 enum trouble { TROUBLE_NONE, TROUBLE_DEAD_TASKS, TROUBLE_LONG_WAIT, TROUBLE_DEAD_LETTERS };

@@ -2,7 +2,11 @@
 #include "coordd/sandbox/backlog.h"
 
 #include "base/min_max.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/queue_lane_row.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/task_scan.h"
+#include "coord/primitive/queue/transitions/queue_rate.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/deferred_work.h"
 

@@ -60,9 +60,9 @@ NAMED_LIMITS = {
     ],
     "Queues and schedules": [
         (P + "queue/queue.h", "QUEUE_MANY_MAX", "", "Tasks that one request enqueues, purges or redrives"),
-        (P + "queue/queue_enqueue.c", "AFTER_TOGETHER_MAX", "", "Dependencies (`after`) of all tasks in one request"),
+        (P + "queue/operations/queue_enqueue.c", "AFTER_TOGETHER_MAX", "", "Dependencies (`after`) of all tasks in one request"),
         (P + "queue/queue.h", "QUEUE_WAITERS_MAX", "", "Waiting claims of one queue"),
-        (P + "queue/queue_claim.h", "QUEUE_LEASE_TASKS_MAX", "", "Tasks of one queue that are claimed with one lease"),
+        (P + "queue/contract/queue_claim_fields.h", "QUEUE_LEASE_TASKS_MAX", "", "Tasks of one queue that are claimed with one lease"),
         (P + "queue/queue.h", "QUEUE_ATTEMPTS_KEPT", "", "Attempts in the history of a task"),
         (P + "schedule/schedule.h", "SCHEDULES_MAX", "", "Schedules in a cluster"),
     ],

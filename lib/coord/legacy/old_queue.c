@@ -1,7 +1,8 @@
 /* The behavior of queues at old cluster feature levels. See README.md before you change anything. */
 #include "coord/legacy/legacy.h"
 
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/contract/queue_view_fields.h"
+#include "coord/primitive/queue/rows/queue_row.h"
 
 static void add_minute(struct queue_window *sum, const struct queue_minute *minute, uint64_t thousandths)
 {

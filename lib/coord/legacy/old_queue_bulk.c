@@ -2,7 +2,11 @@
 #include "coord/legacy/legacy.h"
 
 #include "coord/budget.h"
-#include "coord/primitive/queue/queue_redrive.h"
+#include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/rows/task_scan.h"
+#include "coord/primitive/queue/transitions/queue_redrive.h"
+#include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_retention.h"
 #include "coord/thresholds.h"
 
 /* Returns true, and sets the cursor, if the request must leave the next task to another request. */

@@ -9,8 +9,9 @@
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/operations/lock_view.h"
 #include "coord/object/page.h"
-#include "coord/primitive/queue/queue_causes.h"
-#include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/operations/queue_causes.h"
+#include "coord/primitive/queue/operations/queue_view.h"
+#include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/thresholds.h"
 

@@ -66,7 +66,7 @@ enum key_kind {
     KEY_LANE_TASK = 'O',       /* queue 0, kind, name 0, task -> empty: the task waits in the lane */
     KEY_GROUP_TURN = 0x7f,     /* the turns of task groups without a limit (queue_turns.h) */
     KEY_QUEUE_WAITER = 'c',    /* queue 0, index -> queue_waiter: a waiting claim */
-    KEY_CLAIM_ANY = '\\',      /* claims that wait in several queues (queue_claim_any.h) */
+    KEY_CLAIM_ANY = '\\',      /* claims that wait in several queues (queue_claim_any_row.h) */
     KEY_WORKER = 'Z',          /* queue 0, worker -> worker_row: statistics */
     KEY_WORKER_KEPT = 'z',     /* eviction index of workers; the name is "queue 0, worker" */
     KEY_SCHEDULE = 'S',        /* name -> schedule_row */
@@ -116,7 +116,7 @@ enum key_kind {
     KEY_HORIZON = 0x81,        /* (none) -> the time up to which deadlines have passed (background/due.h) */
     KEY_TIMER_LINE = 0x82,     /* the timers of objects that have many (background/timer_line.h) */
     KEY_WORK_TURN = 0x83,      /* (none) -> the deferred work that is next (background/work_turns.h) */
-    KEY_QUEUE_PASS = 0x84,     /* the progress of passes over tasks (queue_backlog.h) */
+    KEY_QUEUE_PASS = 0x84,     /* the progress of passes over tasks (queue_edge.h, queue_renew_row.h) */
     KEY_ZNODE = 0x85,          /* path without its first slash -> znode (znode/znode_tree.h) */
     KEY_ZNODE_DATA = 0x86,     /* the same -> its data, unless that is empty */
     KEY_ZNODE_TREE = 0x87,     /* (none) -> the zxid and the totals */

@@ -10,7 +10,7 @@
  * told, and no time that has come waits. */
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/contract/queue_claim_fields.h"
 #include "coord/level.h"
 #include "coord/coord.h"
 #include "coord/primitive/schedule/schedule.h"

@@ -2,7 +2,8 @@
 #ifndef COORDD_TESTS_SIM_JUDGES_QUEUE_MODEL_H
 #define COORDD_TESTS_SIM_JUDGES_QUEUE_MODEL_H
 
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/contract/queue_settings.h"
 #include "tests/sim/sim.h"
 
 enum { MODEL_NAME = 24, MODEL_AFTER = 8 };

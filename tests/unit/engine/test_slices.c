@@ -2,7 +2,7 @@
 /* The oracle for sliced work. Two state machines receive the same requests. The reference finishes all background
  * work before each request. The subject has small thresholds and falls behind. Their responses must agree, apart
  * from the exceptions in the guarantees, which the workloads allow for explicitly. */
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "tests/support/small_slices.h"
 #include "tests/unit/access/access_world.h"
 

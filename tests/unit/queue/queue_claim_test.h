@@ -2,7 +2,9 @@
 #ifndef COORDD_TESTS_UNIT_QUEUE_QUEUE_CLAIM_TEST_H
 #define COORDD_TESTS_UNIT_QUEUE_QUEUE_CLAIM_TEST_H
 
-#include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/queue_worker.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/lease/lease_test.h"

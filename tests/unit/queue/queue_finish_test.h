@@ -2,6 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_QUEUE_QUEUE_FINISH_TEST_H
 #define COORDD_TESTS_UNIT_QUEUE_QUEUE_FINISH_TEST_H
 
+#include "coord/primitive/queue/rows/queue_worker.h"
 #include "tests/unit/lease/lease_test.h"
 #include "tests/unit/queue/queue_world.h"
 

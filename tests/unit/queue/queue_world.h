@@ -2,7 +2,8 @@
 #ifndef COORDD_TESTS_UNIT_QUEUE_QUEUE_WORLD_H
 #define COORDD_TESTS_UNIT_QUEUE_QUEUE_WORLD_H
 
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 

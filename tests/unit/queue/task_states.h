@@ -3,7 +3,7 @@
 #define COORDD_TESTS_UNIT_QUEUE_TASK_STATES_H
 
 #include "base/crc32c.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/rows/task_body.h"
 
 /* Which state it may have after another: 0 is that of none. */
 static inline bool task_may_follow(uint64_t from, uint64_t to)

@@ -1,5 +1,6 @@
 // links: api lib support
 /* Claims: what they get, what it is attached to, what is shown. The first command of a world is entry 8. */
+#include "coord/primitive/queue/contract/queue_claim_fields.h"
 #include "tests/unit/queue/queue_claim_test.h"
 
 static void one_task_for_one_claim(void **state)

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Settings of queues and what operators do: defaults, limits, changes that count at once, pause, drain,
  * purge, redrive, delete. Entry 8 is the first of a world. */
+#include "coord/primitive/queue/contract/queue_settings.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, queue_world_begin, queue_world_end)

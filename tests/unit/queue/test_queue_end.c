@@ -1,5 +1,10 @@
 // links: api lib support
 /* How tasks end before they are done: cancelled, dead; what their end makes room for. */
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/operations/queue_hooks.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/transitions/task_overdue.h"
+#include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/event.h"
 #include "coord/level.h"
 #include "tests/unit/queue/queue_finish_test.h"

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Making tasks: states they begin in, limits, what is refused, unique keys, many at once. */
-#include "coord/primitive/queue/queue_operations.h"
+#include "coord/primitive/queue/contract/queue_enqueue_fields.h"
+#include "coord/primitive/queue/rows/task_body.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define Q "'queue':'q'"

@@ -1,5 +1,7 @@
 // links: api lib support
 /* How claims end: complete, fail, lost, release; what is said of them meanwhile: progress, extend. */
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/rows/task_body.h"
 #include "coord/event.h"
 #include "tests/unit/queue/queue_finish_test.h"
 

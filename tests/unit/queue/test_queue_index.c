@@ -1,6 +1,6 @@
 // links: api lib support
 /* Compares a task index with an array, while the rows of level 5 are gradually mixed with blocks. */
-#include "coord/primitive/queue/queue_index.h"
+#include "coord/primitive/queue/rows/queue_index.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 

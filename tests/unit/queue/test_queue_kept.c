@@ -1,5 +1,6 @@
 // links: api lib support
 /* What a queue keeps of finished attempts: long errors, and the default number of results. */
+#include "coord/primitive/queue/transitions/task_retention.h"
 #include "tests/unit/queue/queue_waits_test.h"
 
 /* Errors differ only at their end. */

@@ -6,7 +6,9 @@
  * at level 1. */
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "coord/wait.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"

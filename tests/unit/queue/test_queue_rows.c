@@ -1,5 +1,7 @@
 // links: api lib support
 /* The rows that plain tasks do without, and the rows that the tasks of a batch share. */
+#include "coord/primitive/queue/contract/queue_settings.h"
+#include "coord/primitive/queue/rows/queue_worker.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define N(number) ((unsigned long long)(number))

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Sharing out among claims that wait: who is served, and how much one entry does. The first command of a
  * world is entry 8. */
+#include "coord/primitive/queue/contract/queue_claim_fields.h"
 #include "tests/unit/queue/queue_claim_test.h"
 
 /* Enqueues that many in one entry; at most 1,000. */

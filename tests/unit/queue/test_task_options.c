@@ -3,7 +3,7 @@
  * arguments of queue.enqueue, so they also cover a new one. */
 #include "tests/unit/queue/queue_world.h"
 
-#include "coord/primitive/queue/task_options.h"
+#include "coord/primitive/queue/contract/task_options.h"
 
 enum { MEMBERS = sizeof(struct task_content) / sizeof(struct slice), SAMPLE_MAX = 200 };
 

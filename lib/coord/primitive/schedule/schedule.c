@@ -4,7 +4,7 @@
 #include "coord/access/access_later.h"
 #include "coord/legacy/details.h"
 #include "coord/level.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/contract/queue_enqueue_fields.h"
 
 /* --- what can be set --- */
 

@@ -35,7 +35,7 @@
 #include "coord/wall_time.h"
 #include "coord/event.h"
 #include "coord/object/object.h"
-#include "coord/primitive/queue/task_options.h"
+#include "coord/primitive/queue/contract/task_options.h"
 
 enum {
     SCHEDULE_CODE = 10,

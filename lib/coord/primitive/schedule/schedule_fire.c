@@ -4,7 +4,12 @@
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/legacy/details.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/transitions/task_add.h"
+#include "coord/primitive/queue/transitions/task_overdue.h"
+#include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
 
 /* --- the tasks that were made --- */

@@ -3,7 +3,8 @@
 
 #include "coord/access/access.h"
 #include "coord/budget.h"
-#include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/task_usage.h"
 #include "coord/thresholds.h"
 
 #include <stdlib.h>

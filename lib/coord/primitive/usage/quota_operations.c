@@ -4,7 +4,7 @@
 #include "coord/access/access.h"
 #include "coord/object/object.h"
 #include "coord/object/page.h"
-#include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/operations/task_recount.h"
 #include "coord/level.h"
 
 enum { QUOTA_PATHS_MAX = 100 };

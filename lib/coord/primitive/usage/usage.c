@@ -1,7 +1,7 @@
 /* Storage usage and quotas: the table of operations, and the hooks. */
 #include "coord/primitive/usage/usage.h"
 
-#include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/operations/task_recount.h"
 
 static const struct operation operations[] = {
     {.code = 480,

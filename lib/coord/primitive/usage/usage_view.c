@@ -5,7 +5,7 @@
 #include "coord/access/rule_set.h"
 #include "coord/budget.h"
 #include "coord/object/page.h"
-#include "coord/primitive/queue/task_usage.h"
+#include "coord/primitive/queue/operations/task_recount.h"
 #include "coord/thresholds.h"
 
 #define PATH_BOUNDS .max = ACCESS_PATH_MAX, .max_first = KV_KEY_MAX + sizeof "/kv/" - 1, .max_level = 8

@@ -1,0 +1,72 @@
+#include "coord/primitive/queue/contract/queue_bulk_fields.h"
+
+#define COMMON_FIELDS                                                                                        \
+    FIELD(3, TEXT, many_args, group, "group", .max = QUEUE_KEY_MAX,                                          \
+          .about = "Select only the tasks of this task group."),                                             \
+        FIELD(4, UINT, many_args, limit, "limit", .min = 1, .max = QUEUE_MANY_MAX,                           \
+              .initial = QUEUE_MANY_MAX, .about = "Maximum number of tasks to process in this request."),    \
+        FIELD(5, TEXT, many_args, cursor, "cursor", .max = 200, .max_first = 60, .max_level = 8,             \
+              .about = "Cursor from the previous response, to continue where that request stopped.")
+
+static const struct field purge_fields[] = {
+    QUEUE_FIELD(many_args),
+    FIELD(2, CHOICE, many_args, state, "state", .choices = task_state_choices,
+          .about =
+              "Purge only the tasks in this state. If omitted, all tasks except claimed ones are purged."),
+    COMMON_FIELDS,
+    FIELD(6, BOOL, many_args, dry_run, "dry_run",
+          .about = "Count the selected tasks without deleting them. The count is an estimate if tasks have "
+                   "dependencies."),
+};
+const struct record queue_purge_record = RECORD("queue_purge", many_args, purge_fields);
+
+static const char *const redriven_choices[] = {"dead", "scheduled", NULL};
+static const struct field redrive_fields[] = {
+    QUEUE_FIELD(many_args),
+    FIELD(2, TEXT, many_args, id, "id", .max = 20,
+          .about = "ID of a single task to redrive: a dead task, a dead-letter copy, or a task that is "
+                   "waiting for its next attempt."),
+    COMMON_FIELDS,
+    FIELD(6, CHOICE, many_args, which, "state", .choices = redriven_choices, .level = 3,
+          .about = "Redrive only within this queue: `dead` retries dead tasks, and `scheduled` retries tasks "
+                   "that are waiting for their backoff immediately. If omitted, dead tasks are retried and "
+                   "dead-letter copies return to their source queues."),
+    FIELD(7, BOOL, many_args, force, "force", .level = 5,
+          .about = "Also redrive tasks whose work may be done already, such as a dead task whose dead-letter "
+                   "copy has been completed. With `id`, also run a delayed task now."),
+};
+const struct record queue_redrive_record = RECORD("queue_redrive", many_args, redrive_fields);
+
+#define RESULT_FIELDS(text, phrase, phrase_kept)                                                             \
+    FIELD(1, NAME, many_result, queue, "queue", .about = "Name of the queue."),                              \
+        FIELD(2, UINT, many_result, count, text, .about = phrase),                                           \
+        FIELD(3, UINT, many_result, kept, "kept", .about = phrase_kept),                                     \
+        FIELD(4, BOOL, many_result, more, "more",                                                            \
+              .about = "Whether tasks remain to be inspected. If so, repeat the request with `cursor`."),    \
+        FIELD(5, TEXT, many_result, cursor, "cursor", .flags = FIELD_NULL,                                   \
+              .about = "Cursor for the next request, or null if all tasks have been processed.")
+static const struct field purged_fields[] = {
+    RESULT_FIELDS("purged", "Number of tasks that were deleted.",
+                  "Number of selected tasks that were not deleted because of dependencies between tasks."),
+};
+const struct record queue_purged_record = RECORD("queue_purged", many_result, purged_fields);
+static const struct field redriven_fields[] = {
+    RESULT_FIELDS("redriven", "Number of tasks that were redriven.",
+                  "Number of tasks that could not be redriven, for example because another task holds their "
+                  "key, a dependency has failed, or their dead-letter copy is claimed or completed."),
+};
+const struct record queue_redriven_record = RECORD("queue_redriven", many_result, redriven_fields);
+
+static const struct field delete_fields[] = {
+    QUEUE_FIELD(queue_delete_args),
+    FIELD(2, BOOL, queue_delete_args, force, "force",
+          .about = "Cancel unfinished tasks, so that a queue that is not empty can be deleted."),
+};
+const struct record queue_delete_record = RECORD("queue_delete", queue_delete_args, delete_fields);
+
+static const struct field deleted_fields[] = {
+    FIELD(1, NAME, queue_deleted, queue, "queue", .about = "Name of the queue."),
+    FIELD(2, UINT, queue_deleted, tasks, "tasks",
+          .about = "Number of tasks that were deleted with the queue."),
+};
+const struct record queue_deleted_record = RECORD("queue_deleted", queue_deleted, deleted_fields);

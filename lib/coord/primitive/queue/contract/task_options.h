@@ -1,0 +1,52 @@
+/* What a client can specify about a task. Requests, schedules, stored tasks and responses embed these structs,
+ * and the code copies them as a whole. The README of the queues explains how to add an option. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_TASK_OPTIONS_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_TASK_OPTIONS_H
+
+#include "coord/codec/record.h"
+
+/* The options that coordd stores and returns, but does not interpret. */
+struct task_content {
+    struct slice payload; /* JSON */
+    struct slice headers; /* A JSON object of strings, or empty. */
+};
+
+/* Returns the size that counts toward quotas and toward the limits of responses. */
+static inline size_t task_content_size(const struct task_content *content)
+{
+    return content->payload.size + content->headers.size;
+}
+
+/* Every field table with a struct task_content includes this list, and reserves the numbers 50 to 59 for it.
+ * The payload and the headers are not in the list, because each table has its own released numbers for them. */
+#define TASK_CONTENT_FIELDS(structure, content)
+
+/* Zero selects the default, except for the priority. */
+struct task_options {
+    struct task_content content;
+    struct slice key, group;
+    uint64_t priority;
+    /* deadline_ms is a duration from now. */
+    uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
+    uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
+    struct list after; /* struct slice: the IDs of the parent tasks. */
+};
+
+/* The arguments of queue.enqueue, and an item of queue.enqueue_many, which leaves `queue` empty. */
+struct enqueue_args {
+    struct slice queue;
+    struct task_options options;
+};
+
+/* A task as a request, a schedule or a dead letter specifies it. */
+struct task_spec {
+    struct task_options options;
+    uint64_t id; /* The ID that a batch has chosen, or 0 for task_new_id. */
+    struct slice origin;
+    bool is_letter;              /* The task is a dead letter, and `origin` names its source. */
+    bool is_firing;              /* The timer of a schedule creates the task. */
+    const struct task *original; /* The dead task from which a dead letter inherits its error, or NULL. */
+    struct slice moved_from;     /* The queue that deletes its copy of the task in the same entry, if any. */
+};
+
+#endif

@@ -1,0 +1,18 @@
+/* queue.claim, queue.claim_any, queue.next and queue.unclaim. queue_dispatch.h decides which claim gets which task. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_CLAIM_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_CLAIM_H
+
+#include "coord/primitive/queue/queue.h"
+
+void queue_claim(struct apply *apply, const void *args);
+void queue_claim_any(struct apply *apply, const void *args);
+/* Returns whether a successful response contained tasks and all of those claims have since ended. */
+bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer);
+/* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */
+const struct operation_result *queue_finished_only(struct apply *apply,
+                                                   const struct operation_result *result);
+void queue_next(struct apply *apply, const void *args);
+/* Returns the tasks of an undelivered claim, which {queue, token, lease} identifies, to the queue. */
+void queue_unclaim(struct apply *apply, const void *args);
+
+#endif

@@ -1,0 +1,88 @@
+#include "coord/primitive/queue/transitions/queue_dependants.h"
+
+#include "coord/background/work_turns.h"
+#include "coord/budget.h"
+#include "coord/primitive/queue/rows/queue_edge.h"
+#include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/queue_timers.h"
+#include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/transitions/queue_dependencies.h"
+#include "coord/primitive/queue/transitions/queue_dispatch.h"
+#include "coord/primitive/queue/transitions/queue_state.h"
+#include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_overdue.h"
+#include "coord/thresholds.h"
+
+/* Counts one dependency as met, and unblocks the child if that was the last one. */
+static void fulfil(struct queue *queue, struct task *child, const struct key *edge)
+{
+    struct apply *apply = queue->apply;
+    rows_put(apply->rows, key_slice(edge), SLICE("+"));
+    CHECK(child->needs);
+    if (--child->needs)
+        task_store(queue, child);
+    else
+        task_enter(queue, child,
+                   task_is_to_come(apply, child) ? TASK_SCHEDULED : task_start_in_order(queue, child));
+}
+
+static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)
+{
+    struct key edge = edge_key(parent, id);
+    struct queue queue;
+    struct task child;
+    CHECK(task_get(apply, id, &child));
+    if (child.state != TASK_BLOCKED) return; /* It is terminal, and its edges will be deleted. */
+    bool failed = task_has_failed(state);
+    if (failed && after_failed(apply, &child, state) == DEP_FAIL_HOLD) return;
+    queue_load(&queue, apply, child.queue);
+    if (task_is_overdue(apply, &child))
+        task_end_if_overdue(&queue, &child);
+    else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
+        task_cancel(&queue, &child, after_reason(apply, parent, state));
+    else
+        fulfil(&queue, &child, &edge);
+    queue_hand_out(&queue);
+    queue_save(&queue);
+}
+
+/* A parent that has been redriven starts another pass when it ends again. */
+static bool still_so(struct apply *apply, uint64_t parent, uint64_t state)
+{
+    struct task task;
+    return !task_get(apply, parent, &task) || task.state == state;
+}
+
+/* The death of a parent that has been redriven still holds for the children that were waiting for it. */
+static bool was_waiting(struct apply *apply, const struct edge_pass *pass, uint64_t id)
+{
+    struct task child;
+    return id <= pass->newest && task_get(apply, id, &child) && child.order <= pass->index;
+}
+
+void dependants_deferred(struct apply *apply, struct slice rest)
+{
+    struct edge_pass pass = edge_pass_parse(rest);
+    struct key from = edge_key(pass.parent, pass.after + 1), key = edge_pass_key(pass.parent);
+    const size_t head = key_numbered(KEY_TASK_AFTER, pass.parent).size;
+    struct slice value;
+    uint64_t id;
+    bool current = still_so(apply, pass.parent, pass.state);
+    if (!current && !pass.index) return;
+    for (uint32_t looked = 0; queue_next_id(apply, &from, head, &id); looked++, apply->steps++) {
+        if (looked == thresholds.task_step || (looked && budget_moved_over(apply, MOVED_DEFER))) {
+            pass.after = id - 1;
+            if (pass.index)
+                work_resume_for(apply, QUEUE_CODE, pass.queue, edge_pass_tag(apply, &pass));
+            else
+                work_defer(apply, QUEUE_CODE, edge_pass_tag(apply, &pass));
+            return;
+        }
+        struct key edge = edge_key(pass.parent, id);
+        CHECK(rows_get(apply->rows, key_slice(&edge), &value));
+        if (!value.size && (current || was_waiting(apply, &pass, id)))
+            tell_child(apply, pass.parent, pass.state, id);
+    }
+    if (pass.state == TASK_DONE) rows_delete(apply->rows, key_slice(&key));
+}

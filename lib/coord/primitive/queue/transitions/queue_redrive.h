@@ -1,0 +1,29 @@
+/* Redrives one task. A redrive of either a dead task or its dead-letter copy makes the original ready and cancels
+ * the copy, in one entry. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_REDRIVE_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_REDRIVE_H
+
+#include "coord/primitive/queue/contract/queue_bulk_fields.h"
+
+struct redrive {
+    struct queue *queue; /* The queue that the request names. */
+    struct queue other;  /* The source or dead-letter queue of the latest task, if `apply` is set. */
+    uint64_t *looked;    /* Counts the inspected rows. */
+    bool force;          /* Redrives tasks even if their work may have been completed already. */
+};
+
+/* Redrives a dead or scheduled task within its own queue. */
+void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result);
+void redrive_count(struct many_result *result, bool redriven);
+/* Returns false after responding that the caller may not return copies to this queue. */
+bool redrive_may_return_to(struct apply *apply, struct slice source);
+/* Returns whether the queue has received copies, so that a redrive must inspect its waiting tasks. */
+bool dead_letter_is_target(struct queue *queue);
+/* Returns the name of the source queue if the task is a copy, and otherwise an empty slice. */
+struct slice dead_letter_source(struct redrive *redrive, const struct task *task);
+/* Returns a copy in redrive->queue to its source queue. Returns false if nothing was changed. */
+bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy);
+/* Dispatches and saves redrive->other. Call it before saving redrive->queue. */
+void dead_letter_redrive_end(struct redrive *redrive);
+
+#endif

@@ -1,0 +1,25 @@
+/* Every change of a task's state goes through these functions. They maintain the indexes, counts, slots
+ * and timer, store the task and emit the event. They also count enqueued, claimed, done and dead tasks,
+ * with wait and run times. The caller counts anything else and saves the queue.
+ *
+ * Before a task enters TASK_SCHEDULED, the caller sets not_before_ms. Before TASK_CLAIMED, it sets token,
+ * lease, worker, claimed_ms and attempts. Other changes need no preparation. A task that leaves
+ * TASK_CLAIMED is detached from its lease. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_STATE_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_STATE_H
+
+#include "coord/primitive/queue/queue.h"
+
+/* Stores a new task, which must have its ID. */
+void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state);
+/* Moves an existing task to another state. */
+void task_enter(struct queue *queue, struct task *task, enum task_state state);
+/* Returns a claimed task to its old position among the ready tasks. It keeps its rank, slots and age. */
+void task_return(struct queue *queue, struct task *task);
+/* Updates the row and the timer of a task that has changed within its state. */
+void task_store(struct queue *queue, struct task *task);
+/* Returns the state for a task that may start now. If an older task of its group may be due to start, that is
+ * TASK_SCHEDULED, and the task's start is set so that it follows the due timers. */
+enum task_state task_start_in_order(struct queue *queue, struct task *task);
+
+#endif

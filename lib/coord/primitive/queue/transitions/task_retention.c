@@ -1,0 +1,179 @@
+#include "coord/primitive/queue/transitions/task_retention.h"
+
+#include "coord/budget.h"
+#include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/queue_timers.h"
+#include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/rows/task_scan.h"
+#include "coord/primitive/queue/rows/task_usage.h"
+#include "coord/primitive/queue/transitions/queue_dependencies.h"
+#include "coord/primitive/queue/transitions/queue_event.h"
+#include "coord/thresholds.h"
+
+enum { SURPLUS_LOOKS = 2, SHRINKING_LOOKS = 20 };
+
+/* The bounds of the delay between two checks of a task that others still need. It grows with the task's age. */
+enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
+
+void task_forget(struct queue *queue, struct task *task)
+{
+    CHECK(task_is_terminal(task->state) && !task_is_needed(task));
+    struct key key;
+    CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, task)));
+    queue->row.counts[task->state]--;
+    queue->changed = true;
+    task_usage_remove(queue, task);
+    task_delete(queue->apply, task);
+    task_delete_contents(queue->apply, task);
+    task_emit(queue, task, QUEUE_TASK_FORGOTTEN);
+}
+
+/* Level 1 held dependents for tasks that cannot be redriven, so a pass looks for them again. One pass in each
+ * retention period is enough. An eviction would otherwise add passes faster than the queue's turns run them. */
+static bool revisits_dependants(const struct queue *queue, const struct task *task)
+{
+    const struct apply *apply = queue->apply;
+    if (task->state != TASK_CANCELLED && task->state != TASK_EXPIRED) return false;
+    if (!rule_holds(apply, RULE_DEFERRED_TURNS)) return rule_holds(apply, RULE_NEEDED_AGAIN);
+    return task->since_ms + queue->config.retain_cancelled_ms <= apply->time_ms;
+}
+
+/* Calls task_forget for this ID. If the task is still needed, restarts its retention period instead. */
+static void task_forget_or_keep(struct queue *queue, uint64_t id)
+{
+    struct task task;
+    CHECK(task_get(queue->apply, id, &task));
+    if (!task_is_needed(&task)) {
+        task_forget(queue, &task);
+        return;
+    }
+    struct key key;
+    CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, &task)));
+    bool revisits = revisits_dependants(queue, &task);
+    task.order = queue->apply->index;
+    task.since_ms = queue->apply->time_ms;
+    task_index_add(queue->apply, task_state_key(&key, &task));
+    task_put(queue->apply, &task);
+    if (revisits) dependants_emit(queue, &task);
+}
+
+/* Dead tasks are unfinished work that can be redriven, so the limit of waiting tasks also applies to them. */
+static uint64_t kept_max(const struct queue *queue, enum task_state state)
+{
+    const struct queue_config *config = &queue->config;
+    if (state != TASK_DEAD || !rule_holds(queue->apply, RULE_DEAD_TASKS_KEPT)) return config->retain_max;
+    if (!config->max_len) return UINT64_MAX;
+    return config->max_len > config->retain_max ? config->max_len : config->retain_max;
+}
+
+/* Whether the queue may keep done tasks above retain_max. */
+static bool keeps_more_results(struct queue *queue)
+{
+    return queue->row.counts[TASK_DONE] > queue->config.retain_max &&
+           (!queue->row.config || queue->row.default_retain_max) &&
+           rule_holds(queue->apply, RULE_MORE_RESULTS_KEPT);
+}
+
+void queue_forget_surplus(struct queue *queue, enum task_state state, uint64_t added)
+{
+    struct key from = key_named(KEY_TASK_STATE, queue->name);
+    key_byte(&from, (uint8_t)state);
+    const size_t head = from.size;
+    uint64_t id;
+    bool more = state == TASK_DONE && keeps_more_results(queue);
+    /* A queue that has become too large sheds its additional tasks within retain_max completions. That work
+     * could exceed the budget of a transaction. */
+    bool shrinks = more && queue->row.bytes >= QUEUE_RESULTS_BYTES && !queue->apply->in_txn;
+    for (uint64_t looks = added * (shrinks ? SHRINKING_LOOKS : SURPLUS_LOOKS); looks; looks--) {
+        uint64_t most =
+            more && queue->row.bytes < QUEUE_RESULTS_BYTES ? QUEUE_RESULTS_KEPT : kept_max(queue, state);
+        if (queue->row.counts[state] <= most || !queue_next_id(queue->apply, &from, head, &id)) return;
+        task_forget_or_keep(queue, id);
+    }
+}
+
+static uint64_t retained_ms(const struct queue *queue, enum task_state state)
+{
+    if (state == TASK_DONE) return queue->config.retain_done_ms;
+    return state == TASK_DEAD ? queue->config.retain_dead_ms : queue->config.retain_cancelled_ms;
+}
+
+static uint64_t needed_ms(const struct task *task)
+{
+    uint64_t age_ms = task->since_ms - task->enqueued_ms;
+    if (age_ms > NEEDED_MAX_MS) return NEEDED_MAX_MS;
+    return age_ms > NEEDED_MIN_MS ? age_ms : NEEDED_MIN_MS;
+}
+
+/* Finds the oldest task in this state, and the end of its retention. Returns false if there is none. */
+static bool oldest(struct queue *queue, enum task_state state, uint64_t *id, uint64_t *until_ms)
+{
+    struct key from = key_named(KEY_TASK_STATE, queue->name);
+    struct task task;
+    key_byte(&from, (uint8_t)state);
+    if (!queue_next_id(queue->apply, &from, from.size, id)) return false;
+    CHECK(task_get(queue->apply, *id, &task));
+    uint64_t kept_ms = retained_ms(queue, state);
+    if (task_is_needed(&task) && kept_ms < needed_ms(&task)) kept_ms = needed_ms(&task);
+    *until_ms = task.since_ms + kept_ms;
+    return true;
+}
+
+void queue_sweep(struct apply *apply, struct slice name)
+{
+    struct queue queue;
+    uint64_t next_ms = 0, until_ms, id;
+    uint32_t looked = 0;
+    queue_load(&queue, apply, name);
+    queue.row.sweep_timer_ms = 0;
+    queue.changed = true;
+    for (enum task_state state = TASK_DONE; state <= TASK_STATES; state++)
+        while (oldest(&queue, state, &id, &until_ms)) {
+            if (until_ms > apply->time_ms || looked == thresholds.task_step ||
+                budget_moved_over(apply, MOVED_DEFER)) {
+                keep_sooner(&next_ms, until_ms);
+                break;
+            }
+            task_forget_or_keep(&queue, id);
+            looked++;
+        }
+    keep_sooner(&next_ms, queue_minutes_forget(&queue));
+    if (next_ms) queue_set_timer(&queue, WORK_SWEEP, next_ms > apply->time_ms ? next_ms : apply->time_ms + 1);
+    queue_save(&queue);
+}
+
+static void evict_or_pin(struct queue *queue, struct task *task)
+{
+    if (task->dependants && task->evictable) {
+        task_usage_set_evictable(queue, task, false);
+        task_put(queue->apply, task);
+    }
+    task_forget_or_keep(queue, task->id);
+}
+
+/* Done tasks go last, because they have results. */
+void task_usage_evict(struct queue *queue, uint64_t bytes)
+{
+    static const enum task_state states[] = {TASK_EXPIRED, TASK_CANCELLED, TASK_DONE};
+    const uint64_t before = queue->row.bytes;
+    task_usage_infer_retention(queue);
+    if (task_usage_retains(queue)) {
+        queue->changed = true; /* Saving it corrects the quota's counters. */
+        return;
+    }
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        struct task_scan scan;
+        struct task task;
+        uint64_t left = queue->row.counts[states[i]];
+        if (left > thresholds.evicted_tasks) left = thresholds.evicted_tasks;
+        CHECK(task_scan_begin(&scan, queue->apply, queue->name, states[i], (struct slice){0}));
+        for (; left && queue->row.evictable && before - queue->row.bytes < bytes &&
+               task_scan_next(&scan, &task);
+             left--) {
+            evict_or_pin(queue, &task);
+            if (budget_moved_over(queue->apply, MOVED_DEFER)) break;
+        }
+    }
+}
