@@ -39,8 +39,8 @@ const struct record queue_redrive_record = RECORD("queue_redrive", many_args, re
 
 #define RESULT_FIELDS(text, phrase, phrase_kept)                                                             \
     FIELD(1, NAME, many_result, queue, "queue", .about = "Name of the queue."),                              \
-        FIELD(2, UINT, many_result, count, text, .about = phrase),                                           \
-        FIELD(3, UINT, many_result, kept, "kept", .about = phrase_kept),                                     \
+        FIELD(2, UINT, many_result, count, text, .about = (phrase)),                                         \
+        FIELD(3, UINT, many_result, kept, "kept", .about = (phrase_kept)),                                   \
         FIELD(4, BOOL, many_result, more, "more",                                                            \
               .about = "Whether tasks remain to be inspected. If so, repeat the request with `cursor`."),    \
         FIELD(5, TEXT, many_result, cursor, "cursor", .flags = FIELD_NULL,                                   \

@@ -20,7 +20,7 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE };
       "workers.")                                                                                            \
     X(5, DURATION, backoff_ms, "backoff", 0, QUEUE_DURATION_MAX_MS, SECOND,                                  \
       "Delay before the first retry of a failed or lost task.")                                              \
-    X(6, DURATION, backoff_max_ms, "backoff_max", 0, QUEUE_DURATION_MAX_MS, 10 * MINUTE,                     \
+    X(6, DURATION, backoff_max_ms, "backoff_max", 0, QUEUE_DURATION_MAX_MS, 10ull * MINUTE,                  \
       "Maximum delay before a retry, not counting jitter.")                                                  \
     X(7, UINT, backoff_factor, "backoff_factor", 1, 10, 2,                                                   \
       "Factor by which the retry delay grows with each further attempt. It may be a fraction, such as "      \
@@ -61,7 +61,7 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE };
       "Number of tasks that a rate limit allows in one burst.")                                              \
     X(21, UINT, max_len, "max_len", 1, 100000000, 10000000,                                                  \
       "Maximum number of scheduled, blocked and ready tasks. Further tasks are rejected.")                   \
-    X(22, DURATION, aging_ms, "aging", 0, DAY, 30 * SECOND,                                                  \
+    X(22, DURATION, aging_ms, "aging", 0, DAY, 30ull * SECOND,                                               \
       "Waiting time after which a ready task gains one priority level. 0 makes priorities strict. It can "   \
       "be changed only while at most 1,000 tasks are ready.")                                                \
     X(23, DURATION, ttl_ms, "ttl", 0, QUEUE_DURATION_MAX_MS, 0,                                              \

@@ -62,7 +62,7 @@ static const struct field total_fields[] = {
 static const struct record totals_record = RECORD("queue_totals", queue_row, total_fields);
 
 #define COUNT(position, state, text, phrase)                                                                 \
-    FIELD(position, UINT, queue_view, row.counts[state], text, .about = phrase)
+    FIELD(position, UINT, queue_view, row.counts[state], text, .about = (phrase))
 #define FIGURES                                                                                              \
     FIELD(1, NAME, queue_view, name, "queue", .about = "Name of the queue."),                                \
         COUNT(2, TASK_SCHEDULED, "scheduled",                                                                \

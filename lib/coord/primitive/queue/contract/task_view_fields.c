@@ -109,7 +109,7 @@ static const struct field get_fields[] = {
     QUEUE_FIELD(task_get_args),
     FIELD(2, NAME, task_get_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "ID of the task."),
     FIELD(
-        3, DURATION, task_get_args, wait_ms, "wait", .max = 10 * 60 * 1000,
+        3, DURATION, task_get_args, wait_ms, "wait", .max = 10ull * 60 * 1000,
         .about =
             "How long to wait for the task to finish. If it has not finished by then, the response is 304."),
 };

@@ -81,7 +81,7 @@ void queue_set_timer(struct queue *queue, enum queue_work work, uint64_t at_ms)
 void queue_want_sweep(struct queue *queue)
 {
     const struct queue_config *config = &queue->config;
-    uint64_t shortest_ms = 15 * 60 * 1000;
+    uint64_t shortest_ms = 15ull * 60 * 1000;
     if (config->retain_done_ms < shortest_ms) shortest_ms = config->retain_done_ms;
     if (config->retain_cancelled_ms < shortest_ms) shortest_ms = config->retain_cancelled_ms;
     if (config->retain_dead_ms < shortest_ms) shortest_ms = config->retain_dead_ms;
