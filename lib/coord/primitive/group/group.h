@@ -559,8 +559,8 @@ void group_check(struct rows *rows, struct arena *arena);
 void group_leader_timer(struct apply *apply, struct slice name); /* Handles GROUP_WORK_LEADER. */
 /* Updates the group's leader. Call it after every transition. */
 void group_leader_refresh(struct group *group);
-/* Handles the end of the former leader's delay lease. */
-void group_former_lease_ended(struct group *group, uint64_t lease);
+/* Lets the next leader start, because the former leader has acknowledged or its delay lease has ended. */
+void group_former_stopped(struct group *group);
 struct slice group_former_tag(struct group *group); /* Returns the tag that is attached to that lease. */
 /* Schedules a rebalance if the group has shards. Call it after every transition. */
 void group_shards_look(struct group *group);

@@ -73,10 +73,17 @@ static bool broadcast_ack_get(struct group *group, uint64_t number, struct slice
     return row_get(group->apply, key_slice(&key), &ack_record, ack);
 }
 
-static void put(struct group *group, const struct broadcast *broadcast)
+static void broadcast_put(struct group *group, const struct broadcast *broadcast)
 {
     struct key key = broadcast_key(KEY_BROADCAST, group->name, broadcast->number);
     row_put(group->apply, key_slice(&key), &row_record, broadcast);
+}
+
+static void broadcast_ack_put(struct group *group, uint64_t number, struct slice id,
+                              const struct broadcast_ack *ack)
+{
+    struct key key = ack_key(group->name, number, id);
+    row_put(group->apply, key_slice(&key), &ack_record, ack);
 }
 
 bool broadcast_next(struct group *group, struct key *from, struct broadcast *broadcast)
@@ -119,7 +126,7 @@ bool broadcast_asks_next(struct group *group, const struct member *member, uint6
     return false;
 }
 
-static struct slice timer_what(struct group *group, uint64_t number)
+static struct slice broadcast_timer_tag(struct group *group, uint64_t number)
 {
     struct key rest;
     rest.size = 0;
@@ -152,7 +159,7 @@ static const struct field event_fields[] = {
 const struct record group_broadcast_event_record =
     RECORD("group_broadcast_event", broadcast_event, event_fields);
 
-static void tell(struct group *group, const struct broadcast *broadcast, enum group_event event)
+static void emit(struct group *group, const struct broadcast *broadcast, enum group_event event)
 {
     struct apply *apply = group->apply;
     struct broadcast_event *told = arena_alloc(apply->arena, sizeof *told);
@@ -165,7 +172,7 @@ static void tell(struct group *group, const struct broadcast *broadcast, enum gr
                                      .targeted = broadcast->targeted,
                                      .acked = broadcast->acked};
     if (event == GROUP_BROADCAST_SENT) told->payload = broadcast->payload;
-    event_add(apply, &group_primitive, (uint8_t)event,
+    event_add(apply, primitive_by_code(GROUP_CODE), (uint8_t)event,
               arena_printf(apply->arena, "/groups/%.*s/broadcasts/%llu", SLICE_ARGS(group->name),
                            (unsigned long long)broadcast->number),
               told, 0);
@@ -206,7 +213,7 @@ static bool is_target(const struct member *member, const struct send_args *args)
     return !args->tag.size;
 }
 
-static uint64_t target(struct group *group, const struct send_args *args, uint64_t number)
+static uint64_t add_recipients(struct group *group, const struct send_args *args, uint64_t number)
 {
     static const uint64_t states[] = {MEMBER_ALIVE, MEMBER_SUSPECT};
     uint64_t targeted = 0;
@@ -216,15 +223,14 @@ static uint64_t target(struct group *group, const struct send_args *args, uint64
         for (struct arena mark = *group->apply->arena; member_next(group, states[i], &from, &member);
              arena_rewind(group->apply->arena, mark)) {
             if (!is_target(&member, args)) continue;
-            struct key key = ack_key(group->name, number, member.id);
-            row_put(group->apply, key_slice(&key), &ack_record, &(struct broadcast_ack){0});
+            broadcast_ack_put(group, number, member.id, &(struct broadcast_ack){0});
             targeted++;
         }
     }
     return targeted;
 }
 
-static void forget(struct group *group, struct broadcast *broadcast)
+static void broadcast_delete(struct group *group, const struct broadcast *broadcast)
 {
     struct key from = broadcast_key(KEY_BROADCAST_ACK, group->name, broadcast->number),
                row = broadcast_key(KEY_BROADCAST, group->name, broadcast->number);
@@ -236,23 +242,29 @@ static void forget(struct group *group, struct broadcast *broadcast)
         CHECK(row_delete(group->apply, key_slice(&key)));
         arena_rewind(group->apply->arena, mark);
     }
-    if (broadcast->state == BROADCAST_OPEN) { /* who waits for its end need not wait longer */
-        timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));
-        broadcast->state = broadcast->acked ? BROADCAST_PARTIAL : BROADCAST_EXPIRED;
-        tell(group, broadcast, GROUP_BROADCAST_DONE);
-    }
     CHECK(row_delete(group->apply, key_slice(&row)) && group->row.broadcasts);
     group->row.broadcasts--;
     group->row.targets -= broadcast->targeted;
     group->changed = true;
 }
 
+static void forget(struct group *group, struct broadcast *broadcast)
+{
+    if (broadcast->state == BROADCAST_OPEN) { /* who waits for its end need not wait longer */
+        timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE,
+                    broadcast_timer_tag(group, broadcast->number));
+        broadcast->state = broadcast->acked ? BROADCAST_PARTIAL : BROADCAST_EXPIRED;
+        emit(group, broadcast, GROUP_BROADCAST_DONE);
+    }
+    broadcast_delete(group, broadcast);
+}
+
 static void end(struct group *group, struct broadcast *broadcast, enum broadcast_state state)
 {
     broadcast->state = state;
     broadcast->done_ms = group->apply->time_ms;
-    put(group, broadcast);
-    tell(group, broadcast, GROUP_BROADCAST_DONE);
+    broadcast_put(group, broadcast);
+    emit(group, broadcast, GROUP_BROADCAST_DONE);
 }
 
 /* Nobody is left who could acknowledge it; `count` may ask for more than there are. */
@@ -274,7 +286,7 @@ bool broadcast_preview(struct apply *apply, struct broadcast *broadcast)
     return true;
 }
 
-static void send(struct group *group, const struct send_args *args)
+static struct broadcast broadcast_send(struct group *group, const struct send_args *args)
 {
     struct apply *apply = group->apply;
     struct key from = broadcast_key(KEY_BROADCAST, group->name, 0);
@@ -291,46 +303,48 @@ static void send(struct group *group, const struct send_args *args)
     while ((group->row.broadcasts >= GROUP_BROADCASTS_KEPT || group->row.targets + most > TARGETS_KEPT_MAX) &&
            broadcast_next(group, &from, &oldest))
         forget(group, &oldest);
-    broadcast.targeted = target(group, args, broadcast.number);
+    broadcast.targeted = add_recipients(group, args, broadcast.number);
     broadcast.wanted =
         args->count ? args->count : (broadcast.targeted * args->percent + PERCENT - 1) / PERCENT;
     group->row.broadcasts++;
     group->row.targets += broadcast.targeted;
     if (broadcast.ends_ms > group->row.broadcasts_end_ms) group->row.broadcasts_end_ms = broadcast.ends_ms;
     group->changed = true;
-    put(group, &broadcast);
-    tell(group, &broadcast, GROUP_BROADCAST_SENT);
+    broadcast_put(group, &broadcast);
+    emit(group, &broadcast, GROUP_BROADCAST_SENT);
     if (!broadcast.wanted)
         end(group, &broadcast, BROADCAST_SATISFIED); /* for nobody */
     else if (is_exhausted(group, &broadcast))
         end(group, &broadcast, unsatisfied(&broadcast));
     else
-        timer_set(apply, broadcast.ends_ms, GROUP_CODE, timer_what(group, broadcast.number));
-    apply_answer(apply, OUTCOME_CREATED, &group_broadcast_view_record,
-                 broadcast_view(group, &broadcast, true));
+        timer_set(apply, broadcast.ends_ms, GROUP_CODE, broadcast_timer_tag(group, broadcast.number));
+    return broadcast;
 }
 
 void group_broadcast(struct apply *apply, const void *arguments)
 {
     const struct send_args *args = arguments;
     struct group group;
-    struct broadcast other;
+    struct broadcast broadcast;
     group_load(&group, apply, args->group);
-    if (!group.exists)
+    if (!group.exists) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
-    else if (group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT] > TARGETS_MAX)
+    } else if (group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT] > TARGETS_MAX) {
         group_refuse(
             &group, NULL, OUTCOME_SENSELESS,
             slice_text(DETAIL(apply, OLD_BROADCAST_SIZE,
                               "broadcasts are limited to groups with at most 10,000 alive or suspect "
                               "members; for a larger group, write a key that the members watch")));
-    else if (broadcast_get(&group, apply->index, &other))
+    } else if (broadcast_get(&group, apply->index, &broadcast)) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
                      slice_text(DETAIL(
                          apply, OLD_BROADCAST_TWICE,
                          "a transaction can send only one broadcast per group; send the others separately")));
-    else
-        send(&group, args);
+    } else {
+        broadcast = broadcast_send(&group, args);
+        apply_answer(apply, OUTCOME_CREATED, &group_broadcast_view_record,
+                     broadcast_view(&group, &broadcast, true));
+    }
     group_save(&group);
 }
 
@@ -368,7 +382,8 @@ void group_broadcasts_check(struct group *group, struct group_totals *totals)
         targets += targeted;
         timers += broadcast.state == BROADCAST_OPEN;
         if (broadcast.state == BROADCAST_OPEN)
-            CHECK(group_timer_is_set(group->apply, broadcast.ends_ms, timer_what(group, broadcast.number)));
+            CHECK(group_timer_is_set(group->apply, broadcast.ends_ms,
+                                     broadcast_timer_tag(group, broadcast.number)));
     }
     CHECK(count == group->row.broadcasts && targets == group->row.targets);
     totals->broadcasts += count;
@@ -395,32 +410,31 @@ static const struct field ack_args_fields[] = {
 };
 const struct record group_broadcast_ack_record = RECORD("group_broadcast_ack", ack_args, ack_args_fields);
 
-static void acknowledge(struct group *group, struct broadcast *broadcast, struct broadcast_ack *ack,
-                        const struct ack_args *args)
+static void broadcast_acknowledge(struct group *group, struct broadcast *broadcast, struct broadcast_ack *ack,
+                                  const struct ack_args *args)
 {
-    struct key key = ack_key(group->name, args->number, args->member);
     if (broadcast_preview(group->apply, broadcast)) {
-        timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));
+        timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE,
+                    broadcast_timer_tag(group, broadcast->number));
         end(group, broadcast, unsatisfied(broadcast));
     }
     if (!ack->at_ms) {
         *ack = (struct broadcast_ack){group->apply->time_ms, args->response};
-        row_put(group->apply, key_slice(&key), &ack_record, ack);
+        broadcast_ack_put(group, args->number, args->member, ack);
         broadcast->acked++;
         bool satisfied = broadcast->acked >= broadcast->wanted;
         if (broadcast->state == BROADCAST_OPEN && (satisfied || is_exhausted(group, broadcast))) {
-            timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));
+            timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE,
+                        broadcast_timer_tag(group, broadcast->number));
             end(group, broadcast, satisfied ? BROADCAST_SATISFIED : unsatisfied(broadcast));
         } else {
-            put(group, broadcast);
+            broadcast_put(group, broadcast);
         }
     }
-    apply_answer(group->apply, OUTCOME_OK, &group_broadcast_view_record,
-                 broadcast_view(group, broadcast, false));
 }
 
 /* Its heartbeats look at none before that one any more. */
-static void note_heard(struct group *group, struct member *member)
+static void broadcast_advance_cursor(struct group *group, struct member *member)
 {
     uint64_t number = member->heard;
     if (!rule_holds(group->apply, RULE_BROADCAST_CURSOR)) return; /* the row has no place for it */
@@ -444,8 +458,10 @@ void group_broadcast_ack(struct apply *apply, const void *arguments)
     } else if (!broadcast_ack_get(&group, args->number, args->member, &ack)) {
         group_refuse(&group, &member, OUTCOME_NOT_TARGETED, slice_of(NULL, 0));
     } else {
-        acknowledge(&group, &broadcast, &ack, args);
-        note_heard(&group, &member);
+        broadcast_acknowledge(&group, &broadcast, &ack, args);
+        apply_answer(apply, OUTCOME_OK, &group_broadcast_view_record,
+                     broadcast_view(&group, &broadcast, false));
+        broadcast_advance_cursor(&group, &member);
         group_save(&group);
     }
 }

@@ -205,7 +205,8 @@ void group_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     CHECK(object_parse_tag(tag, &name, &kind, &id));
     struct group *group = in_hand(apply, name);
     if (kind == GROUP_ATTACHED_FORMER) {
-        group_former_lease_ended(group, lease);
+        CHECK(group->row.former_lease == lease);
+        group_former_stopped(group);
         return;
     }
     CHECK(member_get(group, id, &member) && member.lease == lease);

@@ -118,7 +118,7 @@ static void tell_member(struct group *group, const struct member *member, enum g
                                   .until_ms = until_ms(member, event),
                                   .breaker = member_breaker(member),
                                   .guarded = member->guarded};
-    event_add(group->apply, &group_primitive, (uint8_t)event,
+    event_add(group->apply, primitive_by_code(GROUP_CODE), (uint8_t)event,
               member_path(group->apply, group->name, member->id), told, 0);
 }
 
@@ -136,6 +136,6 @@ void group_emit(struct group *group, const struct member *member, enum group_eve
                                 .suspect = row->counts[MEMBER_SUSPECT],
                                 .guard_cause = row->guard_cause,
                                 .guarded = row->guarded_ms > 0};
-    event_add(group->apply, &group_primitive, (uint8_t)event,
+    event_add(group->apply, primitive_by_code(GROUP_CODE), (uint8_t)event,
               arena_printf(group->apply->arena, "/groups/%.*s", SLICE_ARGS(group->name)), told, 0);
 }

@@ -75,9 +75,8 @@ static void retire(struct group *group, struct slice leader)
     lease_attach(apply, row->former_lease, GROUP_CODE, group_former_tag(group));
 }
 
-void group_former_lease_ended(struct group *group, uint64_t lease)
+void group_former_stopped(struct group *group)
 {
-    CHECK(group->row.former_lease == lease);
     forget_former(group);
     group_leader_refresh(group);
 }
@@ -202,8 +201,7 @@ void group_leader_ack(struct apply *apply, const void *arguments)
     } else {
         if (group.row.former.size && args->token == group.row.former_token) {
             if (!group_speaks_for(&group, group.row.former)) return;
-            forget_former(&group);
-            group_leader_refresh(&group);
+            group_former_stopped(&group);
             group_save(&group);
         }
         apply_answer(apply, OUTCOME_OK, &group_view_record, group_view_of(&group));

@@ -40,7 +40,7 @@ static struct key shard_key(struct slice group, uint64_t number)
     return key;
 }
 
-static struct key shard_of_key(struct slice group, struct slice owner)
+static struct key shard_owner_key(struct slice group, struct slice owner)
 {
     struct key key = key_named(KEY_SHARD_OF, group);
     key_name(&key, owner);
@@ -63,7 +63,7 @@ static void count(struct group *group, const struct shard *shard, uint64_t by)
 static void mark_owner(struct group *group, const struct shard *shard, bool has)
 {
     if (!shard->owner.size) return;
-    struct key key = shard_of_key(group->name, shard->owner);
+    struct key key = shard_owner_key(group->name, shard->owner);
     key_number(&key, shard->number);
     if (has)
         rows_put(group->apply->rows, key_slice(&key), slice_of(NULL, 0));
@@ -89,7 +89,7 @@ static const struct field event_fields[] = {
 };
 const struct record group_shard_event_record = RECORD("group_shard_event", shard_event, event_fields);
 
-static void tell(struct group *group, const struct shard *shard)
+static void emit(struct group *group, const struct shard *shard)
 {
     static const enum group_event events[] = {[SHARD_FREE] = GROUP_SHARD_FREE,
                                               [SHARD_OWNED] = GROUP_SHARD_OWNED,
@@ -97,13 +97,13 @@ static void tell(struct group *group, const struct shard *shard)
     struct apply *apply = group->apply;
     struct shard_event *told = arena_alloc(apply->arena, sizeof *told);
     *told = (struct shard_event){group->name, shard->owner, shard->next, shard->number, shard->token};
-    event_add(apply, &group_primitive, (uint8_t)events[shard->state],
+    event_add(apply, primitive_by_code(GROUP_CODE), (uint8_t)events[shard->state],
               arena_printf(apply->arena, "/groups/%.*s/shards/%llu", SLICE_ARGS(group->name),
                            (unsigned long long)shard->number),
               told, 0);
 }
 
-static void put(struct group *group, struct shard *shard, const struct shard *before)
+static void shard_put(struct group *group, struct shard *shard, const struct shard *before)
 {
     struct key key = shard_key(group->name, shard->number);
     count(group, before, UINT64_MAX); /* one less */
@@ -114,7 +114,12 @@ static void put(struct group *group, struct shard *shard, const struct shard *be
     row_put(group->apply, key_slice(&key), &row_record, shard);
     group->row.version = group->apply->index;
     group->changed = true;
-    tell(group, shard);
+}
+
+static void change(struct group *group, struct shard *shard, const struct shard *before)
+{
+    shard_put(group, shard, before);
+    emit(group, shard);
 }
 
 /* `last`: who is to have it again if it can. */
@@ -124,7 +129,7 @@ static void set_free(struct group *group, struct shard *shard, struct slice last
     shard->last = last;
     shard->owner = shard->next = slice_of(NULL, 0);
     shard->state = SHARD_FREE;
-    put(group, shard, &before);
+    change(group, shard, &before);
 }
 
 void shard_give(struct group *group, struct shard *shard, struct slice owner)
@@ -134,7 +139,7 @@ void shard_give(struct group *group, struct shard *shard, struct slice owner)
     shard->next = shard->last = slice_of(NULL, 0);
     shard->state = SHARD_OWNED;
     shard->token = group->apply->index;
-    put(group, shard, &before);
+    change(group, shard, &before);
 }
 
 void shard_revoke(struct group *group, struct shard *shard, struct slice next)
@@ -142,7 +147,7 @@ void shard_revoke(struct group *group, struct shard *shard, struct slice next)
     struct shard before = *shard;
     shard->next = next;
     shard->state = SHARD_REVOKING;
-    put(group, shard, &before);
+    change(group, shard, &before);
 }
 
 void shard_return_to(struct group *group, struct shard *shard)
@@ -151,7 +156,7 @@ void shard_return_to(struct group *group, struct shard *shard)
     shard->next = slice_of(NULL, 0);
     shard->state = SHARD_OWNED;
     if (rule_holds(group->apply, RULE_SHARD_RETURNS)) shard->token = group->apply->index;
-    put(group, shard, &before);
+    change(group, shard, &before);
 }
 
 /* Its owner is another process of the same name: it has it, or is to let go of it, like the one before. */
@@ -159,7 +164,7 @@ static void renew(struct group *group, struct shard *shard)
 {
     struct shard before = *shard;
     shard->token = group->apply->index;
-    put(group, shard, &before);
+    change(group, shard, &before);
 }
 
 /* --- when --- */
@@ -170,7 +175,7 @@ void shards_sooner(struct group *group, uint64_t at_ms)
         group_set_timer(group, GROUP_WORK_SHARDS, at_ms);
 }
 
-static void make(struct group *group)
+static void shards_create(struct group *group)
 {
     for (uint64_t number = 0; number < group->config.shards; number++) {
         struct shard shard = {.number = number, .state = SHARD_FREE};
@@ -187,7 +192,7 @@ void group_shards_look(struct group *group)
     uint64_t now_ms = group->apply->time_ms;
     if (!group->config.shards) return;
     bool fresh = !group->row.shards;
-    if (fresh) make(group);
+    if (fresh) shards_create(group);
     bool idle = group->row.shards_free && !group->row.shards_timer_ms;
     shards_sooner(group, fresh || idle ? now_ms : now_ms + group->config.rebalance_ms);
 }
@@ -195,7 +200,7 @@ void group_shards_look(struct group *group)
 /* What it was asked to let go of is the next one's now; what it lost by a failure waits for it. */
 void group_shards_let_go(struct group *group, const struct member *member)
 {
-    struct key prefix = shard_of_key(group->name, member->id);
+    struct key prefix = shard_owner_key(group->name, member->id);
     struct slice key, value;
     struct shard shard;
     uint64_t number, now_ms = group->apply->time_ms;
@@ -214,7 +219,7 @@ void group_shards_let_go(struct group *group, const struct member *member)
  * lies about until the next one. */
 void group_shards_pass_on(struct group *group, const struct member *member)
 {
-    struct key from = shard_of_key(group->name, member->id);
+    struct key from = shard_owner_key(group->name, member->id);
     const size_t head = from.size;
     struct slice key, value;
     struct shard shard;
@@ -260,7 +265,7 @@ void group_shards_forget(struct group *group)
 
 static void check_owner(struct group *group, const struct shard *shard)
 {
-    struct key mark = shard_of_key(group->name, shard->owner);
+    struct key mark = shard_owner_key(group->name, shard->owner);
     struct member owner;
     key_number(&mark, shard->number);
     CHECK(rows_has(group->apply->rows, key_slice(&mark)));
@@ -391,7 +396,7 @@ static const struct field ack_fields[] = {
 const struct record group_shard_ack_record = RECORD("group_shard_ack", ack_args, ack_fields);
 
 /* Who is to have it may be unfit by now: then it lies about until the next decision, which is at once. */
-static void hand_over(struct group *group, struct shard *shard)
+static void shard_hand_over(struct group *group, struct shard *shard)
 {
     struct member next;
     uint64_t now_ms = group->apply->time_ms;
@@ -433,7 +438,7 @@ void group_shard_ack(struct apply *apply, const void *arguments)
             return;
         }
         if (!group_speaks_for(&group, shard.owner)) return;
-        hand_over(&group, &shard);
+        shard_hand_over(&group, &shard);
         struct shard_view *view = arena_alloc(apply->arena, sizeof *view);
         *view = view_of(&shard);
         apply_answer(apply, OUTCOME_OK, &group_shard_record, view);

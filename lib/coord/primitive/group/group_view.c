@@ -112,7 +112,10 @@ const struct record member_calls_record = RECORD("group_member_calls", calls_vie
 
 struct member_view {
     struct member member;
-    struct member_status said;
+    struct { /* From the member's latest heartbeat. */
+        uint64_t load, inflight, capacity, reported_ms;
+        struct slice metrics, health_reason;
+    } said;
     uint64_t state, expires_in_ms, probation_ms, flaps, breaker;
     bool eligible, leads, sticky;
     const struct calls_view *calls;
@@ -207,7 +210,12 @@ static struct member_view view_member(const struct group *group, const struct me
         struct calls_view *calls = arena_alloc(group->apply->arena, sizeof *calls);
         *calls =
             (struct calls_view){said->calls.picked, said->calls.ok, said->calls.failed, said->calls.slow};
-        view.said = *said;
+        view.said.load = said->load;
+        view.said.inflight = said->inflight;
+        view.said.capacity = said->capacity;
+        view.said.reported_ms = said->reported_ms;
+        view.said.metrics = said->metrics;
+        view.said.health_reason = said->health_reason;
         view.calls = calls;
     }
     return view;

@@ -192,8 +192,8 @@ static struct heartbeat *add(struct heartbeats *heartbeats, struct live_group *l
     return heartbeat;
 }
 
-void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, const struct member *member,
-                            uint64_t now_ms)
+static struct heartbeat *heartbeats_store(struct heartbeats *heartbeats, const struct group *group,
+                                          const struct member *member)
 {
     struct heartbeat *heartbeat = heartbeats_find(heartbeats, group->name, member->id);
     struct live_group *live_group =
@@ -207,9 +207,7 @@ void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, 
     else
         heartbeat = add(heartbeats, live_group, member);
     struct member_status *member_status = &heartbeat->member_status;
-    bool anew = member_status->token != member->token;
     set_lease(heartbeats, heartbeat, member->lease);
-    member_status->token = member->token;
     member_status->weight = live_group->seats[heartbeat->place].weight = member->weight;
     if (member->weight > live_group->member_list.weight_most)
         live_group->member_list.weight_most = member->weight;
@@ -218,12 +216,22 @@ void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, 
     member_status->logged_health = member->stalled ? HEALTH_STALLED : member->health;
     member_status->draining = member->draining;
     set_standing(live_group, heartbeat, member_standing(member, group->apply->time_ms));
+    return heartbeat;
+}
+
+void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, const struct member *member,
+                            uint64_t now_ms)
+{
+    struct heartbeat *heartbeat = heartbeats_store(heartbeats, group, member);
+    struct member_status *member_status = &heartbeat->member_status;
+    bool rejoined = member_status->token != member->token;
+    member_status->token = member->token;
     bool turned = member_status->ejected_ms != member->ejected_ms ||
                   member_status->half_open_ms != member->half_open_ms;
     member_status->ejected_ms = member->ejected_ms;
     member_status->half_open_ms = member->half_open_ms;
     if (turned) heartbeat_turned(heartbeats, heartbeat);
-    if (anew) heartbeat_begin(heartbeats, heartbeat, now_ms);
+    if (rejoined) heartbeat_begin(heartbeats, heartbeat, now_ms);
     heartbeat_look(heartbeats, heartbeat, now_ms);
 }
 
