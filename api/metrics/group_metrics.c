@@ -1,7 +1,10 @@
 /* Figures of groups: of all members together, and of the largest and busiest groups. What happened is counted
  * from the events of applied entries, how it stands is looked up in the rows. */
 #include "api/metrics/figures.h"
-#include "coord/primitive/group/ranking.h"
+#include "coord/primitive/group/contract/group_events.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/group_totals.h"
+#include "coord/primitive/group/rows/ranking.h"
 
 enum { SHOWN = 50, STEP = 500, STATES = 5 };
 static const char *const state_names[STATES] = {"alive", "suspect", "failed", "left", "draining"};

@@ -11,7 +11,7 @@
 #include "coord/activity.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/transitions/heartbeats_follow.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/store/stored.h"
 #include "coord/txn/txn.h"

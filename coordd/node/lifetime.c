@@ -1,6 +1,6 @@
 /* Opens a node, with or without a cluster, and closes it again. */
 #include "coord/lease/lease_clock.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/startup.h"

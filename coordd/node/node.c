@@ -3,7 +3,8 @@
 
 #include "base/check.h"
 #include "base/min_max.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/applying.h"
 #include "coordd/node/cluster/bootstrap.h"

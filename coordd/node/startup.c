@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/resource.h"
 #include "coord/level.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"

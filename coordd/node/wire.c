@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/primitive/cluster.h"
-#include "coord/primitive/group/member_load.h"
+#include "coord/primitive/group/contract/group_stream.h"
 #include "coord/lease/lease.h"
 #include "coordd/peers/peers.h"
 

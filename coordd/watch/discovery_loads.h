@@ -2,7 +2,7 @@
 #ifndef COORDD_WATCH_DISCOVERY_LOADS_H
 #define COORDD_WATCH_DISCOVERY_LOADS_H
 
-#include "coord/primitive/group/member_load.h"
+#include "coord/primitive/group/contract/group_stream.h"
 
 struct watches;
 

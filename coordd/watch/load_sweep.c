@@ -1,6 +1,7 @@
 #include "coordd/watch/load_sweep.h"
 
 #include "base/min_max.h"
+#include "coord/primitive/group/operations/member_load.h"
 
 enum {
     PERIOD_MS = 25 * 1000,

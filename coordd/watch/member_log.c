@@ -1,7 +1,7 @@
 #include "coordd/watch/member_log.h"
 
 #include "base/memory.h"
-#include "coord/primitive/group/group_discover.h"
+#include "coord/primitive/group/transitions/group_event.h"
 
 static void drop_oldest(struct member_log *log)
 {

@@ -4,6 +4,9 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/resource.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_filter.h"
+#include "coord/primitive/group/rows/member_row.h"
 
 /* Absent entries may outnumber the others by this many. Above that, a new list is cheaper for a client. */
 enum { ABSENT_SURPLUS = 64 };

@@ -4,7 +4,8 @@
 #define COORDD_WATCH_ROSTER_H
 
 #include "base/sorted.h"
-#include "coord/primitive/group/member_load.h"
+#include "coord/primitive/group/contract/group_stream.h"
+#include "coord/primitive/group/rows/ranking.h"
 #include "coordd/watch/member_log.h"
 
 /* The Raft leader's reports about members. Each kind has its own event and its own order of changes. */

@@ -1,5 +1,10 @@
 #include "coordd/watch/roster_events.h"
 
+#include "coord/primitive/group/operations/group_view.h"
+#include "coord/primitive/group/operations/member_load.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_row.h"
+
 static void write_event(struct roster_writer *writer, const char *type, const struct discovered *subject,
                         const struct record *shape, const void *data)
 {

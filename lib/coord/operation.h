@@ -93,7 +93,7 @@ struct renewal {
     uint64_t lease;
     bool renewed;
     /* For a group member's heartbeat, an encoded struct heartbeat_note
-     * (coord/primitive/group/heartbeats.h). Otherwise it is empty. */
+     * (coord/primitive/group/rows/heartbeats.h). Otherwise it is empty. */
     struct slice note;
     enum outcome outcome; /* In a batch, what `renews` found for this lease, for use by `renewed`. */
     uint64_t ttl_ms;

@@ -69,7 +69,7 @@ NAMED_LIMITS = {
     "Member groups": [
         (P + "group/group.h", "GROUP_SHARDS_MAX", "", "Shards of one group"),
         (P + "group/group.h", "GROUP_SHARD_MEMBERS_MAX", "", "Members of a group that receive shards"),
-        (P + "group/group_broadcast.c", "TARGETS_MAX", "", "Recipients of one broadcast"),
+        (P + "group/group.h", "GROUP_RECIPIENTS_MAX", "", "Recipients of one broadcast"),
         (P + "group/group.h", "GROUP_BROADCASTS_KEPT", "", "Stored broadcasts of one group"),
         (P + "group/group.h", "GROUP_TRANSITIONS_KEPT", "", "State changes in the history of a member"),
     ],

@@ -8,7 +8,7 @@
 
 #include "api/call/mailbox.h"
 #include "base/heap.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/watch/watch.h"

@@ -1,7 +1,7 @@
 /* Keeps a copy of all groups from /v1/discover, and ranks the members of each group and each tag. */
 #include "coordd/client/dns/feed.h"
 
-#include "coord/primitive/group/group_discover.h"
+#include "coord/primitive/group/rows/ranking.h"
 #include "coordd/client/http/events.h"
 
 enum { IDLE_POLL_MS = 500, PUBLISH_MS = 100, CONNECT_MS = 2000, OVERDUE_MS = 1000 };

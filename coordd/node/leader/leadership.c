@@ -2,7 +2,7 @@
  * (steps 1 and 6 of lib/coord/lease/README.md). */
 #include "coordd/node/leader/leadership.h"
 
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/log.h"

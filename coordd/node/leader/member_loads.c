@@ -1,6 +1,8 @@
 /* See member_loads.h. */
 #include "coordd/node/leader/member_loads.h"
 
+#include "coord/primitive/group/operations/member_load.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
 
 void member_loads_tick(struct node *node)

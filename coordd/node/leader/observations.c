@@ -1,7 +1,10 @@
 /* See observations.h. */
 #include "coordd/node/leader/observations.h"
 
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
+#include "coord/primitive/group/transitions/heartbeats_due.h"
+#include "coord/primitive/group/transitions/heartbeats_follow.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"

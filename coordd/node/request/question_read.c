@@ -3,7 +3,7 @@
 
 #include "base/min_max.h"
 #include "coord/access/access.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/question_leases.h"
 #include "coordd/peers/peers.h"

@@ -2,7 +2,7 @@
 #include "coordd/node/request/question_remote.h"
 
 #include "coord/level.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/delegation.h"
 #include "coordd/node/time/entry_time.h"

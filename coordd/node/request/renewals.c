@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/activity.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/transitions/heartbeats_hear.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/context.h"

@@ -6,7 +6,7 @@
 #include "base/crc32c.h"
 #include "base/min_max.h"
 #include "coord/lease/lease_clock.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
 #include "coord/primitive/queue/queue.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/deferred_work.h"

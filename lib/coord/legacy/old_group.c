@@ -1,7 +1,11 @@
 /* The behavior of groups at old cluster feature levels. See README.md before you change anything. */
 #include "coord/legacy/legacy.h"
 
-#include "coord/primitive/group/ranking.h"
+#include "coord/primitive/group/contract/group_arguments.h"
+#include "coord/primitive/group/operations/group_response.h"
+#include "coord/primitive/group/rows/group_past.h"
+#include "coord/primitive/group/rows/member_row.h"
+#include "coord/primitive/group/rows/ranking.h"
 
 /* --- the nginx and http_sd exports of a group --- */
 

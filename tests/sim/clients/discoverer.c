@@ -3,7 +3,9 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "coord/primitive/group/ranking.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_row.h"
+#include "coord/primitive/group/rows/ranking.h"
 #include "tests/sim/clients/clients.h"
 
 enum { GROUPS = 2, MEMBERS_MAX = 512, SEEDS_PER_RUN = 8, FIRST_SEED = 7 };

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "coord/event.h"
 #include "coord/issuer/issuer.h"
+#include "coord/primitive/group/operations/heartbeats_check.h"
 #include "coord/watch/watch.h"
 #include "coord/txn/txn_read.h"
 #include "tests/sim/judges/believers.h"

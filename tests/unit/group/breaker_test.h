@@ -2,6 +2,10 @@
 #ifndef COORDD_TESTS_UNIT_GROUP_BREAKER_TEST_H
 #define COORDD_TESTS_UNIT_GROUP_BREAKER_TEST_H
 
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/heartbeats.h"
+#include "coord/primitive/group/rows/member_condition.h"
+#include "coord/primitive/group/rows/member_row.h"
 #include "tests/unit/group/heartbeats_test.h"
 
 #define WEB ",\"ttl\":\"1h\"" /* of members: nobody is suspect */

@@ -2,7 +2,9 @@
 #ifndef COORDD_TESTS_UNIT_GROUP_GROUP_WORLD_H
 #define COORDD_TESTS_UNIT_GROUP_GROUP_WORLD_H
 
-#include "coord/primitive/group/group.h"
+#include "coord/primitive/group/contract/group_arguments.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_row.h"
 #include "tests/unit/coord_world.h"
 
 #include <stdarg.h>

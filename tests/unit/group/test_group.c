@@ -1,5 +1,7 @@
 // links: api lib support
 /* Groups where a script is too long-winded: many members, what leaders observe, transactions, bounds. */
+#include "coord/primitive/group/rows/broadcast_row.h"
+#include "coord/primitive/group/rows/group_past.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Broadcasts: of whom it is still expected that they acknowledge one, the bounds of what is kept, and that
  * who waits for the end of one hears of it. */
+#include "coord/primitive/group/rows/broadcast_row.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

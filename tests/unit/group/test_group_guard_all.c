@@ -1,6 +1,7 @@
 // links: api lib support
 /* The guard over all groups: when most members of all groups fall silent at once, none of them is failed,
  * however small its group; and it ends. What lies in the totals is checked after each entry (group_check). */
+#include "coord/primitive/group/rows/group_totals.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

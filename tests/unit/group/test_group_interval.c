@@ -1,5 +1,7 @@
 // links: api lib support
 /* How often members are asked to heartbeat: less often when there are many. */
+#include "coord/primitive/group/operations/group_heartbeat.h"
+#include "coord/primitive/group/rows/group_totals.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

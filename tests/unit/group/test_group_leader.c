@@ -1,6 +1,7 @@
 // links: api lib support
 /* Who leads a group when several things happen in one entry: one leader for each token, and none whose lease
  * is over. */
+#include "coord/primitive/group/contract/group_events.h"
 #include "coord/budget.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"

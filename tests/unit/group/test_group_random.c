@@ -4,6 +4,7 @@
  * what clients see: a shard changes hands only when its owner has let go of it or is no longer the member
  * that it was; tokens only rise; and the guard always ends. */
 #include "coord/level.h"
+#include "coord/primitive/group/rows/member_condition.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

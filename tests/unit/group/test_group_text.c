@@ -1,6 +1,7 @@
 // links: api lib support
 /* Members as other programs read them: what somebody says of itself cannot be read as something else.
  * (Control characters are refused in every text.) */
+#include "coord/primitive/group/operations/group_text.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 

@@ -1,5 +1,6 @@
 // links: api lib support
 /* How picks are shared out: by weight, in turn, whatever others pick in between; and keys by their scores. */
+#include "coord/primitive/group/rows/rendezvous.h"
 #include "tests/unit/group/breaker_test.h"
 
 enum { MEMBERS = 26 };

@@ -2,6 +2,7 @@
 /* The leader's memory of heartbeats: suspicion and its end, gaps, phi, health. Rosters, reports, leadership:
  * test_heartbeats_roster.c. The group's ttl is 15 s
  * unless a test sets another: silence for 10.5 s makes suspect. */
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
 #include "tests/unit/group/heartbeats_test.h"
 
 enum { SUSPECT_MS = 10500 };

@@ -1,6 +1,7 @@
 // links: api lib support
 /* The leader's memory of heartbeats: reports of calls, member lists, taking and losing leadership. The
  * group's ttl is 15 s unless a test sets another: silence for 10.5 s makes suspect. */
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
 #include "tests/unit/group/heartbeats_test.h"
 
 enum { SUSPECT_MS = 10500 };

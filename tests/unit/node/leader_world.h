@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/rows_memory.h"

@@ -1,5 +1,8 @@
 // links: daemon support
 /* Discovery streams when the node runs out of time or memory, or misses changes. tests/api/test_discover.py has the rest. */
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_row.h"
+#include "coord/primitive/group/transitions/group_event.h"
 #include "coordd/watch/discovery_loads.h"
 #include "base/resource.h"
 #include "coordd/watch/roster.h"

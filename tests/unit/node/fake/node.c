@@ -1,7 +1,7 @@
 /* Opens and closes the nodes of tests. */
 #include "base/memory.h"
 #include "coord/lease/lease_clock.h"
-#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/config/config_node.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/calls.h"

@@ -1,0 +1,97 @@
+#include "coord/primitive/group/transitions/heartbeats_deadline.h"
+
+#include "coord/primitive/group/rows/heartbeats_state.h"
+
+enum {
+    INTERVALS_ENOUGH = 8, /* With fewer intervals, the fixed timeout applies. */
+    SIGMA_MIN_MS = 100,
+    SUSPECT_MARGIN_MS = 500,
+};
+
+static uint64_t root(uint64_t square)
+{
+    uint64_t at = square, next = (square + 1) / 2;
+    while (next < at) {
+        at = next;
+        next = (at + square / at) / 2;
+    }
+    return at;
+}
+
+/* Returns the delay, in thousandths of a standard deviation, that a heartbeat exceeds with a probability
+ * of 10^-phi. The table has the values for whole numbers. */
+static uint64_t thousandths_of_sigma(uint64_t phi10)
+{
+    static const uint16_t at[] = {0,    1282, 2326, 3090, 3719, 4265, 4753, 5199, 5612,
+                                  5998, 6361, 6706, 7035, 7349, 7651, 7941, 8222};
+    enum { LAST = sizeof at / sizeof *at - 1 };
+    uint64_t whole = phi10 / 10;
+    if (whole >= LAST) return at[LAST];
+    return at[whole] + (at[whole + 1] - at[whole]) * (phi10 % 10) / 10;
+}
+
+uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat)
+{
+    const struct group_config *config = &heartbeat->live_group->member_list.config;
+    if (config->detector == DETECTOR_PHI && heartbeat->intervals >= INTERVALS_ENOUGH) {
+        uint64_t sigma_ms = root(heartbeat->variance16 / HEARTBEAT_EWMA);
+        if (sigma_ms < SIGMA_MIN_MS) sigma_ms = SIGMA_MIN_MS;
+        return heartbeat->mean16 / HEARTBEAT_EWMA + sigma_ms * thousandths_of_sigma(config->phi) / 1000;
+    }
+    return config->suspect_ms ? config->suspect_ms
+                              : heartbeat->member_status.ttl_ms * 2 / 3 + SUSPECT_MARGIN_MS;
+}
+
+/* Returns the longest stall that ended at since_ms or later. */
+static uint64_t longest_gap_ms(const struct heartbeats *heartbeats, uint64_t since_ms)
+{
+    for (size_t i = 0; i < heartbeats->gap_count; i++)
+        if (heartbeats->gaps[i].at_ms >= since_ms) return heartbeats->gaps[i].length_ms;
+    return 0;
+}
+
+uint64_t heartbeat_deadline_ms(const struct heartbeats *heartbeats, const struct heartbeat *heartbeat)
+{
+    uint64_t span_ms = heartbeat_span_ms(heartbeat);
+    if (span_ms < heartbeat->granted_ms) span_ms = heartbeat->granted_ms;
+    return heartbeat->contact_ms + span_ms + longest_gap_ms(heartbeats, heartbeat->contact_ms);
+}
+
+void heartbeat_schedule(struct heartbeats *heartbeats, struct heartbeat *heartbeat)
+{
+    heartbeat->reported_silent = false;
+    if (heartbeat->member_status.state != MEMBER_ALIVE)
+        heap_remove(&heartbeats->deadlines, &heartbeat->deadline);
+    else
+        heap_set(&heartbeats->deadlines, &heartbeat->deadline, heartbeat_deadline_ms(heartbeats, heartbeat));
+}
+
+/* A stall is irrelevant once a longer one follows it. If the array is full, the two oldest are merged. */
+void heartbeats_gap(struct heartbeats *heartbeats, uint64_t gap_ms, uint64_t now_ms)
+{
+    if (!heartbeats->leading) return;
+    while (heartbeats->gap_count && heartbeats->gaps[heartbeats->gap_count - 1].length_ms <= gap_ms)
+        heartbeats->gap_count--;
+    if (heartbeats->gap_count == GAPS_KEPT) {
+        heartbeats->gaps[1].length_ms = heartbeats->gaps[0].length_ms;
+        memmove(&heartbeats->gaps[0], &heartbeats->gaps[1],
+                --heartbeats->gap_count * sizeof heartbeats->gaps[0]);
+    }
+    heartbeats->gaps[heartbeats->gap_count++] = (struct gap){now_ms, gap_ms};
+}
+
+void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, int64_t at_ms)
+{
+    struct heartbeat *heartbeat = map_get(&heartbeats->by_lease, lease);
+    if (!heartbeat || heartbeat->heard_ms || at_ms >= (int64_t)heartbeat->contact_ms) return;
+    heartbeat->contact_ms = at_ms > 0 ? (uint64_t)at_ms : 0;
+    heartbeat_schedule(heartbeats, heartbeat);
+}
+
+void heartbeats_age(struct heartbeats *heartbeats, uint64_t lease, uint64_t by_ms)
+{
+    struct heartbeat *heartbeat = map_get(&heartbeats->by_lease, lease);
+    if (!heartbeat) return;
+    heartbeat->contact_ms = heartbeat->contact_ms > by_ms ? heartbeat->contact_ms - by_ms : 0;
+    heartbeat_schedule(heartbeats, heartbeat);
+}
