@@ -157,13 +157,15 @@ void group_beats_renewed(struct apply *apply, const void *arguments, const struc
     struct member_totals member_totals = group_totals(apply);
     uint64_t up = member_totals_up(&member_totals);
     struct group group = {0}; /* Consecutive items often belong to one group. */
+    struct member member = {0};
     for (size_t i = 0; i < count; i++) {
         if (heartbeats[i].complaint.size)
             refused[result->refused.count++] =
                 (struct group_beat_refused){heartbeats[i].group, heartbeats[i].id, heartbeats[i].complaint};
         if (heartbeats[i].complaint.size && !names_member(&heartbeats[i])) continue;
-        const struct member member = {
-            .id = heartbeats[i].id, .token = heartbeats[i].token, .ttl_ms = renewals[i].ttl_ms};
+        member.id = heartbeats[i].id;
+        member.token = heartbeats[i].token;
+        member.ttl_ms = renewals[i].ttl_ms;
         enum outcome outcome = renewals[i].outcome;
         if (outcome == OUTCOME_OK && !renewals[i].renewed) outcome = OUTCOME_MEMBER_GONE;
         if (outcome == OUTCOME_OK) {
