@@ -6,6 +6,8 @@ file(GLOB support_sources CONFIGURE_DEPENDS support/*.c)
 add_library(support OBJECT ${support_sources})
 target_include_directories(support PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(support PRIVATE lib)
+set(assert_loaded_once LINKER:--wrap=row_get,--wrap=row_put) # support/loaded_twice.c
+target_link_options(support INTERFACE ${assert_loaded_once})
 
 # The fake node (unit/README.md). The linker redirects each function that one of its files defines with FAKE.
 file(GLOB fake_sources CONFIGURE_DEPENDS unit/node/fake/*.c)

@@ -19,7 +19,7 @@ foreach(source call/stream call/encoder call/pool call/release etcd/messages etc
   list(APPEND node_sources ${CMAKE_SOURCE_DIR}/api/${source}.c)
 endforeach()
 # Of lib, base/check.c alone is not taken: the simulator defines how a node dies, so the linker does not ask for it.
-set(shared_sources arguments rows_memory words)
+set(shared_sources arguments loaded_twice rows_memory words)
 list(TRANSFORM shared_sources PREPEND ${CMAKE_SOURCE_DIR}/tests/support/)
 list(TRANSFORM shared_sources APPEND .c)
 add_executable(sim ${sim_sources} ${node_sources} ${kept_sources} ${shared_sources})
@@ -34,6 +34,7 @@ target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib PkgConfig::ZSTD)
 target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c
 target_link_options(sim PRIVATE -Wl,--wrap=rows_derive) # judges/judge_derived.c
+target_link_options(sim PRIVATE ${assert_loaded_once})
 
 # The tiers run consecutive ranges of seeds. With -c, clients must have succeeded with every operation,
 # which takes about 500 seeds. The campaign's report checks that its ranges together have seen every mark.

@@ -115,7 +115,7 @@ void group_remove(struct group *group)
     CHECK(!row->counts[MEMBER_ALIVE] && !row->counts[MEMBER_SUSPECT]);
     if (!row->counts[MEMBER_FAILED] && !row->counts[MEMBER_LEFT]) empty.deleted = 0;
     group->row = empty;
-    row_put(group->apply, key_slice(&key), &group_record, &empty);
+    row_put(group->apply, key_slice(&key), &group_record, &group->row);
     member_totals_end(group);
     group->exists = group->changed = false;
 }
