@@ -20,7 +20,7 @@ def join(trial, count, id_size, **more):
       "group.pick group.owners group.broadcast group.broadcast_ack group.broadcast_get group.broadcasts group.delete")
 def large_group(trial):
     trial.call("group.put", group=GROUP, ttl=HOUR, eject=50)
-    members = join(trial, limit("TARGETS_MAX"), 100)
+    members = join(trial, limit("GROUP_RECIPIENTS_MAX"), 100)
     beats = members[:trial.bound("group.heartbeats", "members")]
     assert len(trial.repeated(trial.request("group.heartbeats", members=beats)).json()["ok"]) == len(beats)
     beats = [member | {"metrics": text(json_max("group", "metrics"))} for member in members]
