@@ -15,9 +15,11 @@
 uint64_t group_heartbeat_ms(const struct member *member, uint64_t up);
 /* Returns that interval, shortened so that two heartbeats fit into the group's suspect_ms. */
 uint64_t group_asks_in_ms(const struct group *group, const struct member *member, uint64_t up);
+/* The handlers of group.heartbeat. */
 void group_beat_renews(struct apply *apply, const void *arguments);
 void group_beat_renewed(struct apply *apply, const void *arguments, const struct renewal *renewals,
                         size_t count);
+/* The handlers of group.heartbeats, which is a batch. */
 void group_beats_renew(struct apply *apply, const void *arguments);
 void group_beats_renewed(struct apply *apply, const void *arguments, const struct renewal *renewals,
                          size_t count);

@@ -1,4 +1,5 @@
-/* Reads the fields of members that only the Raft leader knows, for discovery streams. */
+/* Reads the load that members report, and their other fields that only the Raft leader knows, for discovery
+ * streams. To load a member's row, use member_row.h. */
 #ifndef COORDD_COORD_PRIMITIVE_GROUP_MEMBER_LOAD_H
 #define COORDD_COORD_PRIMITIVE_GROUP_MEMBER_LOAD_H
 

@@ -5,7 +5,7 @@
 #include "coord/primitive/lock/lock.h"
 
 void lock_acquire(struct apply *apply, const void *arguments);
-/* The `queues` of lock.acquire (operation.h). */
+/* Predicts whether the request would only join the queue. This is the hook `queues` (operation.h). */
 bool lock_acquire_queues(struct apply *apply, const void *arguments);
 /* lock.hold is a stream. Its node sends lock.take, which attaches the hold to the node's session. */
 void lock_hold(struct arena *arena, const void *arguments, struct watch_request *request);

@@ -4,7 +4,7 @@
 
 #include "coord/primitive/lock/lock.h"
 
-/* lock.renew runs on the leader without a log entry. The first function names the lease to renew, and the
+/* lock.renew needs no log entry. On the client's node, the first function names the lease to renew, and the
  * second responds after the leader has renewed it. */
 void lock_renews(struct apply *apply, const void *arguments);
 void lock_renewed(struct apply *apply, const void *arguments, const struct renewal *renewals, size_t count);

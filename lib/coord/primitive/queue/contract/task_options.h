@@ -1,5 +1,5 @@
-/* What a client can specify about a task. Requests, schedules, stored tasks and responses embed these structs,
- * and the code copies them as a whole. The README of the queues explains how to add an option. */
+/* What a client can specify about a task. Requests and schedules embed struct task_options. Stored tasks and
+ * responses embed only its content, which the code copies as a whole. ../README.md explains how to add an option. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_TASK_OPTIONS_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_TASK_OPTIONS_H
 
@@ -17,8 +17,13 @@ static inline size_t task_content_size(const struct task_content *content)
     return content->payload.size + content->headers.size;
 }
 
-/* Every field table with a struct task_content includes this list, and reserves the numbers 50 to 59 for it.
- * The payload and the headers are not in the list, because each table has its own released numbers for them. */
+/* The fields of struct task_content, other than the payload and the headers, for which each table has its own
+ * released numbers. The list is therefore empty. Every field table with a struct task_content includes it, passes
+ * the path to that struct as `content`, and reserves the numbers 50 to 59. Write a new field like this, with its
+ * comma and the unreleased level:
+ *
+ *     FIELD(50, TEXT, structure, content.label, "label", .level = 10, .max = 255, .about = "Label of the task."),
+ */
 #define TASK_CONTENT_FIELDS(structure, content)
 
 /* Zero selects the default, except for the priority. */

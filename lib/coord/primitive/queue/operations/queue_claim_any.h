@@ -1,4 +1,5 @@
-/* Serves a claim on several queues, or lets it wait in all of them (queue_claim_any_row.h). */
+/* Serves a claim on several queues, or lets it wait in all of them (queue_claim_any_row.h). The handler of
+ * queue.claim_any is in queue_claim.h. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_CLAIM_ANY_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_CLAIM_ANY_H
 

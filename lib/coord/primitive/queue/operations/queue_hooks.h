@@ -1,4 +1,5 @@
-/* The engine's hooks for what is attached to a lease or a wait: claimed tasks and waiting claims. */
+/* The engine's hooks for what is attached to a lease or a wait: claimed tasks and waiting claims.
+ * struct primitive (operation.h) has their contracts. The hooks for timers and deferred work are in queue_work.h. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_HOOKS_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_HOOKS_H
 

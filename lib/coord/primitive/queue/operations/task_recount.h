@@ -9,6 +9,7 @@ void task_usage_unpin_deferred(struct apply *apply, struct slice rest);
 void task_usage_begin_migration(struct apply *apply);
 /* Counts a bounded number of tasks, from the ID in `position` on. */
 void task_usage_migrate(struct apply *apply, struct slice position);
+/* Returns false while a migration is in progress. */
 bool task_usage_is_complete(struct rows *rows);
 void task_usage_check(struct apply *apply);
 

@@ -14,7 +14,7 @@ struct edge_pass {
     uint64_t parent, state;
     uint64_t after; /* The last child that was visited. */
     /* The entry in which the parent ended, the highest task ID at that time, and its queue. A pass that began below
- * RULE_DEPENDENTS_SETTLED has none of these. */
+     * RULE_DEPENDENTS_SETTLED has none of these. */
     uint64_t index, newest;
     struct slice queue;
 };

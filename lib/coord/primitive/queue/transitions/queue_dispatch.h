@@ -2,7 +2,10 @@
  * and among those to the oldest claim. The caller saves the queue.
  *
  * Waiting claims are read in order of arrival, a few at a time, and the next ones only when all of those are
- * full. An entry does a bounded part of this work and defers the rest. */
+ * full. An entry does a bounded part of this work and defers the rest.
+ *
+ * Read queue_share first, and then share_round. A "share" is one claim with the tasks that it has received so far.
+ * An "offer" is the next task to dispatch, and not a provisional grant as in offer.h. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_DISPATCH_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_DISPATCH_H
 
