@@ -11,6 +11,7 @@
 #include "coord/primitive/queue/rows/queue_worker.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dispatch.h"
+#include "coord/primitive/queue/transitions/queue_lease.h"
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_failure.h"

@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_worker.h"
 #include "coord/primitive/queue/transitions/queue_dispatch.h"
+#include "coord/primitive/queue/transitions/queue_lease.h"
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 
 enum { BUDGET_QUEUE = 25 }; /* The cost of each queue of a claim (coord/budget.h). */

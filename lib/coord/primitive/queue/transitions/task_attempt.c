@@ -9,7 +9,7 @@
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_usage.h"
-#include "coord/primitive/queue/transitions/queue_dispatch.h"
+#include "coord/primitive/queue/transitions/queue_lease.h"
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
