@@ -69,6 +69,14 @@ static void write_to(struct secure *secure, BIO *target)
     SSL_set0_wbio(secure->tls, target);
 }
 
+/* Selects where OpenSSL reads. Outside `decrypt` that is the socket, so that closing consumes the client's close_notify.
+ * Unread input would reset the connection, and discard the rest of the last response. */
+static void read_from(struct secure *secure, BIO *source)
+{
+    BIO_up_ref(source);
+    SSL_set0_rbio(secure->tls, source);
+}
+
 /* h2o creates the OpenSSL connection, and its own state for encrypting, when it starts a handshake. This
  * lets it start one and then takes over. */
 static void create_tls(struct secure *secure)
@@ -89,8 +97,7 @@ static void create_tls(struct secure *secure)
     SSL_set_app_data(secure->tls, secure->connection);
     secure->of_h2o = SSL_get_wbio(secure->tls);
     BIO_up_ref(secure->of_h2o);
-    BIO_up_ref(secure->direct);
-    SSL_set0_rbio(secure->tls, secure->direct);
+    read_from(secure, secure->direct);
     write_to(secure, secure->direct);
 }
 
@@ -98,17 +105,20 @@ static void create_tls(struct secure *secure)
  * alert. That output goes directly to the socket, because h2o does not know about it. */
 static ssize_t decrypt(struct secure *secure, uint8_t *space, size_t size)
 {
+    BIO *ciphertext = secure->connection->loop->ciphertext;
     size_t filled = 0, empty_steps = 0;
     bool failed = false;
     if (ERR_peek_error()) ERR_clear_error(); /* Clearing is expensive even if there is no error. */
+    read_from(secure, ciphertext);
     write_to(secure, secure->direct);
     do {
         size_t got = 0;
         if (!SSL_read_ex(secure->tls, space + filled, size - filled, &got))
             failed = SSL_get_error(secure->tls, 0) != SSL_ERROR_WANT_READ || ++empty_steps > EMPTY_STEPS_MAX;
         filled += got;
-        secure->has_more = !failed && (BIO_pending(SSL_get_rbio(secure->tls)) || SSL_pending(secure->tls));
+        secure->has_more = !failed && (BIO_pending(ciphertext) || SSL_pending(secure->tls));
     } while (secure->has_more && filled < size);
+    read_from(secure, secure->direct);
     write_to(secure, secure->of_h2o);
     /* The next read reports the end, because the caller must first handle the requests that precede it. */
     secure->ended = failed;
@@ -361,8 +371,6 @@ static void finish(struct secure *secure)
     secure->name = certificate ? certificate_name(certificate) : NULL;
     if (certificate) secure_watch_expiry(secure->connection, secure->tls);
     write_to(secure, secure->of_h2o);
-    BIO_up_ref(secure->connection->loop->ciphertext);
-    SSL_set0_rbio(secure->tls, secure->connection->loop->ciphertext);
     secure->connection->socket->bytes_written = FULL_RECORDS_AFTER;
     update_failure_rate(secure->connection->loop, 0);
     metric_add(&secure->connection->loop->metrics->handshakes, 1);

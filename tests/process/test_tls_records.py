@@ -287,3 +287,14 @@ def test_a_request_before_close_notify_gets_its_response(connect: Connect, versi
     client = connect(Http, version)
     client.send(client.encrypt(http_request("GET /version")) + client.close_notify())
     assert b"".join(client.receive(lambda _: False)).startswith(b"HTTP/1.1 200")
+
+
+@both_versions
+def test_a_later_close_notify_does_not_reset_the_connection(node: SecuredNode, connect: Connect, version: int) -> None:
+    """Closing a socket with unread input discards the unsent rest of the last response."""
+    client, value, count = connect(Http, version), b"x" * 900_000, 16  # The responses exceed the socket's buffers.
+    node.request("PUT", "/v1/kv/k", value)
+    send_and_await_read(client, client.encrypt(client.get() * (count - 1) + b"GET /v1/kv/k HTTP/1.0\r\n\r\n"))
+    client.send(client.close_notify())
+    with client.socket.makefile("rb") as records:
+        assert len(records.read()) > count * len(value)
