@@ -116,6 +116,7 @@ static void on_readable(h2o_socket_t *socket, const char *error)
     uint8_t space[CONNECTION_READ_BYTES];
     do {
         ssize_t got = connection_read(connection, space, sizeof space);
+        if (got == 0 && taken) break; /* The responses are written first. The next pass sees the end again. */
         if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
             connection_close_socket(socket, error);
             return;

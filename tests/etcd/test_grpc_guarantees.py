@@ -290,6 +290,21 @@ def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tl
         pytest.skip("the socket buffers of this machine are too small")
 
 
+def test_a_client_that_half_closes_during_an_expiry_barrier_gets_its_response():
+    """A probe such as `echo ruok | nc -N` does that. The ignored frames last until the barrier has begun."""
+    with fake_node() as (fake, port):
+        for _ in range(3):
+            with Connection(port) as raw:
+                raw.send(frame(0xf0, 0, 0, bytes(h2.FRAME_MAX)) * 1000)
+                raw.ping()
+                with frozen_until_barrier(fake):
+                    raw.send(frame(0xf0, 0, 0) * 45000 + frame(h2.PING, 0, 0, bytes(8)))
+                    raw.socket.shutdown(socket.SHUT_WR)
+                    has_all_arrived(raw.socket)
+                raw.read_until(lambda: raw.closed)
+                assert raw.pongs == 2
+
+
 @pytest.mark.parametrize("transport", ["grpc", "gateway"])
 def test_an_expiry_barrier_waits_for_more_renewals_than_may_be_in_flight(transport):
     """Each of 64 threads may have 1,024 calls in flight."""
