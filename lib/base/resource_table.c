@@ -8,6 +8,8 @@
     UNIT_BYTES, divisor, (size_t)(least_mib) << 20, (size_t)(most_mib) << 20, eighths
 /* One item for each `kib` of the memory limit. */
 #define SCALED(kib, least, most) UNIT_ITEMS, (kib)*1024, least, most, 0
+/* One item for each `bytes` of the memory limit. */
+#define EACH(bytes, least, most) UNIT_ITEMS, bytes, least, most, 0
 /* With 0, the owner sets the maximum at its start, or limits the waiting time instead. */
 #define COUNT(most) UNIT_ITEMS, 0, most, most, 0
 /* The limit is on time or applies to each client, so the node has no total. */
@@ -66,6 +68,11 @@ const struct resource_row resource_table[RESOURCES] = {
     ROW(STREAMS, "streams", SCALED(32, 16384, 1000000), REFUSED_NOT,
         "Streams and etcd watches. The setting --streams-max replaces the limit.", "New ones fail with 503.",
         "too many streams are open on this node; use another node, or raise --streams-max"),
+    ROW(LEASES, "leases", EACH(208, 65536, 1000000000), REFUSED_NOT,
+        "Leases that the leader keeps in memory, including those of keys with a TTL.",
+        "Requests that would create a lease fail with 503. Renewals continue.",
+        "the leader has no memory for more leases; retry when some have ended, or give the nodes more "
+        "memory"),
     ROW(PROPOSALS, "proposals", COUNT(65536), REFUSED_BACKLOG, "Writes that wait to be committed.",
         "Writes fail with 503, except for releases.",
         "too many requests are waiting to be committed; retry later"),

@@ -17,6 +17,8 @@ def maximum(kind: str, arguments: str) -> str:
     if kind == "MEMORY":
         divisor, least, most, eighths = numbers
         return f"1/{divisor} of the memory, from {mebibytes(least)} to {mebibytes(most)}; {eighths * 12.5:g}% is guaranteed"
+    if kind == "EACH":
+        return "One for each {} bytes of memory, from {:,} to {:,}".format(*numbers)
     if kind == "SCALED":
         return "One for each {} KiB of memory, from {:,} to {:,}".format(*numbers)
     return f"{numbers[0]:,}" if any(numbers) else "Varies"

@@ -8,6 +8,7 @@
 #include "coordd/node/cluster/bootstrap_risk.h"
 #include "coordd/node/cluster/cluster_view.h"
 #include "coordd/node/context.h"
+#include "coordd/node/leader/lease_capacity.h"
 
 enum { CHECK_MS = 1000 };
 
@@ -85,6 +86,7 @@ void health_tick(struct node *node)
             "forward TCP unchanged.",
             proxied->name);
     suspension_report(node, &report);
+    lease_capacity_report(node, &report);
     self_watch_tick(node, &view, &report);
     symptoms_publish(node, &report);
 }

@@ -90,6 +90,10 @@ void contacts_apply(struct node *node, const struct lease_change *changes)
         if (contacts->recent_after) buffer_add(&contacts->recent, changes, sizeof *changes);
     }
     if (contacts->recent.size > RECENT_BYTES_MAX) forget_recent(contacts);
+    if (contacts->times.count <= CONTACTS_MAX || contacts->election.term > contacts->term) return;
+    /* No frame could carry this copy. The leader must still announce its renewals to the followers. */
+    map_free(&contacts->times);
+    contacts->complete = contacts->previous = false;
 }
 
 /* --- sending --- */
@@ -119,8 +123,8 @@ static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t no
 
 bool contacts_add_renewal(struct node *node, uint64_t lease)
 {
-    if (lease_clock_state(node->leases, lease) == LEASE_GONE) return false;
-    record(&node->leader.contacts, lease, (int64_t)node->now_ms);
+    if (!lease_clock_announce(node->leases, lease, node->now_ms)) return false;
+    if (node->leader.contacts.complete) record(&node->leader.contacts, lease, (int64_t)node->now_ms);
     if (!node_is_alone(node)) buffer_add(&node->leader.contacts.renewed, &lease, sizeof lease);
     return true;
 }
@@ -316,6 +320,16 @@ static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
     record(contacts, lease, at_ms);
 }
 
+/* The margin keeps a leader near the limit from rebuilding its copy in every turn. */
+void contacts_rebuild(struct node *node)
+{
+    struct contacts *contacts = &node->leader.contacts;
+    size_t most = contacts->rebuilt ? CONTACTS_MAX - CONTACTS_MAX / 8 : CONTACTS_MAX;
+    if (contacts->complete || lease_clock_count(node->leases) > most) return;
+    lease_clock_each_contact(node->leases, record_from_clock, contacts);
+    contacts->complete = contacts->rebuilt = true;
+}
+
 /* Clients could not renew while there was no leader, so that time does not count against their leases. A
  * new leader without a complete copy has not recorded the entries that it applied. It therefore does not
  * shorten a lease that was touched by an entry which no voter's copy covers. */
@@ -332,8 +346,8 @@ bool contacts_start_leading(struct node *node)
                                          node->now_ms);
     }
     contacts_discard(node);
-    lease_clock_each_contact(node->leases, record_from_clock, contacts);
-    contacts->complete = true;
+    contacts->rebuilt = false;
+    contacts_rebuild(node);
     contacts->term = node->leader.term;
     contacts->round = contacts->next_ms = 0;
     contacts->heard_ms = node->now_ms;

@@ -25,6 +25,7 @@ struct contacts {
     bool complete;    /* `times` covers every renewal of the read rounds up to `round` of `term`. */
     /* The copy is not complete, but `times` covers all terms before `term`, so it can accompany a vote. */
     bool previous;
+    bool rebuilt; /* This leader has had a complete copy in its term. */
     /* The newest read round that this node has received or, as the leader, announced. */
     uint64_t term, round;
     uint64_t applied;  /* `times` covers the entries up to this index, even before they are applied here. */
@@ -65,6 +66,8 @@ void contacts_apply(struct node *node, const struct lease_change *changes);
 /* On a new leader, shortens the leases in the lease clock if a quorum has supplied complete copies, and
  * then rebuilds the copy from the lease clock. Returns whether there was such a quorum. */
 bool contacts_start_leading(struct node *node);
+/* The leader calls this in each turn, to get a complete copy again once that fits into a frame. */
+void contacts_rebuild(struct node *node);
 void contacts_discard(struct node *node);
 
 #endif

@@ -5,6 +5,7 @@
 #include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coordd/node/context.h"
+#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/propose.h"
 #include "coordd/node/request/session.h"
@@ -76,8 +77,11 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     too_large = too_large || item->args.size > command_args_max(operation, args);
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
     bool is_full = too_large || space_refusal(node, operation, args);
-    if (is_full || suspension_covers(node, operation, args)) {
-        enum outcome outcome = is_full ? OUTCOME_STORAGE_FULL : OUTCOME_OPERATION_SUSPENDED;
+    enum outcome outcome = is_full                                         ? OUTCOME_STORAGE_FULL
+                           : suspension_covers(node, operation, args)      ? OUTCOME_OPERATION_SUSPENDED
+                           : lease_capacity_rejects(node, operation, args) ? OUTCOME_OVERLOADED
+                                                                           : OUTCOME_OK;
+    if (outcome != OUTCOME_OK) {
         struct wire_refuse refuse = {stream->session, item->number, outcome, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;

@@ -24,6 +24,7 @@
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
+#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/propose.h"
@@ -279,6 +280,10 @@ static void propose_here(struct node *node)
             fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
         }
+        if (lease_capacity_rejects(node, proposal->operation, proposal->args) && proposal->call) {
+            reject(node, &proposal->ticket, RESOURCE_LEASES);
+            continue;
+        }
         if (!space_admits(node, proposal->operation, proposal->args)) return;
         mark_sent(node, proposal, node->leader.term, 0);
         CHECK(node_propose(node, proposal->operation, proposal->args, node->request.session.id,
@@ -529,4 +534,6 @@ void proposals_refused(struct node *node, const struct wire_refuse *refuse)
         fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
     else if (refuse->outcome == OUTCOME_OPERATION_SUSPENDED)
         suspend_proposal(node, proposal, SUSPENDED_AT_LEADER_DETAIL);
+    else if (refuse->outcome == OUTCOME_OVERLOADED && proposal->call)
+        reject(node, &proposal->ticket, RESOURCE_LEASES);
 }

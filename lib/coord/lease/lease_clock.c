@@ -26,6 +26,7 @@ struct timed_lease {
     uint64_t over_ms;                 /* the last contact, and its TTL */
     uint64_t promised_ms;             /* No client is promised a later time, even if over_ms is later. */
     uint64_t contact_ms, interval_ms; /* See struct lease_pace. */
+    uint64_t announced_ms;            /* See lease_clock_announce. */
     struct timer deadline, look;
     bool expiring;
     bool noted, heard; /* heard: and renewed since */
@@ -183,6 +184,7 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
     clock->leading = true;
     clock->backlog_ms = 0;
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {
+        arena_reset(arena);
         start(clock, row.id, row.ttl_ms, row.generation, now_ms);
         struct timed_lease *timed = map_get(&clock->leases, row.id);
         timed->first = true;
@@ -368,13 +370,23 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
         heap_set(&clock->looks, &timed->look, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);
 }
 
+bool lease_clock_announce(struct lease_clock *clock, uint64_t lease, uint64_t now_ms)
+{
+    struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
+    if (timed) timed->announced_ms = now_ms;
+    return timed;
+}
+
+/* In slot order, the leases would form long collision chains in the visitor's growing hash table. */
 void lease_clock_each_contact(const struct lease_clock *clock,
                               void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context)
 {
-    for (size_t i = 0; i < clock->deadlines.count; i++) {
-        const struct timed_lease *timed =
-            CONTAINER_OF(clock->deadlines.timers[i], struct timed_lease, deadline);
-        visit(context, timed->lease, (int64_t)timed->over_ms - (int64_t)timed->ttl_ms);
+    for (size_t i = 0; i < clock->leases.capacity; i++) {
+        const struct timed_lease *timed = clock->leases.slots[i * 0x9e3779b1u % clock->leases.capacity].value;
+        if (!timed) continue;
+        int64_t at_ms = (int64_t)timed->over_ms - (int64_t)timed->ttl_ms;
+        bool is_announced = timed->announced_ms && (int64_t)timed->announced_ms > at_ms;
+        visit(context, timed->lease, is_announced ? (int64_t)timed->announced_ms : at_ms);
     }
 }
 

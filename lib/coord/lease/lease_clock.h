@@ -84,7 +84,9 @@ void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);
 /* Step 8. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
-/* Visits every lease that is not expiring, with the time from which its TTL counts. */
+/* Records that the open read round may renew the lease. Returns false if the lease has ended. */
+bool lease_clock_announce(struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
+/* Visits every lease in memory, with the time from which its TTL counts, or will count after an announced renewal. */
 void lease_clock_each_contact(const struct lease_clock *clock,
                               void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context);
 /* Sets the time since which the leader has had committed entries to apply, or 0 if it has none. A follower

@@ -1,5 +1,8 @@
 // links: node_fake support
 /* The safety rules of lib/coord/lease/README.md that concern log entries and the beginning of a term. */
+#include "base/resource.h"
+#include "coord/primitive/diagnosis/symptom.h"
+#include "coordd/node/leader/lease_capacity.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { TTL_MS = 60000 };
@@ -107,6 +110,40 @@ static void the_remaining_ttls_of_an_older_leader_are_ignored(void **state)
     assert_int_equal(wire_take_kind(&frame), 0);
 }
 
+static bool is_rejected(const char *name, const char *arguments)
+{
+    const struct operation *operation = operation_by_name(slice_text(name));
+    const void *args = words_args(&world.arena, operation, arguments);
+    assert_non_null(args);
+    return lease_capacity_rejects(&world.leader, operation, args);
+}
+
+static void a_full_leader_rejects_only_what_would_create_a_lease(void **state)
+{
+    (void)state;
+    resource_open(RESOURCE_LEASES, 4);
+    for (int i = 0; i < 4; i++) {
+        struct symptom_report report = {0};
+        lease_capacity_report(&world.leader, &report);
+        assert_int_equal(report.symptoms.count, i >= 3);
+        assert_false(is_rejected("lease.create", ""));
+        create_lease();
+    }
+    assert_true(is_rejected("lease.create", ""));
+    assert_true(is_rejected("kv.put", "key=a value=b ttl=1h"));
+    assert_true(is_rejected("lock.acquire", "name=a"));
+    assert_true(is_rejected("election.campaign", "name=a candidate=b"));
+    assert_true(is_rejected("group.join", "group=a id=b"));
+    assert_true(is_rejected("znode.connect", "timeout=10s"));
+    assert_false(is_rejected("kv.put", "key=a value=b"));
+    assert_false(is_rejected("kv.put", "key=a value=b lease=L100000"));
+    assert_false(is_rejected("lock.acquire", "name=a lease=L100000"));
+    assert_false(is_rejected("lock.extend", "name=a token=1 ttl=1m"));
+    assert_false(is_rejected("lease.revoke", "id=L100000"));
+    assert_false(is_rejected("znode.connect", "timeout=10s session=L100000"));
+    resource_open(RESOURCE_LEASES, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -116,6 +153,7 @@ int main(void)
         TEST(an_expiry_of_an_earlier_generation_has_no_effect),
         TEST(a_leader_serves_only_after_it_has_applied_an_entry_of_its_term),
         TEST(a_stale_read_does_not_count_from_a_late_commit),
+        TEST(a_full_leader_rejects_only_what_would_create_a_lease),
         TEST(the_remaining_ttls_of_an_older_leader_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

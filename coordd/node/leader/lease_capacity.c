@@ -1,0 +1,37 @@
+/* See lease_capacity.h. */
+#include "coordd/node/leader/lease_capacity.h"
+
+#include "base/resource.h"
+#include "coord/lease/lease_clock.h"
+#include "coord/primitive/diagnosis/symptom.h"
+#include "coordd/node/context.h"
+
+/* A request for a grant has the arguments `ttl` and `lease`, and gets an implicit lease unless it names one. */
+static bool may_create_lease(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    const struct record *record = operation->args;
+    struct slice name = slice_text(operation->name);
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (may_create_lease(part->operation, part->args)) return true;
+    if (operation == operation_lease_create) return true;
+    if (slice_is(name, "kv.put")) return record_number(record, args, "ttl");
+    if (slice_is(name, "group.join")) return !record_number(record, args, "token");
+    if (slice_is(name, "znode.connect")) return !record_number(record, args, "session");
+    return operation->effect != EFFECT_ENDS && record_field(record, SLICE("ttl")) &&
+           record_field(record, SLICE("lease")) && !record_number(record, args, "lease");
+}
+
+bool lease_capacity_rejects(const struct node *node, const struct operation *operation, const void *args)
+{
+    return lease_clock_count(node->leases) >= resource_limit(RESOURCE_LEASES) &&
+           may_create_lease(operation, args);
+}
+
+void lease_capacity_report(struct node *node, struct symptom_report *report)
+{
+    size_t count = lease_clock_count(node->leases), limit = resource_limit(RESOURCE_LEASES);
+    if (count >= limit - limit / 4)
+        SYMPTOM(report, &node->turn, FINDING_CAPACITY_LOW,
+                "has %zu leases in memory, and rejects new ones at %zu.", count, limit);
+}
