@@ -1,4 +1,4 @@
-/* Steps 1 to 8 of lib/coord/lease/README.md for one lease, over an abstract Raft with three voters.
+/* Steps 1 to 8 and a part of step 10 of lib/coord/lease/README.md for one lease, over an abstract Raft with three voters.
  *
  * The property: once an expiry has taken effect, no client believes that the lease has time left. A client believes
  * the responses to grants, renewals and reads.
@@ -13,13 +13,14 @@
  * The bounds are TTL (at most 2), TERMS (at most 3), and ENTRIES (at most 3) besides the no-ops and one expiry. A run
  * has one logged command of the client, each term has one candidate, and a leader has one request at a time. The
  * leader of the last term only lets the lease run out. CHECKPOINTS enables step 7, COPIES step 8, and READS the reads.
+ * With DORMANT, a checkpoint also removes the lease from the copies (step 10). A `time` of 0 stands for no time.
  *
  * The model leaves out whatever only adds time or only withholds an expiry: r, d, step 5, the read round of step 4,
  * the time without a leader, and the five heartbeats. It has no clock drift, snapshots or restored clusters. A
  * follower's request counts as one that the leader received directly. */
 #include "options.pml"
 
-hidden byte TTL, TERMS, ENTRIES, CHECKPOINTS, COPIES, READS;
+hidden byte TTL, TERMS, ENTRIES, CHECKPOINTS, COPIES, READS, DORMANT;
 
 #define own_entry_first RULE(1)
 #define full_ttl RULE(2)
@@ -43,6 +44,8 @@ hidden byte TTL, TERMS, ENTRIES, CHECKPOINTS, COPIES, READS;
 #define late_copy_ignored RULE(20)
 #define report_limit RULE(21)
 #define report_limit_lowered RULE(22)
+#define woken_covered_by_all RULE(23)
+#define covered_dormancy_ignored RULE(24)
 
 /* Four rules matter only if the last leader does more than let the lease run out. */
 #define LAST_WORKS (!own_entry_first || !round_after_arrival || !late_copy_ignored || !copy_after_term)
@@ -82,7 +85,8 @@ typedef Node {
     unsigned over : 2, promised : 2, noted : 1, heard : 2, expiring : 1; /* struct timed_lease */
     unsigned request : 2, fresh : 2, confirmed : 1;    /* `fresh` is the TTL minus the request's age */
     unsigned copy : 2, copy_term : 3, time : 2, copy_generation : 3; /* struct contacts */
-    unsigned voters : 3, covered : 3                   /* contacts.election */
+    unsigned voters : 3, covered : 3, behind : 3;      /* contacts.election; `behind` is 7 minus least_applied */
+    unsigned dormant : 1, absent : 1                   /* in the applied state, and from the copy */
 };
 Node n[3];
 
@@ -93,12 +97,12 @@ bit electing; /* Nodes that have entered a new term ignore the old leader, so it
 bit gone, touched, expired, second_has_stood;
 unsigned late_time : 2; /* What a leader would have to remember in order to use a late copy. */
 bit late_renewed;
-hidden byte i, row_generation, row_left, row_gone, row_touched, count;
+hidden byte i, row_generation, row_left, row_gone, row_touched, row_checkpoint, count;
 
 /* --- the state machine --- */
 
 inline fold(a, upto) {
-    row_generation = 0; row_left = 0; row_gone = 0; row_touched = 0;
+    row_generation = 0; row_left = 0; row_gone = 0; row_touched = 0; row_checkpoint = 0;
     for (i : 1 .. upto) {
         if
         :: row_gone
@@ -107,7 +111,7 @@ inline fold(a, upto) {
             :: KIND(AT(a, i)) == TOUCH || KIND(AT(a, i)) == HEARD ->
                 row_generation = i; row_left = 0; row_touched = row_touched || KIND(AT(a, i)) == TOUCH
             :: KIND(AT(a, i)) == SILENT && (ARGUMENT(AT(a, i)) == row_generation || !checkpoint_generation) ->
-                row_left = LEFT(AT(a, i))
+                row_left = LEFT(AT(a, i)); row_checkpoint = i
             :: KIND(AT(a, i)) == EXPIRE && (ARGUMENT(AT(a, i)) == row_generation || !expiry_generation) ->
                 row_gone = 1
             :: else
@@ -122,8 +126,9 @@ inline apply(a, upto) {
     if :: row_touched -> belief = MAX(belief, touch); touch = 0 :: else fi;
     if
     :: row_generation > n[a].generation ->
-        n[a].generation = row_generation;
-        if :: n[a].copy && row_generation > n[a].copy_generation && applying_records -> n[a].time = TTL :: else fi;
+        n[a].generation = row_generation; n[a].dormant = 0;
+        if :: DORMANT && row_checkpoint && row_checkpoint < row_generation && !covered_dormancy_ignored -> remove(a) :: else fi;
+        if :: n[a].copy && row_generation > n[a].copy_generation && applying_records -> record(a, TTL) :: else fi;
         if :: n[a].copy_generation <= row_generation -> n[a].copy_generation = 0 :: else fi;
         if
         :: n[a].role == SERVING ->
@@ -131,10 +136,19 @@ inline apply(a, upto) {
         :: else
         fi
     :: else
+    fi;
+    if
+    :: DORMANT && row_left && !n[a].dormant && row_generation == n[a].generation ->
+        n[a].dormant = 1;
+        if :: row_checkpoint > n[a].copy_generation || !covered_dormancy_ignored -> remove(a) :: else fi
+    :: else
     fi
 }
 
 /* --- helpers --- */
+
+inline record(a, ticks) { n[a].time = ticks; n[a].absent = 0 }
+inline remove(a) { if :: n[a].copy -> n[a].time = 0; n[a].absent = 1 :: else fi }
 
 inline allow_promise(a, ticks) {
     n[a].promised = (READS -> MAX(n[a].promised, ticks) : 0)
@@ -146,14 +160,15 @@ inline shorten(a, ticks) {
 }
 
 inline discard(a) {
-    n[a].copy = NONE; n[a].copy_term = 0; n[a].time = 0; n[a].copy_generation = 0; n[a].voters = 0; n[a].covered = 0
+    n[a].copy = NONE; n[a].copy_term = 0; n[a].time = 0; n[a].copy_generation = 0; n[a].voters = 0; n[a].covered = 0;
+    n[a].behind = 0; n[a].absent = 0
 }
 inline end_request(a) { n[a].request = NONE; n[a].fresh = 0; n[a].confirmed = 0 }
 inline append(a, entry) { n[a].last++; AT(a, n[a].last) = entry; n[a].last_term = n[a].term }
 inline propose(a, entry) { append(a, entry); entries++ }
 
 inline step_down(a) { /* step 6 */
-    n[a].role = FOLLOWER; n[a].stored = 0; n[a].applied = 0; n[a].voters = 0; n[a].covered = 0;
+    n[a].role = FOLLOWER; n[a].stored = 0; n[a].applied = 0; n[a].voters = 0; n[a].covered = 0; n[a].behind = 0;
     n[a].over = 0; n[a].promised = 0; n[a].noted = 0; n[a].heard = NONE; n[a].expiring = 0;
     if :: !n[a].copy -> n[a].time = 0 :: else fi;
     end_request(a)
@@ -162,6 +177,7 @@ inline step_down(a) { /* step 6 */
 inline finish() { /* All runs end in one state. */
     for (i : 0 .. 2) {
         discard(i); step_down(i); n[i].term = 0; n[i].last = 0; n[i].last_term = 0; n[i].generation = 0;
+        n[i].dormant = 0;
         for (count : 0 .. LOG - 1) { n[i].log[count] = 0 }
     };
     touch = 0; entries = 0; touched = 0; expired = 0; second_has_stood = 0; electing = 0; gone = 1
@@ -181,7 +197,8 @@ inline receive_append(a, b) { /* advance_round */
 inline merge(a, b) { /* merge_voter_copy */
     if :: !n[a].voters && n[a].copy != COMPLETE -> discard(a) :: else fi;
     n[a].voters = n[a].voters | 1 << b;
-    n[a].time = MAX(n[a].time, n[b].time);
+    if :: !n[a].absent -> n[a].time = MAX(n[a].time, n[b].time) :: else fi;
+    n[a].behind = (DORMANT -> MAX(n[a].behind, 7 - n[b].generation) : 0);
     n[a].covered = MAX(n[a].covered, n[b].generation)
 }
 
@@ -236,7 +253,8 @@ inline start_leading(a) {
             (n[a].copy == COMPLETE || !incomplete_not_counted);
     if
     :: count >= (quorum_of_copies -> 2 : 1) &&
-       (n[a].copy == COMPLETE || n[a].generation <= n[a].covered || !uncovered_not_shortened) ->
+       (n[a].copy == COMPLETE || n[a].generation <= n[a].covered || !uncovered_not_shortened) &&
+       !(DORMANT && row_left) && !n[a].absent && (n[a].generation <= 7 - n[a].behind || !woken_covered_by_all) ->
         shorten(a, n[a].time)
     :: else
     fi;
@@ -247,6 +265,7 @@ inline start_leading(a) {
         discard(a); n[a].voters = count; n[a].covered = n[a].generation
     fi;
     if :: COPIES -> n[a].copy = COMPLETE; n[a].copy_term = n[a].term; n[a].time = n[a].over :: else fi;
+    if :: n[a].dormant -> remove(a) :: else fi;
     printf("n%d serves term %d with %d ticks left\n", a, n[a].term, n[a].over);
     if
     :: IS_LAST(a) ->
@@ -276,14 +295,15 @@ inline commit(a) {
 inline arrive(a, kind) {
     printf("n%d receives a request (1 renewal, 2 read): %d\n", a, kind);
     n[a].request = kind; n[a].fresh = TTL; n[a].confirmed = !round_after_arrival;
-    if :: kind == RENEWAL && COPIES && leader_records -> n[a].time = TTL :: else fi
+    if :: kind == RENEWAL && COPIES && leader_records -> record(a, TTL) :: else fi
 }
 
 inline acknowledge(a, b, announced) {
     printf("n%d acknowledges the round of n%d, and had its announcement: %d\n", b, a, announced);
     receive_append(a, b);
     if
-    :: n[b].copy == COMPLETE && announced -> n[b].time = (n[a].request == RENEWAL && renewal_announced -> TTL : n[b].time)
+    :: n[b].copy == COMPLETE && announced ->
+        n[b].time = (n[a].request == RENEWAL && renewal_announced && !n[b].absent -> TTL : n[b].time)
     :: n[b].copy == COMPLETE && !announced && !gap_discards
     :: else -> discard(b)
     fi;
@@ -293,7 +313,7 @@ inline acknowledge(a, b, announced) {
 inline adopt(a, b, acknowledges) { /* adopt_leader_copy. The heartbeat of an announced round may follow it. */
     printf("n%d copies the times of n%d\n", b, a);
     receive_append(a, b); discard(b);
-    n[b].copy = COMPLETE; n[b].copy_term = n[a].term; n[b].time = n[a].time;
+    n[b].copy = COMPLETE; n[b].copy_term = n[a].term; n[b].time = n[a].time; n[b].absent = n[a].absent;
     n[b].copy_generation = (n[a].generation > n[b].generation -> n[a].generation : 0);
     n[a].confirmed = n[a].confirmed || acknowledges
 }
@@ -375,7 +395,8 @@ inline settle() {
     DO(REACHES(a, b) && n[a].role == CANDIDATE && COVERS(a, b) && !copy_after_term, \
        printf("n%d sends its times to n%d, but stays in its term\n", b, a); merge(a, b)) \
     DO(REACHES(a, b) && n[a].role >= ELECTED, replicate(a, b, 0)) \
-    DO(REACHES(a, b) && SERVES(a) && n[a].generation > n[b].generation, replicate(a, b, 1)) \
+    DO(REACHES(a, b) && SERVES(a) && (n[a].generation > n[b].generation || n[a].dormant > n[b].dormant), \
+       replicate(a, b, 1)) \
     DO(REACHES(a, b) && n[a].request && !n[a].confirmed, acknowledge(a, b, 1)) \
     DO(REACHES(a, b) && n[a].request && !n[a].confirmed && n[b].copy == COMPLETE, acknowledge(a, b, 0)) \
     DO(REACHES(a, b) && SERVES(a) && COPIES, adopt(a, b, 0)) \
@@ -384,6 +405,7 @@ inline settle() {
 init {
     OPTION(without, "WITHOUT"); OPTION(TTL, "TTL"); OPTION(TERMS, "TERMS"); OPTION(ENTRIES, "ENTRIES");
     OPTION(CHECKPOINTS, "CHECKPOINTS"); OPTION(COPIES, "COPIES"); OPTION(READS, "READS");
+    OPTION(DORMANT, "DORMANT");
     d_step { /* Node 0 leads term 1, and has just granted the lease. */
         for (i : 0 .. 2) {
             n[i].term = 1; n[i].last_term = 1;

@@ -13,8 +13,10 @@ PAGE = TOP / "lib/coord/lease/README.md"
 BUGS = TOP / "tests/mutants/lease"
 RULES = [(model, name) for model in MODELS for name in rules(model)]
 # The first two lie within the others. They find most counterexamples sooner.
-SMALL = [{"TERMS": 3, "ENTRIES": 0}, {"TERMS": 2, "ENTRIES": 1}, {"TERMS": 2, "ENTRIES": 2}, {"TERMS": 3, "ENTRIES": 1}]
-LARGE = [{"TERMS": 3, "ENTRIES": 2}, {"TERMS": 2, "ENTRIES": 3}, {"TERMS": 2, "ENTRIES": 2, "TTL": 2}]
+SMALL = [{"TERMS": 3, "ENTRIES": 0}, {"TERMS": 2, "ENTRIES": 1}, {"TERMS": 2, "ENTRIES": 2}, {"TERMS": 3, "ENTRIES": 1},
+         {"TERMS": 2, "ENTRIES": 2, "DORMANT": 1, "READS": 0}]
+LARGE = [{"TERMS": 3, "ENTRIES": 2}, {"TERMS": 2, "ENTRIES": 3}, {"TERMS": 2, "ENTRIES": 2, "TTL": 2},
+         {"TERMS": 3, "ENTRIES": 2, "DORMANT": 1, "READS": 0}, {"TERMS": 2, "ENTRIES": 3, "DORMANT": 1}]
 
 
 def bounds_of(model: str) -> list[dict[str, int]]:
