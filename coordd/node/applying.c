@@ -68,6 +68,7 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, apply->index);
     contacts_apply(node, apply->lease_changes.first);
+    dormancy_applied(node, apply, command);
     jwt_callers_applied(node, apply);
     authorize_explain(node, apply);
     if (node->leader.term) {

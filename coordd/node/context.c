@@ -39,6 +39,7 @@ void node_refresh_status(struct node *node)
 void node_state_replaced(struct node *node)
 {
     node->rows = state_rows(node->contents.state);
+    lease_clock_set_rows(node->leases, node->rows);
 }
 
 void node_begin_stopping(struct node *node)

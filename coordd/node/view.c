@@ -86,7 +86,7 @@ void view_publish(struct node *node)
     if (node->rows && *peer_info_etcd_url(node, node->identity.node))
         view->key_revision = kv_revision(node->rows, node->apply.index);
     view->last_index = status->last_index;
-    view->leases = lease_clock_count(node->leases);
+    view->leases = lease_clock_total(node->leases);
     view->waiters = pending_waiting(node->pending);
     view->log_bytes = raftlog_bytes(node->contents.log);
     view->state_rows_dirty = state_dirty(node->contents.state);

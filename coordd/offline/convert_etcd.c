@@ -2,6 +2,7 @@
  * like those of etcd 3.4, so every later etcd accepts it. */
 #include "api/etcd/auth_messages.h"
 #include "base/failure.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/primitive/kv/kv.h"
 #include "coordd/offline/bolt_writer.h"
 #include "coordd/offline/convert.h"
@@ -180,7 +181,9 @@ static void write_leases(struct output *out)
     for (struct slice key; next_name(out, &from, &key);) {
         struct lease_row row;
         uint64_t id;
-        CHECK(take_u64be(&key, &id) && lease_get_stored(&out->reading, id, &row));
+        CHECK(take_u64be(&key, &id));
+        id &= ~LEASE_DORMANT_BIT;
+        CHECK(lease_get_stored(&out->reading, id, &row));
         if ((row.kind != LEASE_NAMED || row.ending) && !kv_lease_keys(&out->reading, id)) continue;
         struct stored_lease lease = {lease_shown(id, row.alias),
                                      row.ending ? 1 : (int64_t)(row.ttl_ms + 999) / 1000};

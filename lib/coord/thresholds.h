@@ -21,6 +21,9 @@ enum { DISPATCH_CLAIMS_MAX = 64, LANE_TASKS_MAX = 64 };
     X(blocked_retries, 1000, "blocked requests that one pass runs again")                                    \
     X(page_names, 10000, "names that one page of a list inspects")                                           \
     X(page_leases, 10000, "leases that one page inspects")                                                   \
+    X(loaded_leases, 2000, "leases that the leader loads or inspects in one turn")                           \
+    X(resident_leases, 10000, "leases in the leader's memory above which idle ones become dormant")          \
+    X(short_lease_ms, 60000, "milliseconds of TTL up to which a lease never becomes dormant")                \
     X(lock_grants, 1000, "leases that an entry starts before it defers the grants of locks")                 \
     X(lock_leavers, 64, "ended waiters that one pass over a lock's queue removes")                           \
     X(election_grants, 1000, "leases that an entry starts before it defers elections")                       \

@@ -120,6 +120,8 @@ extern const char *const fault_names[FAULT_KINDS];
     X(NODE_JOINED)                                                                                           \
     X(TRANSFER_DONE)                                                                                         \
     X(LEASE_EXPIRED)                                                                                         \
+    X(LEASE_DORMANT)                                                                                         \
+    X(LEASE_WOKEN)                                                                                           \
     X(LEASE_STORM)                                                                                           \
     X(EXPIRY_ABORTED)                                                                                        \
     X(RENEWED_ON_FOLLOWER)                                                                                   \

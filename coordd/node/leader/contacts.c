@@ -44,8 +44,8 @@ static void advance_quorum_time(const struct node *node, uint64_t *heard_ms, uin
     if (at_ms > (int64_t)*heard_ms) *heard_ms = (uint64_t)at_ms;
 }
 
-/* Records the time unless the lease has ended. A lease that is missing from a complete copy has either
- * ended, or was created by an entry that this node has not applied yet. */
+/* Records the time unless the lease has ended. A lease that is missing from a complete copy has
+ * ended, is dormant, or was created by an entry that this node has not applied yet. */
 static void record_unless_ended(struct node *node, uint64_t lease, int64_t at_ms)
 {
     if (lease >> LEASE_ENTRY_BITS > node->apply.index || map_get(&node->leader.contacts.times, lease))
@@ -94,6 +94,12 @@ void contacts_apply(struct node *node, const struct lease_change *changes)
     /* No frame could carry this copy. The leader must still announce its renewals to the followers. */
     map_free(&contacts->times);
     contacts->complete = contacts->previous = false;
+}
+
+/* An adopted copy can cover a later entry, which has woken the lease again. */
+void contacts_forget(struct node *node, uint64_t lease, uint64_t index)
+{
+    if (index > node->leader.contacts.applied) map_remove(&node->leader.contacts.times, lease);
 }
 
 /* --- sending --- */
@@ -276,6 +282,7 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
         contacts->election.term = copy->term;
         contacts->election.heard_ms = contacts->heard_ms;
         contacts->election.applied = contacts->election.count = 0;
+        contacts->election.least_applied = UINT64_MAX;
     }
     for (size_t i = 0; i < contacts->election.count; i++)
         if (contacts->election.voters[i] == from) return;
@@ -288,6 +295,7 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
             record(contacts, items[i].lease, time_before(node, items[i].age_ms));
     }
     if (copy->applied > contacts->election.applied) contacts->election.applied = copy->applied;
+    if (copy->applied < contacts->election.least_applied) contacts->election.least_applied = copy->applied;
     advance_quorum_time(node, &contacts->election.heard_ms, copy->leaderless_ms);
 }
 
@@ -325,14 +333,16 @@ void contacts_rebuild(struct node *node)
 {
     struct contacts *contacts = &node->leader.contacts;
     size_t most = contacts->rebuilt ? CONTACTS_MAX - CONTACTS_MAX / 8 : CONTACTS_MAX;
-    if (contacts->complete || lease_clock_count(node->leases) > most) return;
+    if (contacts->complete || !lease_clock_is_loaded(node->leases) || lease_clock_count(node->leases) > most)
+        return;
     lease_clock_each_contact(node->leases, record_from_clock, contacts);
     contacts->complete = contacts->rebuilt = true;
 }
 
 /* Clients could not renew while there was no leader, so that time does not count against their leases. A
  * new leader without a complete copy has not recorded the entries that it applied. It therefore does not
- * shorten a lease that was touched by an entry which no voter's copy covers. */
+ * shorten a lease that was touched by an entry which no voter's copy covers. A voter that has not applied the entry
+ * that woke a dormant lease has ignored its renewals, so every copy must cover a lease that may have been dormant. */
 bool contacts_start_leading(struct node *node)
 {
     struct contacts *contacts = &node->leader.contacts;
@@ -340,8 +350,10 @@ bool contacts_start_leading(struct node *node)
     int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
     uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
     for (size_t i = 0; known && i < contacts->times.capacity; i++) {
-        const struct map_slot *slot = &contacts->times.slots[i];
-        if (slot->key && lease_clock_generation(node->leases, slot->key) <= covered)
+        const struct map_slot *slot = &contacts->times.slots[i * 0x9e3779b1u % contacts->times.capacity];
+        uint64_t generation = slot->key ? lease_clock_generation(node->leases, slot->key) : 0;
+        if (!generation || generation > covered) continue;
+        if (generation <= contacts->election.least_applied || !lease_clock_is_long(node->leases, slot->key))
             lease_clock_set_last_contact(node->leases, slot->key, time_of(slot) + leaderless_ms,
                                          node->now_ms);
     }

@@ -43,6 +43,7 @@ struct contacts {
     struct {
         uint64_t term;
         uint64_t heard_ms, applied; /* The highest values among the merged copies. */
+        uint64_t least_applied;     /* The lowest one. */
         uint64_t voters[RAFT_VOTERS_MAX];
         size_t count;
     } election; /* The voters whose copies a candidate has merged into `times`, even if not `complete`. */
@@ -63,10 +64,12 @@ void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_c
 
 /* Records the leases that an applied entry has created, touched or ended. */
 void contacts_apply(struct node *node, const struct lease_change *changes);
+/* Removes a lease that the entry at `index` has made dormant. */
+void contacts_forget(struct node *node, uint64_t lease, uint64_t index);
 /* On a new leader, shortens the leases in the lease clock if a quorum has supplied complete copies, and
  * then rebuilds the copy from the lease clock. Returns whether there was such a quorum. */
 bool contacts_start_leading(struct node *node);
-/* The leader calls this in each turn, to get a complete copy again once that fits into a frame. */
+/* The leader calls this in each turn, to get a complete copy once all leases are loaded and fit into a frame. */
 void contacts_rebuild(struct node *node);
 void contacts_discard(struct node *node);
 

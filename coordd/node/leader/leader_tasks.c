@@ -16,6 +16,7 @@ void leader_tasks_propose(struct node *node)
     if (!node->leader.term) return;
     space_recovery_tick(node);
     history_care_trim(node);
+    dormancy_tick(node);
     contacts_rebuild(node);
     expiry_tick(node);
     expiry_propose_silences(node);

@@ -45,6 +45,7 @@ static void start_leading(struct node *node, uint64_t term)
     deferred_work_reset(node);
     lease_clock_start_leading(node->leases, node->rows, &node->arena, term, node->now_ms);
     lease_clock_confirm(node->leases, node->leader.elected_ms);
+    dormancy_start_leading(node);
     bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
     heartbeats_start_leading(node->heartbeats);
@@ -54,7 +55,7 @@ static void start_leading(struct node *node, uint64_t term)
     questions_restart(node);
     follower_streams_start_leading(node);
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->apply.index)},
-        {"leases", log_number(lease_clock_count(node->leases))},
+        {"leases", log_number(lease_clock_total(node->leases))},
         {"last_renewals", known ? "known" : "unknown"});
     journal_election(node);
 }

@@ -4,6 +4,7 @@
 
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
+#include "coordd/node/leader/dormancy.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/observations.h"
@@ -33,6 +34,7 @@ struct leadership {
     struct succession succession;
     struct leader_tasks tasks;
     struct expiry expiry;
+    struct dormancy dormancy;
     struct observations observations;
     struct deferred_work deferred;
     struct zone_updates zone_updates;

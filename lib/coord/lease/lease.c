@@ -14,6 +14,7 @@
 #include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_orphan.h"
 #include "coord/lease/lease_pin.h"
 #include "coord/store/key.h"
@@ -35,6 +36,7 @@ static const struct field row_fields[] = {
     FIELD(11, UINT, lease_row, ending, "ending", .level = 6),
     FIELD(12, UINT, lease_row, divided, "divided", .level = 6),
     LEASE_ALIAS_FIELD(13, lease_row, alias),
+    FIELD(14, UINT, lease_row, dormant_ms, "dormant_ms", .level = 10),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
 const struct record *const lease_row_record = &row_record;
@@ -84,6 +86,11 @@ static void tell(struct apply *apply, enum lease_event kind, const struct lease_
 
 /* --- rows --- */
 
+struct key lease_row_key(const struct lease_row *row)
+{
+    return key_numbered(KEY_LEASE, row->id | (row->dormant_ms ? LEASE_DORMANT_BIT : 0));
+}
+
 static void put_row(struct apply *apply, const struct lease_row *row)
 {
     struct key key = key_numbered(KEY_LEASE, row->id);
@@ -91,10 +98,14 @@ static void put_row(struct apply *apply, const struct lease_row *row)
     apply_lease_change(apply, row->id, row->ttl_ms, row->generation);
 }
 
-static void delete_row(struct apply *apply, uint64_t lease)
+static void delete_row(struct apply *apply, struct lease_row *row)
 {
+    uint64_t lease = row->id;
     struct key key = key_numbered(KEY_LEASE, lease), holds = key_numbered(KEY_LEASE_HOLDS, lease);
-    CHECK(row_delete(apply, key_slice(&key)));
+    if (row->dormant_ms)
+        lease_dormant_remove(apply, row);
+    else
+        CHECK(row_delete(apply, key_slice(&key)));
     rows_delete(apply->rows, key_slice(&holds));
     apply_lease_change(apply, lease, 0, 0);
 }
@@ -162,6 +173,7 @@ bool lease_touch(struct apply *apply, uint64_t lease)
     struct lease_row row;
     CHECK(lease_get_stored(apply, lease, &row));
     if (row.ending) return false;
+    if (row.dormant_ms) lease_dormant_remove(apply, &row);
     row.generation = apply->index;
     row.left_ms = 0;
     put_row(apply, &row);
@@ -173,6 +185,7 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
     struct lease_row row;
     struct key key = key_numbered(KEY_LEASE, lease);
     CHECK(left_ms && lease_get(apply, lease, &row));
+    if (row.dormant_ms) return;
     row.left_ms = left_ms;
     row_put(apply, key_slice(&key), &row_record, &row);
 }
@@ -180,8 +193,8 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
 void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer)
 {
     struct lease_row row;
-    struct key key = key_numbered(KEY_LEASE, lease);
     CHECK(lease_get(apply, lease, &row));
+    struct key key = lease_row_key(&row);
     row.max_hold_timer = timer;
     row_put(apply, key_slice(&key), &row_record, &row);
 }
@@ -189,7 +202,8 @@ void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t time
 void lease_reset_all(struct apply *apply)
 {
     struct lease_row row;
-    for (uint64_t last = 0; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
+    lease_dormant_reset(apply);
+    for (uint64_t last = 0; lease_next_awake(apply->rows, apply->arena, last, &row); last = row.id) {
         struct key key = key_numbered(KEY_LEASE, row.id);
         bool silent = row.left_ms;
         row.left_ms = 0;
@@ -247,7 +261,7 @@ void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, en
     struct lease_row *rows = arena_alloc(apply->arena, count * sizeof *rows);
     for (size_t i = 0; i < count; i++) {
         CHECK(lease_get(apply, leases[i], &rows[i]));
-        delete_row(apply, leases[i]);
+        delete_row(apply, &rows[i]);
         tell(apply, LEASE_ENDED, &rows[i], reason);
     }
     lease_release_attachments(apply, rows, count, reason);
@@ -272,7 +286,7 @@ bool lease_end_if_unused(struct apply *apply, uint64_t lease)
     struct slice left;
     bool ends = lease_get(apply, lease, &row) && (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) &&
                 !first_attachment(apply, lease, &left) && !lease_pin_postpones_end(apply, lease);
-    if (ends) delete_row(apply, lease);
+    if (ends) delete_row(apply, &row);
     return ends;
 }
 
@@ -303,17 +317,36 @@ void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
     }
 }
 
-bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
+/* `bit` selects the rows of the dormant leases or those of the others. Only IDs below `until` are decoded. */
+static bool next_among(struct rows *rows, struct arena *arena, uint64_t bit, uint64_t from, uint64_t until,
+                       struct lease_row *row)
 {
     struct slice found, value;
     do {
-        struct key key = key_numbered(KEY_LEASE, from + 1);
-        if (!rows_seek(rows, key_slice(&key), &found, &value)) return false;
+        struct key key = key_numbered(KEY_LEASE, (from + 1) | bit);
+        if (from + 1 >= until || !rows_seek(rows, key_slice(&key), &found, &value)) return false;
+        found = slice_skip(found, 1);
+        CHECK(take_u64be(&found, &from));
+        from ^= bit;
+        if (from >= until) return false;
         if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
             fatal("the state is damaged: a lease record cannot be decoded; restore this node from the other "
                   "nodes");
-        from = row->id;
     } while (row->ending);
+    return true;
+}
+
+bool lease_next_awake(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
+{
+    return next_among(rows, arena, 0, from, LEASE_DORMANT_BIT, row);
+}
+
+bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
+{
+    struct lease_row earlier;
+    bool found = next_among(rows, arena, LEASE_DORMANT_BIT, from, LEASE_DORMANT_BIT, row);
+    if (!next_among(rows, arena, 0, from, found ? row->id : LEASE_DORMANT_BIT, &earlier)) return found;
+    *row = earlier;
     return true;
 }
 
@@ -370,4 +403,5 @@ void lease_check(struct rows *rows, struct arena *arena)
     check_counts(&apply);
     lease_check_ending(&apply);
     lease_alias_check(&apply);
+    lease_dormant_check(&apply);
 }

@@ -5,6 +5,7 @@
 
 #include "coord/apply.h"
 #include "coord/event.h"
+#include "coord/store/key.h"
 
 enum {
     LEASE_TTL_MIN_MS = 500,
@@ -40,7 +41,10 @@ struct lease_row {
     uint64_t ending;         /* An enum end_reason if the lease has ended but still has attachments, or 0. */
     uint64_t divided; /* The code of the last primitive whose attachments an entry released only in part. */
     uint64_t alias;   /* See lease_alias.h; 0 if it has none. */
+    uint64_t
+        dormant_ms; /* The lease time from which left_ms counts if the lease is dormant (step 10), or 0. */
 };
+struct key lease_row_key(const struct lease_row *row);
 
 /* Creates a lease that belongs to the current caller, and notifies the lease clock. */
 uint64_t lease_start(struct apply *apply, enum lease_kind kind, uint64_t ttl_ms, struct slice owner,
@@ -83,9 +87,10 @@ void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct
 /* Ends such a lease if it has neither an attachment nor a pin (lease_pin.h), and returns whether it did. */
 bool lease_end_if_unused(struct apply *apply, uint64_t lease);
 
-/* Iterates over all leases in ID order; a new leader initializes its lease clock this way. `from` is the
- * previous ID, or 0 at first. Returns false at the end. */
+/* Iterates over all leases in ID order. `from` is the previous ID, or 0 at first. Returns false at the end. */
 bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row);
+/* The same without the dormant leases. */
+bool lease_next_awake(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row);
 
 /* Returns the session lease of a node's process, or 0 if it has none. */
 uint64_t lease_session_of(struct rows *rows, uint64_t node);

@@ -23,11 +23,23 @@ void lease_clock_free(struct lease_clock *clock);
 
 /* Step 1. Call this once the term's no-op entry is applied. Every lease gets its full TTL from now, or its
  * checkpointed remaining time. If more than 500 leases would be due within one second, the rest get an
- * extra delay, derived from the lease ID, of up to 10% of the TTL and at most a minute. */
+ * extra delay, derived from the lease ID, of up to 10% of the TTL and at most a minute.
+ *
+ * This reads only one slice of the rows. The other leases get the same times when they are needed or loaded. */
 void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
                                uint64_t term, uint64_t now_ms);
 void lease_clock_stop_leading(struct lease_clock *clock); /* Step 6. */
 bool lease_clock_is_leading(const struct lease_clock *clock);
+/* Call this when the rows that lease_clock_start_leading was given have been replaced. */
+void lease_clock_set_rows(struct lease_clock *clock, struct rows *rows);
+/* Sets how many leases fit into memory, and whether leases may become dormant. */
+void lease_clock_set_capacity(struct lease_clock *clock, size_t capacity, bool dormancy);
+/* Each call loads one slice, of the leases that are not dormant or of the dormant ones that are nearly due. It returns
+ * true if the next slice can follow immediately. */
+bool lease_clock_load(struct lease_clock *clock, uint64_t now_ms);
+bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms);
+/* Whether every lease that is not dormant is in memory. */
+bool lease_clock_is_loaded(const struct lease_clock *clock);
 
 /* The leader calls this after each applied entry. Leases that were created or touched get a full TTL from
  * now, and leases that ended are removed. */
@@ -46,6 +58,13 @@ size_t lease_clock_heard(struct lease_clock *clock, uint64_t *leases, size_t max
 void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases,
                            /* Queues the leases again after their lease.heard entry could not be proposed. */
                            size_t count);
+
+/* Step 10. Like lease_clock_silent, for the leases that are to become dormant. now_ms is not before the term's start. */
+size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
+                        size_t max);
+uint64_t lease_clock_time_ms(const struct lease_clock *clock, uint64_t now_ms); /* The lease time. */
+/* The leader calls this for each lease that an entry has made dormant. */
+void lease_clock_follow_dormant(struct lease_clock *clock, uint64_t lease);
 
 enum lease_state {
     LEASE_GONE,
@@ -80,9 +99,11 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
  * a leader whose iterations are all slow still expires leases. */
 void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 
-/* The index of the entry that created or last touched the lease, or 0 if the lease is unknown. */
-uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);
-/* Step 8. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
+/* Loads the lease, and returns the index of the entry that created or last touched it, or 0 if it has ended or is dormant. */
+uint64_t lease_clock_generation(struct lease_clock *clock, uint64_t lease);
+/* Whether the TTL of a lease in memory is so long that it may have been dormant. */
+bool lease_clock_is_long(const struct lease_clock *clock, uint64_t lease);
+/* Step 8. A new leader shortens a loaded lease that it knows was not renewed after at_ms, which may be negative. */
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
 /* Records that the open read round may renew the lease. Returns false if the lease has ended. */
 bool lease_clock_announce(struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
@@ -108,7 +129,9 @@ bool lease_clock_next_pace(const struct lease_clock *clock, size_t *place, struc
 /* Takes by_ms from the lease's remaining time. If nothing remains, the lease is due immediately. */
 void lease_clock_age(struct lease_clock *clock, uint64_t lease, uint64_t by_ms, uint64_t now_ms);
 
-size_t lease_clock_count(const struct lease_clock *clock);
+size_t lease_clock_count(const struct lease_clock *clock); /* The leases in memory. */
+size_t lease_clock_dormant_count(const struct lease_clock *clock);
+size_t lease_clock_total(const struct lease_clock *clock); /* Those in memory and the dormant ones. */
 void lease_clock_check(const struct lease_clock *clock);
 
 /* The leader uses these two functions of lease_expiry_actions.c to choose the leases that expire in one

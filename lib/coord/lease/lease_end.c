@@ -11,13 +11,17 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_orphan.h"
 #include "coord/store/key.h"
 
 bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
     struct key key = key_numbered(KEY_LEASE, lease);
-    return lease && row_get(apply, key_slice(&key), lease_row_record, row);
+    if (!lease || lease & LEASE_DORMANT_BIT) return false;
+    if (row_get(apply, key_slice(&key), lease_row_record, row)) return true;
+    key = key_numbered(KEY_LEASE, lease | LEASE_DORMANT_BIT);
+    return row_get(apply, key_slice(&key), lease_row_record, row);
 }
 
 bool lease_is_ending(struct apply *apply, uint64_t lease)

@@ -6,6 +6,7 @@
 #include "coord/budget.h"
 #include "coord/footprint.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_orphan.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -413,7 +414,8 @@ enum {
     OP_EXPIRE,
     OP_SESSION,
     OP_SILENT,
-    OP_HEARD
+    OP_HEARD,
+    OP_DORMANT
 };
 
 static void touch_attachment(struct apply *apply, uint8_t primitive, struct slice tag, void *context)
@@ -550,6 +552,14 @@ static const struct operation operations[] = {
                   .args = &heard_record,
                   .apply = heard,
                   .about = "Restores the full TTL of checkpointed leases that have been renewed."},
+    [OP_DORMANT] = {.code = 11,
+                    .name = "lease.dormant",
+                    .kind = OPERATION_COMMAND,
+                    .level = 10,
+                    .args = &lease_dormant_record,
+                    .apply = lease_dormant_apply,
+                    .about =
+                        "Stores the lease time, and moves leases that are not being renewed out of memory."},
 };
 const struct operation *const operation_lease_create = &operations[OP_CREATE];
 const struct operation *const operation_lease_renew = &operations[OP_RENEW];
@@ -558,6 +568,7 @@ const struct operation *const operation_lease_list = &operations[OP_LIST];
 const struct operation *const operation_lease_revoke = &operations[OP_REVOKE];
 const struct operation *const operation_lease_silent = &operations[OP_SILENT];
 const struct operation *const operation_lease_heard = &operations[OP_HEARD];
+const struct operation *const operation_lease_dormant = &operations[OP_DORMANT];
 const struct operation *const operation_lease_expire = &operations[OP_EXPIRE];
 const struct operation *const operation_lease_session = &operations[OP_SESSION];
 

@@ -7,6 +7,7 @@
  * one that the log gives, at an index that lies after all that was acknowledged before the request. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/event.h"
 #include "coord/issuer/issuer.h"
 #include "coord/primitive/group/operations/heartbeats_check.h"
@@ -112,7 +113,12 @@ static bool is_to_expire(const struct command *command, uint64_t lease)
 
 static void check_expiry(const struct apply *apply, const struct command *command)
 {
+    static uint64_t dormant;
+    uint64_t were_dormant = dormant;
     size_t ended = 0;
+    dormant = lease_dormant_count(apply->rows);
+    if (dormant > were_dormant) mark(MARK_LEASE_DORMANT);
+    if (dormant < were_dormant && command->operation == operation_lease_heard) mark(MARK_LEASE_WOKEN);
     if (command->operation != operation_lease_expire) return;
     for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next) {
         if (change->ttl_ms || !is_to_expire(command, change->lease)) continue;

@@ -2,6 +2,7 @@
 #include "tests/sim/judges/promises.h"
 
 #include "base/min_max.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_clock.h"
 #include "tests/sim/judges/ledger.h"
 
@@ -64,21 +65,29 @@ void promises_check_expiry(uint64_t lease, uint64_t index)
 }
 
 /* An expiry would show a short deadline only if the client happened to stay silent until then. */
+static void check_deadline(const struct sim_node *sim, const struct lease_row *row, uint64_t over_ms)
+{
+    uint64_t deadline_ms = over_ms + lease_margin_ms(row->ttl_ms, sim->node->settings.heartbeat_ms);
+    uint64_t left_ms = deadline_ms - lesser(deadline_ms, node_clock_ms(sim));
+    uint64_t end_ms = sim_local_ms(sim) + left_ms * 1000000 / (1000000 + sim->rate_ppm);
+    uint64_t until_ms = ledger_time(&promises, row->id);
+    if (until_ms > end_ms)
+        sim_fail("the new leader %s would end lease L%llx %llu ms before what a client was promised",
+                 sim->name, (unsigned long long)row->id, (unsigned long long)(until_ms - end_ms));
+}
+
 static void check_inherited_deadlines(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
     struct arena arena = {0};
     struct lease_pace pace;
     struct lease_row row;
-    for (size_t place = 0; lease_clock_next_pace(node->leases, &place, &pace);) {
-        if (!lease_next(judge_rows(), &arena, pace.lease - 1, &row) || row.id != pace.lease) continue;
-        uint64_t deadline_ms = pace.over_ms + lease_margin_ms(row.ttl_ms, node->settings.heartbeat_ms);
-        uint64_t left_ms = deadline_ms - lesser(deadline_ms, node_clock_ms(sim));
-        uint64_t end_ms = sim_local_ms(sim) + left_ms * 1000000 / (1000000 + sim->rate_ppm);
-        uint64_t until_ms = ledger_time(&promises, pace.lease);
-        if (until_ms > end_ms)
-            sim_fail("the new leader %s would end lease L%llx %llu ms before what a client was promised",
-                     sim->name, (unsigned long long)pace.lease, (unsigned long long)(until_ms - end_ms));
+    for (size_t place = 0; lease_clock_next_pace(node->leases, &place, &pace);)
+        if (lease_next(judge_rows(), &arena, pace.lease - 1, &row) && row.id == pace.lease)
+            check_deadline(sim, &row, pace.over_ms);
+    for (row.id = 0; lease_next(node->rows, &arena, row.id, &row);) {
+        uint64_t left_ms = lease_clock_remaining(node->leases, row.id, node->now_ms);
+        if (left_ms && row.dormant_ms) check_deadline(sim, &row, node->now_ms + left_ms);
     }
     arena_free(&arena);
 }
@@ -86,11 +95,11 @@ static void check_inherited_deadlines(const struct sim_node *sim)
 /* These are the times in stale reads, initial states and discovery streams, whether or not a client requests one. */
 static void add_unconfirmed_reports(const struct sim_node *sim)
 {
-    const struct lease_clock *clock = sim->node->leases;
-    struct lease_pace pace;
-    for (size_t place = 0; lease_clock_next_pace(clock, &place, &pace);)
-        add_report(pace.lease, sim_local_ms(sim),
-                   lease_clock_remaining_unconfirmed(clock, pace.lease, node_clock_ms(sim)));
+    struct arena arena = {0};
+    for (struct lease_row row = {0}; lease_next(sim->node->rows, &arena, row.id, &row);)
+        add_report(row.id, sim_local_ms(sim),
+                   lease_clock_remaining_unconfirmed(sim->node->leases, row.id, node_clock_ms(sim)));
+    arena_free(&arena);
 }
 
 void promises_check_leader(const struct sim_node *sim)

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/event.h"
 #include "coord/store/key.h"
 #include "coord/primitive/backup.h"
@@ -359,7 +360,9 @@ static void look_at_state(struct sim_node *sim)
     struct arena arena = {0};
     judge_new("history from", events_floor(node->rows), anew.before.revision);
     for (uint64_t last = 0; lease_next(node->rows, &arena, last, &lease); last = lease.id)
-        if (lease.left_ms)
+        if (lease.dormant_ms
+                ? lease_dormant_over_ms(node->rows, &lease) < lease_stored_time_ms(node->rows) + lease.ttl_ms
+                : lease.left_ms != 0)
             sim_fail("lease L%llx begins anew with %llu ms, and may have been renewed since",
                      (unsigned long long)lease.id, (unsigned long long)lease.left_ms);
     arena_free(&arena);

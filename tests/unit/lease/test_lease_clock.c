@@ -37,6 +37,7 @@ static size_t due(struct world *world, uint64_t by_ms, struct lease_expire_item 
 static void start_leading(struct world *world, uint64_t now_ms)
 {
     lease_clock_start_leading(world->clock, world->rows, &world->arena, 1, now_ms);
+    while (lease_clock_load(world->clock, now_ms)) continue;
     lease_clock_check(world->clock);
 }
 

@@ -137,6 +137,7 @@ static inline int open_world(void **state)
     node->leader.term = node->status.term;
     node->apply.index = raft_committed(node->raft);
     lease_clock_start_leading(node->leases, node->rows, &node->arena, node->leader.term, node->now_ms);
+    dormancy_start_leading(node);
     heartbeats_start_leading(node->heartbeats);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/leader/contacts.h"
 #include "tests/support/rows_memory.h"
+#include "tests/support/small_slices.h"
 #include "tests/unit/node/fake/node.h"
 
 enum { NODES = 3, TTL_MS = 60000, CREATED_INDEX = 5 };
@@ -142,6 +143,7 @@ static int tear_down(void **state)
 {
     (void)state;
     for (size_t n = 1; n <= NODES; n++) fake_node_close(&nodes[n]);
+    thresholds = thresholds_released();
     rows_memory_free(rows);
     arena_free(&arena);
     return 0;
@@ -304,6 +306,61 @@ static void replaying_an_entry_that_the_copy_covers_is_no_renewal(void **state)
     contacts_apply(candidate,
                    &(struct lease_change){.lease = lease, .ttl_ms = TTL_MS, .generation = CREATED_INDEX});
     assert_int_equal(elect(candidate, voter), TTL_MS - 5000);
+}
+
+/* The entries at CREATED_INDEX + 1 and + 2 have made the lease dormant and have woken it again. */
+static void wake_in_rows(void)
+{
+    struct apply apply;
+    thresholds.short_lease_ms = TTL_MS - 1;
+    apply_begin(&apply, rows, &arena, CREATED_INDEX + 2, 1, 0);
+    lease_touch(&apply, lease);
+    for (struct node *node = old_leader; node <= candidate; node++) {
+        contacts_apply(node, apply.lease_changes.first);
+        node->apply.index = apply.index;
+    }
+}
+
+static void a_voter_for_which_a_lease_is_still_dormant_knows_none_of_its_renewals(void **state)
+{
+    (void)state;
+    wake_in_rows();
+    contacts_forget(voter, lease, ++voter->apply.index);
+    pass(9000);
+    open_renewal_round();
+    receive_round(voter);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void a_copy_keeps_a_lease_that_it_knows_to_have_woken(void **state)
+{
+    (void)state;
+    wake_in_rows();
+    contacts_discard(voter);
+    pass(1000);
+    synchronize(voter, old_leader);
+    contacts_forget(voter, lease, CREATED_INDEX + 1);
+    voter->apply.index = CREATED_INDEX + 2;
+    pass(9000);
+    open_renewal_round();
+    receive_round(voter);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+/* A copy without the lease would let an older time of another voter count. */
+static void a_leader_has_no_copy_until_it_has_loaded_all_leases(void **state)
+{
+    (void)state;
+    thresholds.loaded_leases = 1;
+    restart(voter);
+    elect(candidate, voter);
+    assert_false(candidate->leader.contacts.complete);
+    pass(1000);
+    assert_true(contacts_add_renewal(candidate, lease));
+    while (lease_clock_load(candidate->leases, candidate->now_ms)) continue;
+    contacts_rebuild(candidate);
+    synchronize(voter, candidate);
+    assert_true(elect(voter, candidate) >= TTL_MS);
 }
 
 /* The leader still sends heartbeats, but it receives nothing and can confirm no renewal. */
@@ -471,6 +528,9 @@ int main(void)
         TEST(the_copy_of_a_learner_does_not_count),
         TEST(the_copy_of_an_earlier_election_does_not_count),
         TEST(an_entry_that_touches_a_lease_counts_as_a_renewal),
+        TEST(a_voter_for_which_a_lease_is_still_dormant_knows_none_of_its_renewals),
+        TEST(a_copy_keeps_a_lease_that_it_knows_to_have_woken),
+        TEST(a_leader_has_no_copy_until_it_has_loaded_all_leases),
         TEST(replaying_an_entry_that_the_copy_covers_is_no_renewal),
         TEST(the_time_without_a_quorum_does_not_count),
         TEST(an_ended_lease_leaves_the_copy_and_does_not_return),

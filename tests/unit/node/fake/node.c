@@ -98,6 +98,7 @@ void fake_node_apply(struct node *node, uint64_t term, struct command *command, 
     coord_apply(apply, command);
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, index);
+    dormancy_applied(node, apply, command);
     if (node->leader.term) lease_clock_follow(node->leases, apply->lease_changes.first, node->now_ms);
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         pending_answer(node->pending, answer, index, apply->lease_changes.first);

@@ -1,0 +1,21 @@
+/* The leader moves leases between its memory and the state store (step 10 of lib/coord/lease/README.md). */
+#ifndef COORDD_NODE_LEADER_DORMANCY_H
+#define COORDD_NODE_LEADER_DORMANCY_H
+
+#include "coord/coord.h"
+
+struct node;
+
+struct dormancy {
+    uint64_t began_ms;  /* When this node began to lead. */
+    uint64_t logged_ms; /* The time for which the newest lease.dormant entry stores the lease time. */
+    uint64_t index;     /* That entry. The next ones wait until it is applied. */
+};
+
+void dormancy_start_leading(struct node *node);
+/* The leader calls this in each turn. */
+void dormancy_tick(struct node *node);
+/* Every node calls this after it has applied an entry, to forget the leases that the entry has made dormant. */
+void dormancy_applied(struct node *node, const struct apply *apply, const struct command *command);
+
+#endif

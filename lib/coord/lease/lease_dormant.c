@@ -1,0 +1,167 @@
+/* See lease_dormant.h.
+ *
+ * Invariant: the index and the count list exactly the leases whose rows have `dormant_ms`. */
+#include "coord/lease/lease_dormant.h"
+
+#include "base/check.h"
+#include "base/min_max.h"
+#include "coord/store/key.h"
+#include "coord/thresholds.h"
+
+#define KEY_LEASE_DORMANT ((enum key_kind)0x90)
+
+/* The second byte of a KEY_LEASE_DORMANT row. */
+enum part {
+    PART_COUNT = 'c',    /* (none) -> the number of dormant leases */
+    PART_DUE = 'd',      /* struct lease_due -> empty */
+    PART_RESTORED = 'r', /* (none) -> the lease time at the last restore */
+    PART_TIME = 't'      /* (none) -> the lease time */
+};
+
+static struct key key_of_part(enum part part)
+{
+    struct key key = key_of(KEY_LEASE_DORMANT);
+    key_byte(&key, (uint8_t)part);
+    return key;
+}
+
+static uint64_t number_of(struct rows *rows, enum part part)
+{
+    struct key key = key_of_part(part);
+    return rows_number(rows, key_slice(&key));
+}
+
+static void set_number(struct rows *rows, enum part part, uint64_t number)
+{
+    struct key key = key_of_part(part);
+    rows_set_number(rows, key_slice(&key), number);
+}
+
+static struct key key_of_due(struct lease_due due)
+{
+    struct key key = key_of_part(PART_DUE);
+    key_number(&key, due.at_ms);
+    key_number(&key, due.lease);
+    return key;
+}
+
+/* The leader keeps members in memory anyway, and needs their renewal times. */
+bool lease_can_be_dormant(const struct lease_row *row)
+{
+    return row->ttl_ms > thresholds.short_lease_ms && row->kind != LEASE_MEMBER && row->kind != LEASE_SESSION;
+}
+
+bool lease_is_dormant(struct rows *rows, uint64_t lease)
+{
+    struct key key = key_numbered(KEY_LEASE, lease | LEASE_DORMANT_BIT);
+    return lease < LEASE_DORMANT_BIT && rows_has(rows, key_slice(&key));
+}
+
+uint64_t lease_dormant_count(struct rows *rows)
+{
+    return number_of(rows, PART_COUNT);
+}
+
+uint64_t lease_stored_time_ms(struct rows *rows)
+{
+    return larger(number_of(rows, PART_TIME), 1);
+}
+
+uint64_t lease_dormant_over_ms(struct rows *rows, const struct lease_row *row)
+{
+    uint64_t restored_ms = number_of(rows, PART_RESTORED);
+    if (row->dormant_ms <= restored_ms) return restored_ms + 1 + row->ttl_ms;
+    return row->dormant_ms + row->left_ms;
+}
+
+struct lease_due lease_due_of(const struct lease_row *row)
+{
+    return (struct lease_due){row->dormant_ms + row->left_ms + row->ttl_ms / 100, row->id};
+}
+
+bool lease_due_seek(struct rows *rows, struct lease_due *due)
+{
+    struct key from = key_of_due(*due);
+    struct slice key, value;
+    if (!rows_next(rows, &from, 2, &key, &value)) return false;
+    key = slice_skip(key, 2);
+    CHECK(take_u64be(&key, &due->at_ms) && take_u64be(&key, &due->lease));
+    return true;
+}
+
+void lease_dormant_remove(struct apply *apply, struct lease_row *row)
+{
+    struct key key = lease_row_key(row), due = key_of_due(lease_due_of(row));
+    CHECK(row_delete(apply, key_slice(&key)) && rows_delete(apply->rows, key_slice(&due)));
+    set_number(apply->rows, PART_COUNT, lease_dormant_count(apply->rows) - 1);
+    row->dormant_ms = row->left_ms = 0;
+}
+
+void lease_dormant_reset(struct apply *apply)
+{
+    uint64_t time_ms = lease_stored_time_ms(apply->rows);
+    if (!lease_dormant_count(apply->rows)) return;
+    set_number(apply->rows, PART_RESTORED, time_ms);
+    set_number(apply->rows, PART_TIME, time_ms + 1);
+}
+
+/* --- the command --- */
+
+static const struct field item_fields[] = {
+    FIELD(1, LEASE, lease_silent_item, lease, "lease"),
+    FIELD(2, UINT, lease_silent_item, generation, "generation"),
+    FIELD(3, UINT, lease_silent_item, left_ms, "left_ms"),
+};
+static const struct record item_record = RECORD("lease_dormant_item", lease_silent_item, item_fields);
+static const struct field dormant_fields[] = {
+    FIELD(1, UINT, lease_dormant_args, term, "term"),
+    FIELD(2, UINT, lease_dormant_args, time_ms, "time_ms"),
+    FIELD(3, LIST, lease_dormant_args, items, "items", .record = &item_record, .max = 1024),
+};
+const struct record lease_dormant_record = RECORD("lease_dormant", lease_dormant_args, dormant_fields);
+
+static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t time_ms, uint64_t left_ms)
+{
+    struct key key = lease_row_key(row);
+    if (row->dormant_ms)
+        lease_dormant_remove(apply, row);
+    else
+        CHECK(row_delete(apply, key_slice(&key)));
+    row->dormant_ms = time_ms;
+    row->left_ms = lesser(left_ms, row->ttl_ms);
+    key = lease_row_key(row);
+    row_put(apply, key_slice(&key), lease_row_record, row);
+    key = key_of_due(lease_due_of(row));
+    rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0));
+    set_number(apply->rows, PART_COUNT, lease_dormant_count(apply->rows) + 1);
+}
+
+void lease_dormant_apply(struct apply *apply, const void *arguments)
+{
+    const struct lease_dormant_args *args = arguments;
+    const struct lease_silent_item *items = args->items.items;
+    uint64_t time_ms = larger(args->time_ms, lease_stored_time_ms(apply->rows));
+    apply_answer(apply, OUTCOME_OK, NULL, NULL);
+    if (args->term != apply->term) return;
+    set_number(apply->rows, PART_TIME, time_ms);
+    for (size_t i = 0; i < args->items.count; i++) {
+        struct lease_row row;
+        if (!lease_get(apply, items[i].lease, &row) || !lease_can_be_dormant(&row)) continue;
+        if (row.generation == items[i].generation) make_dormant(apply, &row, time_ms, items[i].left_ms);
+    }
+}
+
+void lease_dormant_check(struct apply *apply)
+{
+    struct key from = key_numbered(KEY_LEASE, LEASE_DORMANT_BIT);
+    struct slice key;
+    struct lease_row row;
+    uint64_t count = 0;
+    for (; row_next(apply, &from, 1, &key, lease_row_record, &row); count++) {
+        struct key due = key_of_due(lease_due_of(&row));
+        CHECK(row.dormant_ms && row.dormant_ms <= lease_stored_time_ms(apply->rows) && !row.ending);
+        CHECK(rows_has(apply->rows, key_slice(&due)));
+    }
+    CHECK(count == lease_dormant_count(apply->rows));
+    CHECK(count == rows_count(apply->rows, key_of_part(PART_DUE)));
+}
