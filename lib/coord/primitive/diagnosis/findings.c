@@ -134,7 +134,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ZNODE_WATCHES_MANY] =
         {"znode_watches_many", "warning",
          "Give the nodes more memory, or check whether a client sets watches that it no longer needs."},
-    /* If one member failed, the others could not take all connections, waiting requests or streams. */
+    /* If one member failed, the others could not take all connections, waiting requests or streams. Or the
+     * leases in the leader's memory have reached three quarters of their limit. */
     [FINDING_CAPACITY_LOW] = {"capacity_low", "warning",
                               "Give the nodes more memory, or add an observer. Also check their open file "
                               "limit, --connections-max and --streams-max."},
