@@ -1,0 +1,267 @@
+/* The part of the lease clock that moves leases between the rows and the memory (steps 1 and 10 of README.md). */
+#include "base/check.h"
+#include "coord/lease/lease_dormant.h"
+#include "coord/lease/timed_lease.h"
+
+enum {
+    STORM = 500, /* Above this many leases that are due within one second, their deadlines are spread. */
+    SPREAD_MAX_MS = 60 * 1000,
+    SPREAD_SECONDS_MAX = 65536,
+    HASTE_MAX = 7,
+    AHEAD_HEARTBEATS = 10, /* A dormant lease is loaded this long before it is due. */
+    DUE_SLICES = 4         /* The slices of dormant leases that may wait in memory for their expiry. */
+};
+
+/* --- reading rows --- */
+
+/* Only the numbers of the row are valid afterwards. */
+static bool read_row(const struct lease_clock *clock, uint64_t lease, struct lease_row *row)
+{
+    struct arena arena = {0};
+    bool found = lease_get(&(struct apply){.rows = clock->rows, .arena = &arena}, lease, row);
+    arena_free(&arena);
+    return found;
+}
+
+static bool is_unloaded(const struct lease_clock *clock, uint64_t lease, struct lease_row *row)
+{
+    return clock->leading && read_row(clock, lease, row) && (row->dormant_ms || !clock->scan.complete);
+}
+
+/* Returns the leader's time, which may be negative, for a lease time. */
+static int64_t local_ms(const struct lease_clock *clock, uint64_t time_ms)
+{
+    return (int64_t)(clock->began_ms + time_ms - clock->began_time_ms);
+}
+
+/* The result is the same at any time in the term, so a report of it holds when the lease is loaded. */
+static struct timed_lease describe(const struct lease_clock *clock, const struct lease_row *row)
+{
+    struct timed_lease timed = {.lease = row->id,
+                                .ttl_ms = row->ttl_ms,
+                                .generation = row->generation,
+                                .contact_ms = clock->began_ms,
+                                .first = true,
+                                .renewed = row->generation != row->id >> LEASE_ENTRY_BITS};
+    timed.noted = row->left_ms != 0;
+    timed.over_ms = clock->began_ms + (row->left_ms ? row->left_ms : row->ttl_ms);
+    timed.deadline.at_ms = deadline_of(clock, &timed);
+    if (row->dormant_ms) {
+        int64_t over_ms = local_ms(clock, lease_dormant_over_ms(clock->rows, row));
+        int64_t deadline_ms = over_ms + (int64_t)lease_margin_ms(row->ttl_ms, clock->heartbeat_ms);
+        timed.dormant = timed.noted = true;
+        timed.pauses = clock->pauses_at_load;
+        timed.over_ms = over_ms > 0 ? (uint64_t)over_ms : 0;
+        timed.deadline.at_ms = deadline_ms > 0 ? (uint64_t)deadline_ms : 0;
+    }
+    timed.promised_ms = timed.over_ms;
+    return timed;
+}
+
+static uint64_t spread_ms(struct lease_clock *clock, const struct timed_lease *timed)
+{
+    uint64_t second = timed->deadline.at_ms / 1000 + 1;
+    uintptr_t count = (uintptr_t)map_get(&clock->scan.per_second, second) + 1;
+    if (clock->scan.per_second.count < SPREAD_SECONDS_MAX)
+        map_put(&clock->scan.per_second, second, (void *)count);
+    if (count <= STORM) return 0;
+    return (timed->lease * 0x9e3779b97f4a7c15u >> 20) % (lesser(timed->ttl_ms / 10, SPREAD_MAX_MS) + 1);
+}
+
+static struct timed_lease *load(struct lease_clock *clock, const struct lease_row *row)
+{
+    struct timed_lease *timed = add(clock, row->id);
+    *timed = describe(clock, row);
+    clock->dormant_loaded += timed->dormant;
+    heap_set(&clock->deadlines, &timed->deadline,
+             timed->deadline.at_ms + (timed->dormant ? 0 : spread_ms(clock, timed)));
+    if (!timed->dormant) look_later(clock, timed, clock->began_ms);
+    return timed;
+}
+
+const struct timed_lease *timed_find(const struct lease_clock *clock, uint64_t lease,
+                                     struct timed_lease *spare)
+{
+    const struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
+    struct lease_row row;
+    if (timed || !is_unloaded(clock, lease, &row)) return timed;
+    *spare = describe(clock, &row);
+    return spare;
+}
+
+struct timed_lease *timed_fetch(struct lease_clock *clock, uint64_t lease)
+{
+    struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
+    struct lease_row row;
+    return timed || !is_unloaded(clock, lease, &row) ? timed : load(clock, &row);
+}
+
+bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease)
+{
+    return clock->leading && !map_get(&clock->leases, lease) && lease_is_dormant(clock->rows, lease);
+}
+
+/* If leases cannot become dormant and fill half of the memory, those with distant deadlines wait for a later pass. */
+static void scan_row(struct lease_clock *clock, const struct lease_row *row, uint64_t now_ms)
+{
+    struct timed_lease *timed = map_get(&clock->leases, row->id);
+    if (!timed && clock->leases.count >= clock->capacity / 2 &&
+        describe(clock, row).over_ms > now_ms + thresholds.short_lease_ms) {
+        clock->scan.skipped = true;
+        return;
+    }
+    if (!timed) timed = load(clock, row);
+    if (!timed->candidate && is_crowded_for(clock, timed)) nominate(clock, timed, now_ms);
+}
+
+static bool scan_slice(struct lease_clock *clock, struct arena *arena, uint64_t now_ms)
+{
+    struct lease_row row;
+    for (size_t i = 0; i < thresholds.loaded_leases; i++) {
+        if (clock->scan.next_ms > now_ms || clock->leases.count >= clock->capacity) return false;
+        if (lease_next_awake(clock->rows, arena, clock->scan.last, &row)) {
+            scan_row(clock, &row, now_ms);
+            clock->scan.last = row.id;
+            continue;
+        }
+        clock->scan.complete |= !clock->scan.skipped;
+        clock->scan.next_ms = clock->scan.complete ? UINT64_MAX : now_ms + thresholds.short_lease_ms / 2;
+        clock->scan.last = 0;
+        clock->scan.skipped = false;
+        map_free(&clock->scan.per_second);
+        return false;
+    }
+    return true;
+}
+
+bool lease_clock_load(struct lease_clock *clock, uint64_t now_ms)
+{
+    struct arena arena = {0};
+    bool more = scan_slice(clock, &arena, now_ms);
+    arena_free(&arena);
+    return more;
+}
+
+static void seek_due(struct lease_clock *clock)
+{
+    if (!lease_due_seek(clock->rows, &clock->due)) clock->due.at_ms = UINT64_MAX;
+}
+
+/* After a restore, a lease can be far from due when the index lists it. It then becomes dormant again. */
+bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms)
+{
+    uint64_t by_ms = now_ms + AHEAD_HEARTBEATS * clock->heartbeat_ms;
+    size_t count = 0, most = (size_t)DUE_SLICES * thresholds.loaded_leases;
+    for (; count < thresholds.loaded_leases && clock->due.at_ms <= lease_clock_time_ms(clock, by_ms);
+         count++) {
+        if (clock->dormant_loaded >= most) break;
+        struct timed_lease *timed = timed_fetch(clock, clock->due.lease);
+        if (timed && timed->dormant && deadline_of(clock, timed) > by_ms + clock->heartbeat_ms)
+            nominate(clock, timed, now_ms);
+        clock->due.lease++;
+        seek_due(clock);
+    }
+    clock->pauses_at_load = clock->pauses;
+    return count == thresholds.loaded_leases;
+}
+
+bool lease_clock_is_loaded(const struct lease_clock *clock)
+{
+    return clock->scan.complete;
+}
+
+void lease_clock_set_rows(struct lease_clock *clock, struct rows *rows)
+{
+    clock->rows = rows;
+}
+
+/* When dormancy begins, a new pass finds the candidates among the leases in memory. */
+void lease_clock_set_capacity(struct lease_clock *clock, size_t capacity, bool dormancy)
+{
+    if (dormancy && !clock->dormancy) {
+        clock->scan.last = clock->scan.next_ms = 0;
+        clock->scan.skipped = false;
+    }
+    clock->capacity = capacity;
+    clock->dormancy = dormancy;
+}
+
+void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
+                               uint64_t term, uint64_t now_ms)
+{
+    CHECK(!clock->leading);
+    uint64_t dice = term * 0x9e3779b97f4a7c15u >> 32;
+    for (clock->haste = 0; clock->haste < HASTE_MAX && !(dice >> clock->haste & 1);) clock->haste++;
+    clock->leading = true;
+    clock->rows = rows;
+    clock->backlog_ms = 0;
+    clock->capacity = SIZE_MAX;
+    clock->began_ms = clock->started_ms = now_ms;
+    clock->began_time_ms = lease_stored_time_ms(rows);
+    seek_due(clock);
+    scan_slice(clock, arena, now_ms);
+}
+
+/* --- dormant leases --- */
+
+uint64_t lease_clock_time_ms(const struct lease_clock *clock, uint64_t now_ms)
+{
+    return clock->began_time_ms + now_ms - clock->began_ms;
+}
+
+static bool may_become_dormant(const struct lease_clock *clock, const struct timed_lease *timed,
+                               uint64_t now_ms)
+{
+    struct lease_row row;
+    if (timed->expiring || timed->heard) return false;
+    return timed->dormant || (timed->over_ms > now_ms && is_crowded_for(clock, timed) &&
+                              read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row));
+}
+
+/* A lease stays a candidate until its entry is applied, because proposing that can fail. */
+size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
+                        size_t max)
+{
+    size_t count = 0, left = max + thresholds.loaded_leases;
+    for (struct timer *first;
+         count < max && left-- && (first = heap_first(&clock->candidates)) && first->at_ms <= now_ms;) {
+        struct timed_lease *timed = CONTAINER_OF(first, struct timed_lease, look);
+        uint64_t left_ms = timed->over_ms - lesser(timed->over_ms, now_ms);
+        if (!may_become_dormant(clock, timed, now_ms)) {
+            look_at(clock, timed, timed->noted ? now_ms + silence_of(clock, timed) : now_ms);
+            continue;
+        }
+        nominate(clock, timed, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms);
+        if (left_ms > timed->ttl_ms) continue; /* It was renewed after now_ms. */
+        timed->noted = true;
+        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
+    }
+    return count;
+}
+
+void lease_clock_follow_dormant(struct lease_clock *clock, uint64_t lease)
+{
+    struct timed_lease *timed = map_get(&clock->leases, lease);
+    struct lease_row row;
+    CHECK(read_row(clock, lease, &row));
+    uint64_t due_ms = lease_due_of(&row).at_ms;
+    if (due_ms <= clock->due.at_ms) clock->due = (struct lease_due){due_ms, 0};
+    if (!timed || !(timed->heard || timed->expiring)) {
+        forget(clock, lease);
+        return;
+    }
+    clear_look(clock, timed); /* The entry that renews or ends it is on its way. */
+    clock->dormant_loaded += !timed->dormant;
+    timed->dormant = true;
+}
+
+size_t lease_clock_dormant_count(const struct lease_clock *clock)
+{
+    bool may_exist = clock->leading && (clock->dormant_loaded || clock->due.at_ms != UINT64_MAX);
+    return may_exist ? lease_dormant_count(clock->rows) : 0;
+}
+
+size_t lease_clock_total(const struct lease_clock *clock)
+{
+    return clock->leases.count - clock->dormant_loaded + lease_clock_dormant_count(clock);
+}

@@ -1,0 +1,147 @@
+/* The internals of the lease clock, which lease_clock.c and lease_loading.c share. */
+#ifndef COORDD_COORD_LEASE_TIMED_LEASE_H
+#define COORDD_COORD_LEASE_TIMED_LEASE_H
+
+#include "base/buffer.h"
+#include "base/heap.h"
+#include "base/memory.h"
+#include "base/min_max.h"
+#include "coord/lease/lease_clock.h"
+#include "coord/lease/lease_dormant.h"
+#include "coord/thresholds.h"
+
+enum {
+    PAUSES_MAX = 16,
+    /* A lease that stays silent is checkpointed again after this many halvings of the silence. */
+    AGAIN_HASTE = 2,
+    /* A lease stays in memory at least this long, so that a waiting renewal can finish. */
+    IDLE_HEARTBEATS = 5,
+    UNRENEWED_FACTOR = 5 /* See is_crowded_for. */
+};
+
+struct timed_lease {
+    uint64_t lease, ttl_ms, generation;
+    uint64_t over_ms;                 /* the last contact, and its TTL */
+    uint64_t promised_ms;             /* No client is promised a later time, even if over_ms is later. */
+    uint64_t contact_ms, interval_ms; /* See struct lease_pace. */
+    uint64_t announced_ms;            /* See lease_clock_announce. */
+    struct timer deadline, look;
+    uint32_t pauses; /* The deadline reflects the pauses up to this one. */
+    bool expiring : 1;
+    bool noted : 1, heard : 1; /* `noted`: it is checkpointed. `heard`: a renewal has arrived since. */
+    bool first : 1;            /* It has not been renewed since this leader began. */
+    bool renewed : 1;          /* This leader has renewed it, or an entry has touched it. */
+    bool candidate : 1; /* `look` is in the heap of candidates for dormancy, and not in that of looks. */
+    bool dormant : 1;
+};
+
+struct lease_clock {
+    uint64_t heartbeat_ms;
+    uint64_t backlog_ms;   /* See lease_clock_set_backlog. */
+    uint64_t started_ms;   /* The latest time at which a TTL began without a read round. */
+    uint64_t confirmed_ms; /* See lease_clock_confirm. */
+    bool leading;
+    unsigned haste; /* see silence_of */
+    struct map leases;
+    struct heap deadlines, looks, candidates;
+    struct rows *rows;
+    uint64_t began_ms, began_time_ms; /* The start of the term, and the lease time at that moment. */
+    size_t capacity;
+    bool dormancy;
+    struct {
+        uint64_t last, next_ms; /* The pass continues after this lease at this time. */
+        bool skipped;           /* This pass has left a lease in the rows. */
+        bool complete;          /* An earlier pass has left none. */
+        struct map per_second;  /* second + 1 -> how many leases are due in it */
+    } scan;
+    struct lease_due due; /* The dormant leases before this place are in memory. */
+    size_t dormant_loaded;
+    struct pause {
+        uint32_t number;
+        uint64_t ms;
+    } longest[PAUSES_MAX]; /* Each is longer than all later pauses. */
+    size_t longest_count;
+    uint32_t pauses, pauses_at_load;
+    struct buffer heard; /* uint64_t: leases to be handed out by lease_clock_heard */
+};
+
+/* Returns NULL if the lease has ended. A lease that is not in memory is described in *spare. */
+const struct timed_lease *timed_find(const struct lease_clock *clock, uint64_t lease,
+                                     struct timed_lease *spare);
+/* Like timed_find, but loads the lease. A dormant lease leaves the memory only through an entry, which must then follow. */
+struct timed_lease *timed_fetch(struct lease_clock *clock, uint64_t lease);
+/* Whether the lease is dormant and not in memory. */
+bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease);
+
+static inline uint64_t deadline_of(const struct lease_clock *clock, const struct timed_lease *timed)
+{
+    if (timed->dormant && !timed->over_ms) return 0; /* Its TTL ran out before this machine started. */
+    return timed->over_ms + lease_margin_ms(timed->ttl_ms, clock->heartbeat_ms);
+}
+
+/* Returns how long a lease must be silent before it is checkpointed. Regular renewals are more frequent. Some terms
+ * use a shorter time for leases that they have not renewed yet, because leaders may change faster than that (step 7). */
+static inline uint64_t silence_of(const struct lease_clock *clock, const struct timed_lease *timed)
+{
+    unsigned haste = timed->first ? clock->haste : 0;
+    if (timed->noted && haste < AGAIN_HASTE) haste = AGAIN_HASTE;
+    uint64_t silence_ms = lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2 >> haste;
+    return silence_ms > clock->heartbeat_ms ? silence_ms : clock->heartbeat_ms;
+}
+
+static inline void clear_look(struct lease_clock *clock, struct timed_lease *timed)
+{
+    heap_remove(timed->candidate ? &clock->candidates : &clock->looks, &timed->look);
+    timed->candidate = false;
+}
+
+static inline void look_at(struct lease_clock *clock, struct timed_lease *timed, uint64_t at_ms)
+{
+    if (timed->candidate) clear_look(clock, timed);
+    heap_set(&clock->looks, &timed->look, at_ms);
+}
+
+static inline void look_later(struct lease_clock *clock, struct timed_lease *timed, uint64_t since_ms)
+{
+    look_at(clock, timed, since_ms + silence_of(clock, timed));
+}
+
+/* The renewal of a dormant lease costs a log entry. The likelier a renewal is, the fuller the memory must be. */
+static inline bool is_crowded_for(const struct lease_clock *clock, const struct timed_lease *timed)
+{
+    size_t most = clock->capacity / 2, resident = thresholds.resident_leases;
+    if (!timed->renewed) most = lesser(most, UNRENEWED_FACTOR * resident);
+    if (timed->noted || (!timed->renewed && timed->ttl_ms > LEASE_TTL_MAX_MS)) most = lesser(most, resident);
+    return clock->dormancy && timed->ttl_ms > thresholds.short_lease_ms &&
+           clock->leases.count - clock->dormant_loaded > most;
+}
+
+static inline void nominate(struct lease_clock *clock, struct timed_lease *timed, uint64_t at_ms)
+{
+    clear_look(clock, timed);
+    timed->candidate = true;
+    heap_set(&clock->candidates, &timed->look, at_ms);
+}
+
+static inline struct timed_lease *add(struct lease_clock *clock, uint64_t lease)
+{
+    struct timed_lease *timed = map_get(&clock->leases, lease);
+    if (timed) return timed;
+    timed = memory_new(sizeof *timed);
+    timed->lease = lease;
+    timed->pauses = clock->pauses;
+    map_put(&clock->leases, lease, timed);
+    return timed;
+}
+
+static inline void forget(struct lease_clock *clock, uint64_t lease)
+{
+    struct timed_lease *timed = map_remove(&clock->leases, lease);
+    if (!timed) return;
+    heap_remove(&clock->deadlines, &timed->deadline);
+    clear_look(clock, timed);
+    clock->dormant_loaded -= timed->dormant;
+    free(timed);
+}
+
+#endif
