@@ -63,6 +63,7 @@ static uint64_t spread_ms(struct lease_clock *clock, const struct timed_lease *t
     uint64_t second = timed->deadline.at_ms / 1000 + 1;
     uintptr_t count = (uintptr_t)map_get(&clock->scan.per_second, second) + 1;
     if (clock->scan.per_second.count < SPREAD_SECONDS_MAX)
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): the value is never dereferenced
         map_put(&clock->scan.per_second, second, (void *)count);
     if (count <= STORM) return 0;
     return (timed->lease * 0x9e3779b97f4a7c15u >> 20) % (lesser(timed->ttl_ms / 10, SPREAD_MAX_MS) + 1);
