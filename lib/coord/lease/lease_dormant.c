@@ -8,8 +8,6 @@
 #include "coord/store/key.h"
 #include "coord/thresholds.h"
 
-#define KEY_LEASE_DORMANT ((enum key_kind)0x90)
-
 /* The second byte of a KEY_LEASE_DORMANT row. */
 enum part {
     PART_COUNT = 'c',    /* (none) -> the number of dormant leases */

@@ -1,5 +1,6 @@
 // links: api lib support
 /* Usage and quotas stay exact while older data is counted. coord_check compares the counters with the rows. */
+#include "coord/lease/lease_dormant.h"
 #include "coord/primitive/usage/usage.h"
 #include "coord/thresholds.h"
 #include "tests/support/short_history.h"
@@ -64,11 +65,24 @@ static void a_policy_can_name_quotas_only_from_level_6(void **state)
     }
 }
 
+static void a_dormant_lease_with_actions_counts_once(void **state)
+{
+    struct coord_world *world = *state;
+    struct apply apply;
+    DO("lease.create", "{\"ttl\":\"1h\",\"on_expire\":[{\"op\":\"kv.put\",\"key\":\"a\",\"value\":\"b\"}]}");
+    struct lease_silent_item item = {world->index << LEASE_ENTRY_BITS, world->index, 1000};
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    lease_dormant_apply(&apply, &(struct lease_dormant_args){1, 1, {&item, 1}});
+    assert_true(lease_is_dormant(world->rows, item.lease));
+    expect(world, "usage.get", "{\"path\":\"/leases/\"}", "\"count\":1,");
+}
+
 int main(void)
 {
     thresholds.usage_rows = 40;
     const struct CMUnitTest tests[] = {
         COORD_TEST(older_data_is_counted_in_steps_while_it_changes),
+        COORD_TEST(a_dormant_lease_with_actions_counts_once),
         COORD_TEST(a_policy_can_name_quotas_only_from_level_6),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 
 #include "coord/access/access.h"
 #include "coord/budget.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/task_usage.h"
 #include "coord/thresholds.h"
@@ -210,7 +211,11 @@ static void tally_object(struct scan *scan, struct cursor *cursor, struct tally 
     }
     tally->bytes += bytes;
     if (!scan->space->is_data) tally->objects += bytes;
-    tally->count += bytes > 0;
+    /* The row of a dormant lease has a different name than its on_expire actions, and is counted separately. */
+    struct slice id = long_key_slice(&name);
+    uint64_t lease = 0;
+    if (scan->space->kind == KEY_LEASE) take_u64be(&id, &lease);
+    tally->count += bytes > 0 && !(lease && lease_is_dormant(scan->apply->rows, lease));
 }
 
 /* Keys are inspected one by one only in a store that is too small for an index, or that is still building it. */
