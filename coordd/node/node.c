@@ -27,6 +27,7 @@
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/member_loads.h"
+#include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/readiness.h"
 #include "coordd/node/request/authorize.h"
@@ -135,6 +136,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     requests_gone(node, gone);
     requests_keep_session(node);
     requests_propose_cancels(node);
+    observations_free_members(node);
     leader_tasks_propose(node);
     proposals_send(node);
     receipts_turn(node);

@@ -87,7 +87,7 @@ static void start_leading(struct bench *bench)
     began = now_ms();
     for (bool done = false; !done;) {
         double from = now_ms();
-        done = heartbeats_load(bench->heartbeats, bench->rows, &bench->arena, 1000, CHUNK);
+        done = heartbeats_load(bench->heartbeats, bench->leases, bench->rows, &bench->arena, 1000, CHUNK);
         arena_reset(&bench->arena);
         loaded = now_ms() - from;
         if (loaded > longest) longest = loaded;

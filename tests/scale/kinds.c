@@ -55,7 +55,7 @@ static const struct kind written[] = {
          "{'then':[{'op':'queue.enqueue','queue':'q'},{'op':'queue.claim','queue':'q','ttl':'1h'}]}"},
     {"schedules", "schedule.put", "{'schedule':'o#','queue':'q','every':'1d'}", .limit = 10000},
     {"members of one group", "group.join", "{'group':'g','id':'o#','ttl':'1h'}", "group.put",
-     .first_arguments = "{'group':'g','max_members':1000000}", .limit = 450000},
+     .first_arguments = "{'group':'g','max_members':1000000}", .limit = 465000},
     {"members of many groups", "group.join", "{'group':'o#','id':'m','ttl':'1h'}", .limit = 250000},
     {"broadcasts", "txn",
      .arguments =

@@ -2,15 +2,14 @@
 #include "coordd/node/leader/observations.h"
 
 #include "coord/primitive/group/rows/heartbeats.h"
-#include "coord/primitive/group/transitions/heartbeats_deadline.h"
+#include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/transitions/heartbeats_due.h"
 #include "coord/primitive/group/transitions/heartbeats_follow.h"
-#include "coord/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/propose.h"
 
-enum { LOAD_BATCH = 2048 /* The number of group members that a new leader loads per turn. */ };
+enum { MEMBER_BATCH = 2048 /* The number of group members that a turn loads or frees. */ };
 
 static void propose_observations(struct node *node)
 {
@@ -41,19 +40,17 @@ uint64_t observations_next_ms(struct node *node)
     return next_ms > observations->after_ms ? next_ms : observations->after_ms;
 }
 
-static void set_member_last_contact(void *heartbeats, uint64_t lease, int64_t at_ms)
+void observations_free_members(struct node *node)
 {
-    heartbeats_set_last_contact(heartbeats, lease, at_ms);
+    if (!heartbeats_free_forgotten(node->heartbeats, MEMBER_BATCH)) node_run_again(node);
 }
 
 void observations_tick(struct node *node)
 {
     struct observations *observations = &node->leader.observations;
-    bool was_loaded = heartbeats_ready(node->heartbeats);
-    bool loaded = heartbeats_load(node->heartbeats, node->rows, &node->arena, node->now_ms, LOAD_BATCH);
+    bool loaded =
+        heartbeats_load(node->heartbeats, node->leases, node->rows, &node->arena, node->now_ms, MEMBER_BATCH);
     arena_reset(&node->arena);
-    if (loaded && !was_loaded)
-        lease_clock_each_contact(node->leases, set_member_last_contact, node->heartbeats);
     if (!loaded || observations_next_ms(node) > node->now_ms) return;
     if (observations->round) {
         propose_observations(node);

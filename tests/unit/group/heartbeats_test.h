@@ -42,7 +42,8 @@ static inline uint64_t wall_ms(const struct leader *leader)
 static inline void load(struct leader *leader)
 {
     heartbeats_clock(leader->heartbeats, leader->now_ms, wall_ms(leader));
-    while (!heartbeats_load(leader->heartbeats, leader->rows, &leader->arena, leader->now_ms, 2)) {
+    while (!heartbeats_load(leader->heartbeats, leader->leases, leader->rows, &leader->arena, leader->now_ms,
+                            2)) {
     }
     heartbeats_check(leader->heartbeats);
 }

@@ -287,7 +287,8 @@ static void entries_are_followed_while_members_are_loaded(void **state)
     for (int i = 0; i < 6; i++) join(leader, (char[]){(char)('a' + i), 0}, "");
     heartbeats_stop_leading(leader->heartbeats);
     heartbeats_start_leading(leader->heartbeats);
-    assert_false(heartbeats_load(leader->heartbeats, leader->rows, &leader->arena, leader->now_ms, 2));
+    assert_false(
+        heartbeats_load(leader->heartbeats, leader->leases, leader->rows, &leader->arena, leader->now_ms, 2));
     assert_false(heartbeats_ready(leader->heartbeats));
     join(leader, "aa", "");
     join(leader, "z", "");

@@ -1,6 +1,7 @@
 #include "coord/primitive/group/operations/heartbeats_check.h"
 
 #include "base/check.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 #include "coord/primitive/group/rows/member_list.h"
@@ -28,17 +29,18 @@ static void check_live_group(const struct heartbeats *heartbeats, const struct l
 
 void heartbeats_check(const struct heartbeats *heartbeats)
 {
-    size_t alive = 0, wanting = 0, chained = 0;
+    size_t alive = 0, wanting = 0, chained = 0, bytes = 0;
     CHECK(heartbeats->leading || (!heartbeats->live_groups.count && !heartbeats->ready));
-    for (size_t i = 0; i < heartbeats->live_groups.capacity; i++)
-        for (const struct live_group *live_group = heartbeats->live_groups.slots[i].value; live_group;
-             live_group = live_group->next) {
-            check_live_group(heartbeats, live_group);
-            for (size_t k = 0; k < live_group->member_list.count; k++) {
-                alive += heartbeat_at(live_group, k)->member_status.state == MEMBER_ALIVE;
-                wanting += heartbeat_at(live_group, k)->wants != 0;
-            }
+    CHAIN_EACH (live_group, &heartbeats->groups, link) {
+        check_live_group(heartbeats, live_group);
+        bytes += live_group_bytes(live_group);
+        for (size_t k = 0; k < live_group->member_list.count; k++) {
+            alive += heartbeat_at(live_group, k)->member_status.state == MEMBER_ALIVE;
+            wanting += heartbeat_at(live_group, k)->wants != 0;
+            bytes += heartbeat_at(live_group, k)->bytes;
         }
+    }
     CHAIN_EACH (heartbeat, &heartbeats->wanting, wanting) chained++;
     CHECK(alive == heartbeats->deadlines.count && wanting == chained);
+    CHECK(heartbeats->forgotten.first || bytes == heartbeats->bytes);
 }

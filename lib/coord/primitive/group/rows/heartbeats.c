@@ -13,6 +13,7 @@ struct heartbeats *heartbeats_new(void)
 void heartbeats_free(struct heartbeats *heartbeats)
 {
     heartbeats_forget_all(heartbeats);
+    heartbeats_free_forgotten(heartbeats, SIZE_MAX);
     free(heartbeats);
 }
 

@@ -15,6 +15,7 @@ void heartbeats_free(struct heartbeats *heartbeats);
 /* Call heartbeats_load (heartbeats_follow.h) afterwards to load the members in batches, so that a new
  * leader need not wait for all of them. Nothing is known from earlier leadership terms. */
 void heartbeats_start_leading(struct heartbeats *heartbeats);
+/* Call heartbeats_free_forgotten (heartbeats_members.h) afterwards to free the members in batches. */
 void heartbeats_stop_leading(struct heartbeats *heartbeats);
 /* Returns whether this node leads and has loaded all members. */
 bool heartbeats_ready(const struct heartbeats *heartbeats);

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 #include "coord/primitive/group/rows/ranking.h"
 #include "coord/primitive/group/rows/rendezvous.h"
@@ -29,7 +30,18 @@ static struct live_group *add_live_group(struct heartbeats *heartbeats, struct s
     live_group->member_list.group = slice_of(name, group.size);
     live_group->next = map_get(&heartbeats->live_groups, hashed);
     map_put(&heartbeats->live_groups, hashed, live_group);
+    CHAIN_APPEND(&heartbeats->groups, live_group, link);
+    heartbeats->bytes += live_group_bytes(live_group);
     return live_group;
+}
+
+static void free_live_group(struct heartbeats *heartbeats, struct live_group_chain *chain,
+                            struct live_group *live_group)
+{
+    CHAIN_REMOVE(chain, live_group, link);
+    heartbeats->bytes -= live_group_bytes(live_group);
+    free(live_group->seats);
+    free(live_group);
 }
 
 static void drop_live_group(struct heartbeats *heartbeats, struct live_group *live_group)
@@ -43,8 +55,7 @@ static void drop_live_group(struct heartbeats *heartbeats, struct live_group *li
         left = first;
     }
     if (left) map_put(&heartbeats->live_groups, hashed, left);
-    free(live_group->seats);
-    free(live_group);
+    free_live_group(heartbeats, &heartbeats->groups, live_group);
 }
 
 static void exchange(struct live_group *live_group, size_t a, size_t b)
@@ -52,8 +63,8 @@ static void exchange(struct live_group *live_group, size_t a, size_t b)
     struct seat first = live_group->seats[a];
     live_group->seats[a] = live_group->seats[b];
     live_group->seats[b] = first;
-    heartbeat_at(live_group, a)->place = a;
-    heartbeat_at(live_group, b)->place = b;
+    heartbeat_at(live_group, a)->place = (uint32_t)a;
+    heartbeat_at(live_group, b)->place = (uint32_t)b;
 }
 
 /* Moves the seat one standing at a time, by exchanging it with the seat at each border. */
@@ -67,17 +78,20 @@ static void set_standing(struct live_group *live_group, struct heartbeat *heartb
         exchange(live_group, heartbeat->place, ends[member_status->standing - 1]++);
 }
 
-static void enter_live_group(struct live_group *live_group, struct heartbeat *heartbeat)
+static void enter_live_group(struct heartbeats *heartbeats, struct live_group *live_group,
+                             struct heartbeat *heartbeat)
 {
     struct member_list *member_list = &live_group->member_list;
     if (member_list->count == live_group->capacity) {
-        live_group->capacity = live_group->capacity ? live_group->capacity * 2 : 4;
+        heartbeats->bytes -= live_group_bytes(live_group);
+        live_group->capacity = live_group->capacity ? live_group->capacity * 2 : 1;
+        heartbeats->bytes += live_group_bytes(live_group);
         live_group->seats = memory_resize(live_group->seats, live_group->capacity * sizeof(struct seat));
         member_list->seats = live_group->seats;
     }
     heartbeat->live_group = live_group;
     heartbeat->member_status.standing = STANDING_EXCLUDED;
-    heartbeat->place = member_list->count++;
+    heartbeat->place = (uint32_t)member_list->count++;
     live_group->seats[heartbeat->place] = (struct seat){
         .status = &heartbeat->member_status, .begun = group_draw_begin(heartbeat->member_status.id)};
     member_list->ends[STANDING_EXCLUDED]++;
@@ -131,8 +145,9 @@ void heartbeat_acquit(struct heartbeat *heartbeat)
     heartbeat->trial = NULL;
 }
 
-static void free_beat(struct heartbeat *heartbeat)
+static void free_beat(struct heartbeats *heartbeats, struct heartbeat *heartbeat)
 {
+    heartbeats->bytes -= heartbeat->bytes;
     heartbeat_acquit(heartbeat);
     free((void *)heartbeat->member_status.metrics.data);
     free((void *)heartbeat->member_status.health_reason.data);
@@ -147,7 +162,7 @@ void heartbeats_forget(struct heartbeats *heartbeats, struct heartbeat *heartbea
     if (heartbeat->member_status.lease) map_remove(&heartbeats->by_lease, heartbeat->member_status.lease);
     unname(heartbeats, heartbeat);
     leave_live_group(heartbeats, heartbeat);
-    free_beat(heartbeat);
+    free_beat(heartbeats, heartbeat);
 }
 
 static struct slice place_text(uint8_t **at, struct slice text)
@@ -191,7 +206,7 @@ static struct heartbeat *add(struct heartbeats *heartbeats, struct live_group *l
     set_text(heartbeat, member);
     heartbeat->next = map_get(&heartbeats->by_name, hashed);
     map_put(&heartbeats->by_name, hashed, heartbeat);
-    enter_live_group(live_group, heartbeat);
+    enter_live_group(heartbeats, live_group, heartbeat);
     return heartbeat;
 }
 
@@ -222,16 +237,18 @@ struct heartbeat *heartbeats_store(struct heartbeats *heartbeats, const struct g
     return heartbeat;
 }
 
+bool heartbeats_free_forgotten(struct heartbeats *heartbeats, size_t max)
+{
+    for (struct live_group *live_group; max && (live_group = heartbeats->forgotten.first); max--) {
+        free_beat(heartbeats, heartbeat_at(live_group, --live_group->member_list.count));
+        if (!live_group->member_list.count) free_live_group(heartbeats, &heartbeats->forgotten, live_group);
+    }
+    return !heartbeats->forgotten.first;
+}
+
 void heartbeats_forget_all(struct heartbeats *heartbeats)
 {
-    for (size_t i = 0; i < heartbeats->live_groups.capacity; i++)
-        for (struct live_group *live_group = heartbeats->live_groups.slots[i].value, *next; live_group;
-             live_group = next) {
-            next = live_group->next;
-            for (size_t k = 0; k < live_group->member_list.count; k++) free_beat(heartbeat_at(live_group, k));
-            free(live_group->seats);
-            free(live_group);
-        }
+    CHAIN_SPLICE(&heartbeats->forgotten, &heartbeats->groups, link);
     map_free(&heartbeats->live_groups);
     map_free(&heartbeats->by_name);
     map_free(&heartbeats->by_lease);
@@ -270,9 +287,6 @@ void heartbeats_picked(struct heartbeats *heartbeats, struct slice group, struct
 size_t heartbeats_count(const struct heartbeats *heartbeats)
 {
     size_t count = 0;
-    for (size_t i = 0; i < heartbeats->live_groups.capacity; i++)
-        for (const struct live_group *live_group = heartbeats->live_groups.slots[i].value; live_group;
-             live_group = live_group->next)
-            count += live_group->member_list.count;
+    CHAIN_EACH (live_group, &heartbeats->groups, link) count += live_group->member_list.count;
     return count;
 }

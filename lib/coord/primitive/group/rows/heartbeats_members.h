@@ -24,7 +24,10 @@ void heartbeats_forget(struct heartbeats *heartbeats, struct heartbeat *heartbea
  * and its timer. */
 struct heartbeat *heartbeats_store(struct heartbeats *heartbeats, const struct group *group,
                                    const struct member *member);
+/* Removes all members in constant time. heartbeats_free_forgotten then frees up to `max` of them, and returns true
+ * once none is left. */
 void heartbeats_forget_all(struct heartbeats *heartbeats);
+bool heartbeats_free_forgotten(struct heartbeats *heartbeats, size_t max);
 /* Returns NULL if no member of the group is alive or suspect. */
 const struct member_list *heartbeats_members(const struct heartbeats *heartbeats, struct slice group);
 /* Returns NULL if the member is not in its group's list. */

@@ -21,9 +21,22 @@
 enum { GAPS_KEPT = 32, REPORTERS_KEPT = 1000 };
 enum { HEARTBEAT_EWMA = 16 /* Each heartbeat has a weight of 1/16 in the moving averages. */ };
 
+/* The rules by which silent members become suspect, under one or more versions of a group's settings. */
+struct suspicion {
+    uint64_t suspect_ms; /* The longest fixed timeout, or 0. */
+    uint64_t phi;        /* The highest threshold of the phi detector, or 0 if no version uses that. */
+    bool by_ttl;         /* A version derives its fixed timeout from the member's TTL. */
+    bool is_fixed;       /* A version uses the fixed timeout even if phi is known. */
+};
+
 struct live_group { /* The in-memory state of one group. */
     struct member_list member_list;
     struct live_group *next; /* The next group whose name has the same hash. */
+    CHAIN_LINK(live_group) link;
+    /* A member keeps the longest timeout since its last heartbeat, which gave it its interval. `version` counts the
+     * changes of the rules. `previous` has those of the version before, and `older` all earlier ones. */
+    uint64_t version;
+    struct suspicion previous, older;
     struct seat *seats;
     size_t capacity;
     uint64_t turn, probe_turn; /* `turn` counts picks. A probe is allowed from probe_turn on. */
@@ -50,13 +63,12 @@ struct heartbeat {
     struct member_status member_status;
     struct heartbeat *next; /* The next member whose name has the same hash. */
     struct live_group *live_group;
-    size_t place;
+    uint32_t place;
+    uint32_t bytes;      /* Its part of heartbeats.bytes. */
     void *text;          /* The storage for the tag hashes, ID, zone, address and version. */
     uint64_t contact_ms; /* The last heartbeat, or the time that counts as the last contact. */
     uint64_t heard_ms;   /* The last heartbeat that this leader received, or 0. */
-    /* The timeout under the settings from which the member got its heartbeat interval. It remains the
-     * minimum until the next heartbeat. */
-    uint64_t granted_ms;
+    uint64_t version;    /* That of its group at the last heartbeat. */
     /* The number of intervals between heartbeats, and 16 times their moving average and variance. */
     uint64_t intervals, mean16, variance16;
     /* The number of heartbeats in a row that reported the same health, different from the logged one. */
@@ -77,7 +89,9 @@ struct heartbeats {
     bool leading, ready;
     struct key from; /* The cursor of heartbeats_load. */
     uint64_t now_ms, time_ms;
-    struct map by_lease, by_name, live_groups; /* by_name is keyed by group and member ID. */
+    struct map by_lease, by_name, live_groups;             /* by_name is keyed by group and member ID. */
+    CHAIN(live_group_chain, live_group) groups, forgotten; /* The latter wait to be freed. */
+    size_t bytes;
     struct heap deadlines;
     CHAIN(heartbeat_chain, heartbeat) wanting;
     struct gap gaps[GAPS_KEPT]; /* Sorted by increasing time and decreasing length. */

@@ -1,5 +1,6 @@
 #include "coord/primitive/group/transitions/heartbeats_deadline.h"
 
+#include "base/min_max.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 
 enum {
@@ -30,16 +31,47 @@ static uint64_t thousandths_of_sigma(uint64_t phi10)
     return at[whole] + (at[whole + 1] - at[whole]) * (phi10 % 10) / 10;
 }
 
+static struct suspicion suspicion_of(const struct group_config *config)
+{
+    bool is_fixed = config->detector != DETECTOR_PHI;
+    return (struct suspicion){config->suspect_ms, is_fixed ? 0 : config->phi, !config->suspect_ms, is_fixed};
+}
+
+static struct suspicion longer_of(struct suspicion a, struct suspicion b)
+{
+    return (struct suspicion){larger(a.suspect_ms, b.suspect_ms), larger(a.phi, b.phi), a.by_ttl || b.by_ttl,
+                              a.is_fixed || b.is_fixed};
+}
+
+void live_group_configure(struct live_group *live_group, const struct group_config *config)
+{
+    struct suspicion old = suspicion_of(&live_group->member_list.config), new = suspicion_of(config);
+    live_group->member_list.config = *config;
+    if (old.suspect_ms == new.suspect_ms && old.phi == new.phi) return;
+    live_group->older = longer_of(live_group->older, live_group->previous);
+    live_group->previous = old;
+    live_group->version++;
+}
+
+/* Returns how long the member may be silent under these rules. */
+static uint64_t timeout_ms(const struct heartbeat *heartbeat, struct suspicion rules)
+{
+    uint64_t by_ttl_ms = rules.by_ttl ? heartbeat->member_status.ttl_ms * 2 / 3 + SUSPECT_MARGIN_MS : 0;
+    uint64_t fixed_ms = larger(rules.suspect_ms, by_ttl_ms);
+    if (!rules.phi || heartbeat->intervals < INTERVALS_ENOUGH) return fixed_ms;
+    uint64_t sigma_ms = larger(root(heartbeat->variance16 / HEARTBEAT_EWMA), SIGMA_MIN_MS);
+    uint64_t phi_ms = heartbeat->mean16 / HEARTBEAT_EWMA + sigma_ms * thousandths_of_sigma(rules.phi) / 1000;
+    return larger(phi_ms, rules.is_fixed ? fixed_ms : 0);
+}
+
 uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat)
 {
-    const struct group_config *config = &heartbeat->live_group->member_list.config;
-    if (config->detector == DETECTOR_PHI && heartbeat->intervals >= INTERVALS_ENOUGH) {
-        uint64_t sigma_ms = root(heartbeat->variance16 / HEARTBEAT_EWMA);
-        if (sigma_ms < SIGMA_MIN_MS) sigma_ms = SIGMA_MIN_MS;
-        return heartbeat->mean16 / HEARTBEAT_EWMA + sigma_ms * thousandths_of_sigma(config->phi) / 1000;
-    }
-    return config->suspect_ms ? config->suspect_ms
-                              : heartbeat->member_status.ttl_ms * 2 / 3 + SUSPECT_MARGIN_MS;
+    const struct live_group *live_group = heartbeat->live_group;
+    uint64_t span_ms = timeout_ms(heartbeat, suspicion_of(&live_group->member_list.config));
+    uint64_t changes = live_group->version - heartbeat->version;
+    if (changes > 0) span_ms = larger(span_ms, timeout_ms(heartbeat, live_group->previous));
+    if (changes > 1) span_ms = larger(span_ms, timeout_ms(heartbeat, live_group->older));
+    return span_ms;
 }
 
 /* Returns the longest stall that ended at since_ms or later. */
@@ -52,9 +84,8 @@ static uint64_t longest_gap_ms(const struct heartbeats *heartbeats, uint64_t sin
 
 uint64_t heartbeat_deadline_ms(const struct heartbeats *heartbeats, const struct heartbeat *heartbeat)
 {
-    uint64_t span_ms = heartbeat_span_ms(heartbeat);
-    if (span_ms < heartbeat->granted_ms) span_ms = heartbeat->granted_ms;
-    return heartbeat->contact_ms + span_ms + longest_gap_ms(heartbeats, heartbeat->contact_ms);
+    return heartbeat->contact_ms + heartbeat_span_ms(heartbeat) +
+           longest_gap_ms(heartbeats, heartbeat->contact_ms);
 }
 
 void heartbeat_schedule(struct heartbeats *heartbeats, struct heartbeat *heartbeat)

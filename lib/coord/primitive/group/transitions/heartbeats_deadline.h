@@ -9,7 +9,11 @@
 #include "coord/primitive/group/group.h"
 
 struct heartbeat;
+struct group_config;
+struct live_group;
 
+/* Replaces the settings of a group, in constant time. No member becomes suspect earlier because of it. */
+void live_group_configure(struct live_group *live_group, const struct group_config *config);
 /* Returns how long the member may be silent before it becomes suspect. */
 uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat);
 /* Returns when the member becomes suspect unless it sends a heartbeat. */

@@ -3,14 +3,19 @@
 #include "coord/primitive/group/rows/heartbeats_state.h"
 #include "coord/primitive/group/transitions/heartbeats_deadline.h"
 
+enum {
+    EARLY_TIMERS_MAX = 512 /* The most timers of members that are not silent which one call sets again. */
+};
+
 uint64_t heartbeats_next_ms(struct heartbeats *heartbeats)
 {
     struct timer *first;
     if (heartbeats->wanting.first) return 0;
-    while ((first = heap_first(&heartbeats->deadlines)) && first->at_ms <= heartbeats->now_ms) {
+    for (size_t early = 0; (first = heap_first(&heartbeats->deadlines)) && first->at_ms <= heartbeats->now_ms;
+         early++) {
         struct heartbeat *heartbeat = CONTAINER_OF(first, struct heartbeat, deadline);
         uint64_t deadline_ms = heartbeat_deadline_ms(heartbeats, heartbeat);
-        if (deadline_ms <= first->at_ms) break;
+        if (deadline_ms <= first->at_ms || early == EARLY_TIMERS_MAX) break;
         heap_set(&heartbeats->deadlines, first, deadline_ms);
     }
     return first ? first->at_ms : UINT64_MAX;
@@ -44,7 +49,7 @@ static struct observe_item take_wish(struct heartbeats *heartbeats, struct heart
 
 size_t heartbeats_due(struct heartbeats *heartbeats, uint64_t by_ms, struct observe_item *items, size_t max)
 {
-    size_t count = 0;
+    size_t count = 0, early = 0;
     while (count < max && heartbeats->wanting.first)
         items[count++] = take_wish(heartbeats, heartbeats->wanting.first);
     for (struct timer *first;
@@ -52,6 +57,7 @@ size_t heartbeats_due(struct heartbeats *heartbeats, uint64_t by_ms, struct obse
         struct heartbeat *heartbeat = CONTAINER_OF(first, struct heartbeat, deadline);
         uint64_t deadline_ms = heartbeat_deadline_ms(heartbeats, heartbeat);
         bool silent = deadline_ms <= by_ms;
+        if (!silent && early++ == EARLY_TIMERS_MAX) break;
         if (silent) items[count++] = item_of(heartbeat, OBSERVED_SILENT, 0);
         /* The member leaves the heap when it becomes suspect. If the proposal is ignored, it is due again
          * later. */

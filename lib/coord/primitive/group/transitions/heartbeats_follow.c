@@ -1,6 +1,8 @@
 #include "coord/primitive/group/transitions/heartbeats_follow.h"
 
+#include "coord/lease/lease_clock.h"
 #include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 #include "coord/primitive/group/rows/member_list.h"
@@ -23,6 +25,7 @@ static void heartbeats_load_member(struct heartbeats *heartbeats, struct group *
     if (turned) heartbeat_turned(heartbeats, heartbeat);
     if (rejoined) heartbeat_begin(heartbeats, heartbeat, now_ms);
     heartbeat_look(heartbeats, heartbeat, now_ms);
+    heartbeat_count_bytes(heartbeats, heartbeat);
 }
 
 static void heartbeats_read_member(struct heartbeats *heartbeats, struct apply *reading,
@@ -45,20 +48,11 @@ static void heartbeats_read_group(struct heartbeats *heartbeats, struct apply *r
     struct live_group *live_group = heartbeats_find_group(heartbeats, group_name);
     if (!live_group) return;
     group_load(&group, reading, group_name);
-    // NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): different padding only resets the timers.
-    if (memcmp(&live_group->member_list.config, &group.config, sizeof group.config) == 0) return;
-    for (size_t i = 0; i < live_group->member_list.count; i++) {
-        struct heartbeat *heartbeat = heartbeat_at(live_group, i);
-        uint64_t span_ms = heartbeat_span_ms(heartbeat);
-        if (heartbeat->granted_ms < span_ms) heartbeat->granted_ms = span_ms;
-    }
-    live_group->member_list.config = group.config;
-    for (size_t i = 0; i < live_group->member_list.count; i++)
-        heartbeat_schedule(heartbeats, heartbeat_at(live_group, i));
+    live_group_configure(live_group, &group.config);
 }
 
-bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct arena *arena, uint64_t now_ms,
-                     size_t max)
+bool heartbeats_load(struct heartbeats *heartbeats, struct lease_clock *leases, struct rows *rows,
+                     struct arena *arena, uint64_t now_ms, size_t max)
 {
     struct apply reading = {.rows = rows, .arena = arena, .time_ms = heartbeats->time_ms};
     struct group group = {0};
@@ -70,6 +64,9 @@ bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct ar
         if (member.state != MEMBER_ALIVE && member.state != MEMBER_SUSPECT) continue;
         if (!group.apply || !slice_equal(name, group.name)) group_load(&group, &reading, name);
         heartbeats_load_member(heartbeats, &group, &member, now_ms);
+        int64_t at_ms;
+        if (member.lease && lease_clock_last_contact(leases, member.lease, &at_ms))
+            heartbeats_set_last_contact(heartbeats, member.lease, at_ms);
     }
     return heartbeats->ready;
 }

@@ -5,9 +5,11 @@
 
 #include "coord/primitive/group/group.h"
 
-/* Loads up to `max` more members, which counts as a contact with each. Returns true once all are loaded. */
-bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct arena *arena, uint64_t now_ms,
-                     size_t max);
+struct lease_clock;
+
+/* Loads up to `max` more members, each with the last contact of its lease. Returns true once all are loaded. */
+bool heartbeats_load(struct heartbeats *heartbeats, struct lease_clock *leases, struct rows *rows,
+                     struct arena *arena, uint64_t now_ms, size_t max);
 /* The leader calls this after each applied entry. It reloads the members and groups that the events name,
  * and counts a heartbeat for each member whose lease the entry touched. */
 void heartbeats_follow(struct heartbeats *heartbeats, struct rows *rows, struct arena *arena,

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "coord/primitive/group/contract/group_arguments.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 #include "coord/primitive/group/rows/member_list.h"
@@ -23,7 +24,8 @@ void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
     heartbeat_acquit(heartbeat);
     heartbeat->reported_silent = false;
     heartbeat->contact_ms = now_ms;
-    heartbeat->heard_ms = heartbeat->granted_ms = 0;
+    heartbeat->heard_ms = 0;
+    heartbeat->version = heartbeat->live_group->version;
     heartbeat->intervals = heartbeat->mean16 = heartbeat->variance16 = heartbeat->streak = 0;
     member_status->reported_ms = member_status->load = member_status->inflight = member_status->capacity =
         member_status->health = member_status->picks = 0;
@@ -101,13 +103,14 @@ static void take_note(struct heartbeats *heartbeats, struct heartbeat *heartbeat
     if (note.stalled) note.health = HEALTH_STALLED;
     if (note.health || note.health_reason.size) keep_copy(&member_status->health_reason, note.health_reason);
     if (note.health) hear_health(heartbeats, heartbeat, note.health);
+    heartbeat_count_bytes(heartbeats, heartbeat);
 }
 
 void heartbeats_hear(struct heartbeats *heartbeats, uint64_t lease, uint64_t arrived_ms, struct slice note)
 {
     struct heartbeat *heartbeat = lease ? map_get(&heartbeats->by_lease, lease) : NULL;
     if (!heartbeat) return;
-    heartbeat->granted_ms = 0;
+    heartbeat->version = heartbeat->live_group->version;
     if (heartbeat->heard_ms && arrived_ms > heartbeat->heard_ms)
         count_interval(heartbeat, arrived_ms - heartbeat->heard_ms);
     if (arrived_ms > heartbeat->heard_ms) heartbeat->heard_ms = arrived_ms;

@@ -1,6 +1,7 @@
 #include "coord/primitive/group/transitions/heartbeats_report.h"
 
 #include "base/memory.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
 
@@ -73,6 +74,7 @@ bool heartbeats_report(struct heartbeats *heartbeats, struct slice group, struct
     trial->failed += failed;
     hear_reporter(trial, reporter, ok, failed, config->eject_percent);
     judge(heartbeats, heartbeat);
+    heartbeat_count_bytes(heartbeats, heartbeat);
     return true;
 }
 
