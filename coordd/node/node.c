@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/min_max.h"
 #include "coord/primitive/group/rows/heartbeats.h"
+#include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/transitions/heartbeats_deadline.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/node/applying.h"
@@ -27,7 +28,6 @@
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/member_loads.h"
-#include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/succession.h"
 #include "coordd/node/readiness.h"
 #include "coordd/node/request/authorize.h"
@@ -110,6 +110,15 @@ static void supply_entries(struct node *node)
     }
 }
 
+/* A leader that steps down leaves its leases and group members in memory, because they may be millions. */
+static void free_earlier_terms(struct node *node)
+{
+    enum { BATCH = 1024 };
+    if (!lease_clock_free_forgotten(node->leases, BATCH) ||
+        !heartbeats_free_forgotten(node->heartbeats, BATCH))
+        node_run_again(node);
+}
+
 static void step(struct node *node, struct mail mail, const struct peer_frame *frames)
 {
     suspension_begin_turn(node);
@@ -136,7 +145,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     requests_gone(node, gone);
     requests_keep_session(node);
     requests_propose_cancels(node);
-    observations_free_members(node);
+    free_earlier_terms(node);
     leader_tasks_propose(node);
     proposals_send(node);
     receipts_turn(node);

@@ -9,6 +9,7 @@
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
+#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
@@ -51,7 +52,7 @@ static void update_accounts(const struct node *node)
     for (size_t i = 0; i < LANES; i++) writes += node->request.admission.lanes[i].waiting.count;
     resource_set_used(RESOURCE_WRITE_QUEUE, writes);
     resource_set_used(RESOURCE_READ_QUEUE, node->request.reads.queue.count);
-    resource_set_used(RESOURCE_LEASES, lease_clock_count(node->leases));
+    resource_set_used(RESOURCE_LEASES, lease_capacity_used(node));
     resource_set_used(RESOURCE_PROPOSALS, node->request.proposals.count);
     resource_set_used(RESOURCE_JWT_CHECKS, node->request.jwt_callers.queued);
     resource_set_used(RESOURCE_WRITE_BUFFERS, state_buffer_bytes(node->contents.state));

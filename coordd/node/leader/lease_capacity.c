@@ -4,6 +4,7 @@
 #include "base/resource.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/primitive/diagnosis/symptom.h"
+#include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coordd/node/context.h"
 
 /* A request for a grant has the arguments `ttl` and `lease`, and gets an implicit lease unless it names one. */
@@ -22,15 +23,22 @@ static bool may_create_lease(const struct operation *operation, const void *args
            record_field(record, SLICE("lease")) && !record_number(record, args, "lease");
 }
 
+size_t lease_capacity_used(const struct node *node)
+{
+    enum {
+        MEMBER_BYTES_PER_LEASE = 176
+    }; /* It is less than the row allows for a lease, which leaves a reserve. */
+    return lease_clock_count(node->leases) + heartbeats_bytes(node->heartbeats) / MEMBER_BYTES_PER_LEASE;
+}
+
 bool lease_capacity_rejects(const struct node *node, const struct operation *operation, const void *args)
 {
-    return lease_clock_count(node->leases) >= resource_limit(RESOURCE_LEASES) &&
-           may_create_lease(operation, args);
+    return lease_capacity_used(node) >= resource_limit(RESOURCE_LEASES) && may_create_lease(operation, args);
 }
 
 void lease_capacity_report(struct node *node, struct symptom_report *report)
 {
-    size_t count = lease_clock_count(node->leases), limit = resource_limit(RESOURCE_LEASES);
+    size_t count = lease_capacity_used(node), limit = resource_limit(RESOURCE_LEASES);
     if (count >= limit - limit / 4)
         SYMPTOM(report, &node->turn, FINDING_CAPACITY_LOW,
                 "has %zu leases in memory, and rejects new ones at %zu.", count, limit);

@@ -7,6 +7,8 @@
 struct node;
 struct symptom_report;
 
+/* Counts the leases in memory. The memory of group members counts as further leases. */
+size_t lease_capacity_used(const struct node *node);
 /* Returns true if the leader is full and the command may create a lease. */
 bool lease_capacity_rejects(const struct node *node, const struct operation *operation, const void *args);
 /* Warns when the leader is three quarters full. */

@@ -2,14 +2,13 @@
 #include "coordd/node/leader/observations.h"
 
 #include "coord/primitive/group/rows/heartbeats.h"
-#include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/transitions/heartbeats_due.h"
 #include "coord/primitive/group/transitions/heartbeats_follow.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/propose.h"
 
-enum { MEMBER_BATCH = 2048 /* The number of group members that a turn loads or frees. */ };
+enum { LOAD_BATCH = 512 /* The number of group members that a new leader loads per turn. */ };
 
 static void propose_observations(struct node *node)
 {
@@ -40,16 +39,11 @@ uint64_t observations_next_ms(struct node *node)
     return next_ms > observations->after_ms ? next_ms : observations->after_ms;
 }
 
-void observations_free_members(struct node *node)
-{
-    if (!heartbeats_free_forgotten(node->heartbeats, MEMBER_BATCH)) node_run_again(node);
-}
-
 void observations_tick(struct node *node)
 {
     struct observations *observations = &node->leader.observations;
     bool loaded =
-        heartbeats_load(node->heartbeats, node->leases, node->rows, &node->arena, node->now_ms, MEMBER_BATCH);
+        heartbeats_load(node->heartbeats, node->leases, node->rows, &node->arena, node->now_ms, LOAD_BATCH);
     arena_reset(&node->arena);
     if (!loaded || observations_next_ms(node) > node->now_ms) return;
     if (observations->round) {

@@ -20,8 +20,6 @@ struct observations {
 
 void observations_reset(struct node *node);
 void observations_tick(struct node *node);
-/* Frees some of the members of an earlier leadership term. Call it in each turn, also on a follower. */
-void observations_free_members(struct node *node);
 /* Returns when observations_tick has work: 0 for immediately, UINT64_MAX if it waits for an event. */
 uint64_t observations_next_ms(struct node *node);
 void observations_round_confirmed(struct node *node, uint64_t round);

@@ -25,24 +25,36 @@ struct lease_clock *lease_clock_new(uint64_t heartbeat_ms)
     return clock;
 }
 
+bool lease_clock_free_forgotten(struct lease_clock *clock, size_t max)
+{
+    struct map *leases = &clock->forgotten;
+    for (; max && leases->capacity; max--) free(leases->slots[--leases->capacity].value);
+    if (!leases->capacity) map_free(leases);
+    return !leases->capacity;
+}
+
+/* If the leases of the previous term are still being freed, this term was too short to load many. */
 void lease_clock_stop_leading(struct lease_clock *clock)
 {
-    for (size_t i = 0; i < clock->leases.capacity; i++) {
-        struct timed_lease *timed = clock->leases.slots[i].value;
-        free(timed);
+    struct map later = clock->leases;
+    if (clock->forgotten.capacity > later.capacity) {
+        later = clock->forgotten;
+        clock->forgotten = clock->leases;
     }
-    map_free(&clock->leases);
+    lease_clock_free_forgotten(clock, SIZE_MAX);
     heap_free(&clock->deadlines);
     heap_free(&clock->looks);
     heap_free(&clock->candidates);
     buffer_free(&clock->heard);
     map_free(&clock->scan.per_second);
-    *clock = (struct lease_clock){.heartbeat_ms = clock->heartbeat_ms, .confirmed_ms = clock->confirmed_ms};
+    *clock = (struct lease_clock){
+        .heartbeat_ms = clock->heartbeat_ms, .confirmed_ms = clock->confirmed_ms, .forgotten = later};
 }
 
 void lease_clock_free(struct lease_clock *clock)
 {
     lease_clock_stop_leading(clock);
+    lease_clock_free_forgotten(clock, SIZE_MAX);
     free(clock);
 }
 
@@ -301,6 +313,13 @@ bool lease_clock_is_long(const struct lease_clock *clock, uint64_t lease)
 {
     const struct timed_lease *timed = map_get(&clock->leases, lease);
     return timed && timed->ttl_ms > thresholds.short_lease_ms;
+}
+
+bool lease_clock_last_contact(struct lease_clock *clock, uint64_t lease, int64_t *at_ms)
+{
+    const struct timed_lease *timed = timed_fetch(clock, lease);
+    if (timed) *at_ms = (int64_t)timed->over_ms - (int64_t)timed->ttl_ms;
+    return timed && !timed->expiring;
 }
 
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms)

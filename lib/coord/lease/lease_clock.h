@@ -29,6 +29,8 @@ void lease_clock_free(struct lease_clock *clock);
 void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
                                uint64_t term, uint64_t now_ms);
 void lease_clock_stop_leading(struct lease_clock *clock); /* Step 6. */
+/* Frees up to `max` leases of an earlier term, and returns true once none is left. */
+bool lease_clock_free_forgotten(struct lease_clock *clock, size_t max);
 bool lease_clock_is_leading(const struct lease_clock *clock);
 /* Call this when the rows that lease_clock_start_leading was given have been replaced. */
 void lease_clock_set_rows(struct lease_clock *clock, struct rows *rows);
@@ -103,6 +105,8 @@ void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 uint64_t lease_clock_generation(struct lease_clock *clock, uint64_t lease);
 /* Whether the TTL of a lease in memory is so long that it may have been dormant. */
 bool lease_clock_is_long(const struct lease_clock *clock, uint64_t lease);
+/* Loads the lease, and finds the time from which its TTL counts. Returns false if it has ended or is expiring. */
+bool lease_clock_last_contact(struct lease_clock *clock, uint64_t lease, int64_t *at_ms);
 /* Step 8. A new leader shortens a loaded lease that it knows was not renewed after at_ms, which may be negative. */
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
 /* Records that the open read round may renew the lease. Returns false if the lease has ended. */

@@ -43,6 +43,8 @@ struct lease_clock {
     bool leading;
     unsigned haste; /* see silence_of */
     struct map leases;
+    struct map
+        forgotten; /* Those of an earlier term. Its capacity counts the slots that are yet to be freed. */
     struct heap deadlines, looks, candidates;
     struct rows *rows;
     uint64_t began_ms, began_time_ms; /* The start of the term, and the lease time at that moment. */
