@@ -143,6 +143,16 @@ static bool run_round(uint64_t began_ms, const char *what)
 #define RUN_UNTIL(condition)                                                                                 \
     for (uint64_t began_ms = fake.clock.now_ms; !(condition);) run_round(began_ms, #condition)
 
+int64_t cluster_uncounted_bytes(void)
+{
+    int64_t bytes = meter_uncounted_bytes();
+    for (struct host *host = hosts; host < hosts + NODES && host->node; host++) {
+        const struct map *copy = &host->node->leader.contacts.times;
+        if (copy->count <= CONTACTS_MAX) bytes -= (int64_t)(copy->capacity * sizeof *copy->slots);
+    }
+    return bytes;
+}
+
 uint64_t cluster_take_longest_turn(void)
 {
     uint64_t steps = longest_turn;

@@ -26,6 +26,8 @@ struct call_chain cluster_call(struct call_chain calls);
 uint64_t cluster_applied(void);
 /* Counts the rows of the first node, except for the history. */
 uint64_t cluster_count_rows(void);
+/* Like meter_uncounted_bytes, without the copies of the leases' last renewals, which have a fixed limit. */
+int64_t cluster_uncounted_bytes(void);
 /* Returns the most steps (meter.h) that a turn or a start has taken since the last call. */
 uint64_t cluster_take_longest_turn(void);
 

@@ -3,8 +3,10 @@
 
 #include "base/heap.h"
 #include "base/map.h"
+#include "base/min_max.h"
 #include "base/resource.h"
 #include "coord/store/rows.h"
+#include "coordd/node/leader/contacts.h"
 #include "storage/snapshot/snapshot.h"
 #include "tests/unit/node/fake/wrap.h"
 
@@ -74,6 +76,35 @@ FAKE(enum intake_result, snapshot_intake_chunk, struct snapshot_intake *intake, 
     enum intake_result result = REAL(snapshot_intake_chunk)(intake, number, chunk);
     stores_chunk = false;
     return result;
+}
+
+/* A copy of the leases' last renewals is processed in one turn. It has a fixed limit, far above a small cluster's size. */
+static void forgive_copy(uint64_t before)
+{
+    enum { STEPS_PER_LEASE = 20 };
+    steps -= lesser(steps - before, (uint64_t)STEPS_PER_LEASE * CONTACTS_MAX);
+}
+
+FAKE(void, contacts_receive_copy, struct node *node, uint64_t from, const struct wire_contacts *copy)
+{
+    uint64_t before = steps;
+    REAL(contacts_receive_copy)(node, from, copy);
+    forgive_copy(before);
+}
+
+FAKE(void, contacts_rebuild, struct node *node)
+{
+    uint64_t before = steps;
+    REAL(contacts_rebuild)(node);
+    forgive_copy(before);
+}
+
+FAKE(bool, contacts_start_leading, struct node *node)
+{
+    uint64_t before = steps;
+    bool known = REAL(contacts_start_leading)(node);
+    forgive_copy(before);
+    return known;
 }
 
 uint64_t meter_steps(void)

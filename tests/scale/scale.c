@@ -1,10 +1,10 @@
 /* scale COUNT [KIND] compares clusters with COUNT objects and with a tenth of them. README.md has the rule. */
 #include "base/min_max.h"
 #include "base/resource.h"
+#include "coord/thresholds.h"
 #include "coordd/process/log.h"
 #include "tests/scale/cluster.h"
 #include "tests/scale/kinds.h"
-#include "tests/scale/meter.h"
 #include "tests/unit/node/fake/node.h"
 #include "tests/unit/storage/storage_test.h"
 
@@ -30,7 +30,7 @@ struct cost {
 static void settle_and_record(struct cost *cost)
 {
     cluster_settle();
-    *cost = (struct cost){meter_uncounted_bytes(), (int64_t)cluster_take_longest_turn()};
+    *cost = (struct cost){cluster_uncounted_bytes(), (int64_t)cluster_take_longest_turn()};
 }
 
 /* The heap has an index of the log, which is limited by the log's size. Both clusters thus get equally long logs. */
@@ -39,6 +39,7 @@ static void run_phases(const struct kind *kind, size_t count, size_t entries, co
 {
     fake_reset();
     memory_set_limit(MEMORY_BYTES);
+    thresholds.loaded_leases = 256; /* A large slice would hide cheaper work for every lease. */
     cluster_start(directory);
     kind_create(kind, count);
     kind_pad_log(entries);
