@@ -229,9 +229,9 @@ struct heartbeat *heartbeats_store(struct heartbeats *heartbeats, const struct g
     member_status->weight = live_group->seats[heartbeat->place].weight = member->weight;
     if (member->weight > live_group->member_list.weight_most)
         live_group->member_list.weight_most = member->weight;
-    member_status->state = member->state;
+    member_status->state = (uint8_t)member->state;
     member_status->ttl_ms = member->ttl_ms;
-    member_status->logged_health = member->stalled ? HEALTH_STALLED : member->health;
+    member_status->logged_health = (uint8_t)(member->stalled ? HEALTH_STALLED : member->health);
     member_status->draining = member->draining;
     set_standing(live_group, heartbeat, member_standing(member, group->apply->time_ms));
     return heartbeat;

@@ -35,7 +35,7 @@ struct live_group { /* The in-memory state of one group. */
     CHAIN_LINK(live_group) link;
     /* A member keeps the longest timeout since its last heartbeat, which gave it its interval. `version` counts the
      * changes of the rules. `previous` has those of the version before, and `older` all earlier ones. */
-    uint64_t version;
+    uint32_t version;
     struct suspicion previous, older;
     struct seat *seats;
     size_t capacity;
@@ -68,17 +68,19 @@ struct heartbeat {
     void *text;          /* The storage for the tag hashes, ID, zone, address and version. */
     uint64_t contact_ms; /* The last heartbeat, or the time that counts as the last contact. */
     uint64_t heard_ms;   /* The last heartbeat that this leader received, or 0. */
-    uint64_t version;    /* That of its group at the last heartbeat. */
+    uint32_t version;    /* That of its group at the last heartbeat. */
     /* The number of intervals between heartbeats, and 16 times their moving average and variance. */
-    uint64_t intervals, mean16, variance16;
+    uint32_t intervals;
+    uint64_t mean16, variance16;
     /* The number of heartbeats in a row that reported the same health, different from the logged one. */
-    uint64_t streak;
+    uint32_t streak;
+    uint32_t probes; /* Those of the current probe window. */
     struct timer deadline;
     bool reported_silent; /* The member was reported as silent, and the timer is set to report it again. */
     unsigned wants;       /* The pending proposals, as bits of enum wanted. */
     CHAIN_LINK(heartbeat) wanting;
     struct trial *trial;
-    uint64_t probing_ms, probes; /* The start of the current probe window, and its probes. */
+    uint64_t probing_ms; /* The start of the current probe window. */
 };
 
 struct gap {

@@ -10,16 +10,18 @@ struct member_calls { /* The counters wrap at 2^32. They are small because membe
 };
 struct member_status {
     struct slice id, zone;
-    uint64_t token, lease, weight, state, ttl_ms;
-    uint64_t logged_health; /* The health in the member's row. */
+    uint64_t token, lease, weight, ttl_ms;
     enum standing standing; /* As of the last entry about the member. */
-    uint64_t ejected_ms, half_open_ms;
+    uint8_t state;
+    uint8_t logged_health; /* The health in the member's row. */
+    uint8_t health;        /* The health in its latest report. */
     bool draining;
+    uint64_t ejected_ms, half_open_ms;
     struct slice address, version;
     struct list tag_hashes; /* uint64_t. The tags themselves can take 8 KiB per member. */
     /* The next fields come from the member's latest report. */
-    uint64_t reported_ms; /* Milliseconds since 1970, or 0 if this leader has had no report. */
-    uint64_t load, inflight, capacity, health; /* The first three are stored as in coord/codec/fraction.h. */
+    uint64_t reported_ms;              /* Milliseconds since 1970, or 0 if this leader has had no report. */
+    uint64_t load, inflight, capacity; /* These are stored as in coord/codec/fraction.h. */
     struct slice metrics, health_reason;
     uint64_t picks;            /* The number of picks since that report. */
     struct member_calls calls; /* Counted since the member joined or this leader's term began. */

@@ -68,7 +68,7 @@ uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat)
 {
     const struct live_group *live_group = heartbeat->live_group;
     uint64_t span_ms = timeout_ms(heartbeat, suspicion_of(&live_group->member_list.config));
-    uint64_t changes = live_group->version - heartbeat->version;
+    uint32_t changes = live_group->version - heartbeat->version;
     if (changes > 0) span_ms = larger(span_ms, timeout_ms(heartbeat, live_group->previous));
     if (changes > 1) span_ms = larger(span_ms, timeout_ms(heartbeat, live_group->older));
     return span_ms;

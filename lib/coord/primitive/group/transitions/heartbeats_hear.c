@@ -26,9 +26,11 @@ void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
     heartbeat->contact_ms = now_ms;
     heartbeat->heard_ms = 0;
     heartbeat->version = heartbeat->live_group->version;
-    heartbeat->intervals = heartbeat->mean16 = heartbeat->variance16 = heartbeat->streak = 0;
+    heartbeat->intervals = heartbeat->streak = 0;
+    heartbeat->mean16 = heartbeat->variance16 = 0;
     member_status->reported_ms = member_status->load = member_status->inflight = member_status->capacity =
-        member_status->health = member_status->picks = 0;
+        member_status->picks = 0;
+    member_status->health = 0;
     member_status->calls = (struct member_calls){0};
     keep_copy(&member_status->metrics, (struct slice){0});
     keep_copy(&member_status->health_reason, (struct slice){0});
@@ -70,7 +72,7 @@ static void hear_health(struct heartbeats *heartbeats, struct heartbeat *heartbe
     struct member_status *member_status = &heartbeat->member_status;
     bool keeps_failing = health >= HEALTH_FAIL && member_status->health >= HEALTH_FAIL;
     heartbeat->streak = health == member_status->health || keeps_failing ? heartbeat->streak + 1 : 1;
-    member_status->health = health;
+    member_status->health = (uint8_t)health;
     if (health == member_status->logged_health) {
         heartbeat->streak = 0;
         heartbeat_want_no_more(heartbeats, heartbeat, WANTS_HEALTH);
