@@ -11,7 +11,7 @@ enum { KINDS_MAX = 256, BATCH = 128 };
 
 #define ACL "'acl':[{'permissions':31,'scheme':'world','id':'anyone'}]"
 #define ZNODE(mode) "{'session':'%','connection':$,'requests':[{'verb':'create','path':'/o#'," ACL mode "}]}"
-#define SESSION "{'timeout':40000,'password':'p','client':'c'}"
+#define SESSION "{'timeout':3600000,'password':'p','client':'c'}"
 #define JWK "{'kty':'OKP','crv':'Ed25519','x':'AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'}"
 
 static void add_retry_key(struct call *call, size_t number)
