@@ -94,8 +94,9 @@ def test_the_leases_of_level_9_become_dormant_and_a_recovery_restores_their_ttl(
 
 
 @pytest.mark.campaign
+@pytest.mark.expects("overloaded")
 def test_a_full_leader_rejects_new_leases_and_renews_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Node, "launcher", ("prlimit", f"--data={384 << 20}"))
+    monkeypatch.setattr(Node, "launcher", ("prlimit", f"--data={256 << 20}"))
     with Cluster(tmp_path, 3, *STEADY, "--max-level", "9") as cluster:
         leader, follower, _ = cluster.roles()
         lease = call(cluster[follower], "POST", "leases?ttl=1h")["lease"]
@@ -105,4 +106,4 @@ def test_a_full_leader_rejects_new_leases_and_renews_the_others(tmp_path: Path, 
             assert (status, problem["resource"]) == (503, "leases")
             call(cluster[name], "POST", f"leases/{lease}/renew")
             call(cluster[name], "PUT", "kv/permanent", "x")
-        until(lambda: "leases in memory" in json.dumps(call(cluster[leader], "GET", "diagnosis")), "it is diagnosed", pause_s=0.1)
+        until(lambda: "leases in memory" in json.dumps(call(cluster[leader], "GET", "cluster")["problems"]), "a warning", pause_s=0.1)
