@@ -106,4 +106,5 @@ def test_a_full_leader_rejects_new_leases_and_renews_the_others(tmp_path: Path, 
             assert (status, problem["resource"]) == (503, "leases")
             call(cluster[name], "POST", f"leases/{lease}/renew")
             call(cluster[name], "PUT", "kv/permanent", "x")
-        until(lambda: "leases in memory" in json.dumps(call(cluster[leader], "GET", "cluster")["problems"]), "a warning", pause_s=0.1)
+        until(lambda: "leases in memory" in json.dumps(call(cluster[leader], "GET", "cluster")["problems"]),
+              "a warning", pause_s=0.1)
