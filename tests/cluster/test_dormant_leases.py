@@ -10,6 +10,7 @@ import pytest
 
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import Node, binary, until
+from tests.support.releases import RELEASES, SHIPPED, needs_released, run, swap
 
 RESIDENT = 10_000  # thresholds.resident_leases
 KEYS = RESIDENT + 3000
@@ -74,6 +75,21 @@ def test_dormant_leases_survive_a_failover(tmp_path: Path) -> None:
         leases = listed(node)
         assert len(set(leases)) == len(leases) == KEYS + 2
         await_dormancy(cluster[heir])
+
+
+@needs_released
+def test_a_rolling_upgrade_keeps_every_lease(tmp_path: Path) -> None:
+    with run(RELEASES[8], lambda: Cluster(tmp_path, 3).start()) as cluster:
+        fill(cluster["n1"], KEYS, "7d")
+        sent = time.monotonic()
+        idle, renewed = (call(cluster["n1"], "POST", "leases?ttl=7d")["lease"] for _ in range(2))
+        for name in list(cluster.nodes):
+            swap(cluster, name, SHIPPED)
+            assert call(cluster[name], "POST", f"leases/{renewed}/renew")["expires_in_ms"] == WEEK_MS
+        leader, follower, _ = cluster.roles()
+        await_dormancy(cluster[leader])
+        assert remaining_ms(cluster[follower], idle) > WEEK_MS - 1000 * (time.monotonic() - sent) - 10
+        assert len(set(listed(cluster[follower]))) == KEYS + 2
 
 
 def test_the_leases_of_level_9_become_dormant_and_a_recovery_restores_their_ttl(tmp_path: Path) -> None:
