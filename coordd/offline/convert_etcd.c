@@ -180,9 +180,7 @@ static void write_leases(struct output *out)
     struct key from = key_of(KEY_LEASE);
     for (struct slice key; next_name(out, &from, &key);) {
         struct lease_row row;
-        uint64_t id;
-        CHECK(take_u64be(&key, &id));
-        id &= ~LEASE_DORMANT_BIT;
+        uint64_t id = lease_of_row_name(key);
         CHECK(lease_get_stored(&out->reading, id, &row));
         if ((row.kind != LEASE_NAMED || row.ending) && !kv_lease_keys(&out->reading, id)) continue;
         struct stored_lease lease = {lease_shown(id, row.alias),

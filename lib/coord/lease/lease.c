@@ -88,7 +88,7 @@ static void tell(struct apply *apply, enum lease_event kind, const struct lease_
 
 struct key lease_row_key(const struct lease_row *row)
 {
-    return key_numbered(KEY_LEASE, row->id | (row->dormant_ms ? LEASE_DORMANT_BIT : 0));
+    return lease_key(row->id, row->dormant_ms);
 }
 
 static void put_row(struct apply *apply, const struct lease_row *row)
@@ -317,17 +317,16 @@ void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
     }
 }
 
-/* `bit` selects the rows of the dormant leases or those of the others. Only IDs below `until` are decoded. */
-static bool next_among(struct rows *rows, struct arena *arena, uint64_t bit, uint64_t from, uint64_t until,
+/* Searches the rows of the dormant leases or those of the others. Only IDs below `until` are decoded. */
+static bool next_among(struct rows *rows, struct arena *arena, bool dormant, uint64_t from, uint64_t until,
                        struct lease_row *row)
 {
     struct slice found, value;
     do {
-        struct key key = key_numbered(KEY_LEASE, (from + 1) | bit);
+        struct key key = lease_key(from + 1, dormant);
         if (from + 1 >= until || !rows_seek(rows, key_slice(&key), &found, &value)) return false;
-        found = slice_skip(found, 1);
+        found = slice_skip(found, dormant ? 2 : 1);
         CHECK(take_u64be(&found, &from));
-        from ^= bit;
         if (from >= until) return false;
         if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
             fatal("the state is damaged: a lease record cannot be decoded; restore this node from the other "
@@ -338,14 +337,14 @@ static bool next_among(struct rows *rows, struct arena *arena, uint64_t bit, uin
 
 bool lease_next_awake(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
 {
-    return next_among(rows, arena, 0, from, LEASE_DORMANT_BIT, row);
+    return next_among(rows, arena, false, from, LEASE_ID_END, row);
 }
 
 bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
 {
     struct lease_row earlier;
-    bool found = next_among(rows, arena, LEASE_DORMANT_BIT, from, LEASE_DORMANT_BIT, row);
-    if (!next_among(rows, arena, 0, from, found ? row->id : LEASE_DORMANT_BIT, &earlier)) return found;
+    bool found = next_among(rows, arena, true, from, LEASE_ID_END, row);
+    if (!next_among(rows, arena, false, from, found ? row->id : LEASE_ID_END, &earlier)) return found;
     *row = earlier;
     return true;
 }

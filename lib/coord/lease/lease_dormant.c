@@ -43,6 +43,22 @@ static struct key key_of_due(struct lease_due due)
     return key;
 }
 
+struct key lease_key(uint64_t lease, bool dormant)
+{
+    struct key key = key_of(KEY_LEASE);
+    if (dormant) key_byte(&key, LEASE_DORMANT_BYTE);
+    key_number(&key, lease);
+    return key;
+}
+
+uint64_t lease_of_row_name(struct slice name)
+{
+    uint64_t lease;
+    name = slice_skip(name, name.size > sizeof lease);
+    CHECK(take_u64be(&name, &lease));
+    return lease;
+}
+
 /* The leader keeps members in memory anyway, and needs their renewal times. */
 bool lease_can_be_dormant(const struct lease_row *row)
 {
@@ -51,8 +67,8 @@ bool lease_can_be_dormant(const struct lease_row *row)
 
 bool lease_is_dormant(struct rows *rows, uint64_t lease)
 {
-    struct key key = key_numbered(KEY_LEASE, lease | LEASE_DORMANT_BIT);
-    return lease < LEASE_DORMANT_BIT && rows_has(rows, key_slice(&key));
+    struct key key = lease_key(lease, true);
+    return rows_has(rows, key_slice(&key));
 }
 
 uint64_t lease_dormant_count(struct rows *rows)
@@ -151,7 +167,7 @@ void lease_dormant_apply(struct apply *apply, const void *arguments)
 
 void lease_dormant_check(struct apply *apply)
 {
-    struct key from = key_numbered(KEY_LEASE, LEASE_DORMANT_BIT);
+    struct key from = lease_key(0, true);
     struct slice key;
     struct lease_row row;
     uint64_t count = 0;

@@ -4,8 +4,13 @@
 
 #include "coord/lease/lease.h"
 
-/* The key of a dormant lease's row has this bit in its ID, so a new leader finds the other rows without reading it. */
-#define LEASE_DORMANT_BIT (UINT64_C(1) << 63)
+/* The key of a dormant lease's row has a byte before the ID with which no ID begins. These rows therefore follow the
+ * others, and a new leader does not read them. */
+enum { LEASE_DORMANT_BYTE = 0xff };
+#define LEASE_ID_END ((uint64_t)LEASE_DORMANT_BYTE << 56)
+struct key lease_key(uint64_t lease, bool dormant);
+/* Returns the ID from the key of either kind of row. `name` is that key without its kind. */
+uint64_t lease_of_row_name(struct slice name);
 
 /* The lease.dormant command stores the lease time, and makes leases dormant with the time that they had left then. */
 struct lease_dormant_args {

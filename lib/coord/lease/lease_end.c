@@ -17,10 +17,10 @@
 
 bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
-    struct key key = key_numbered(KEY_LEASE, lease);
-    if (!lease || lease & LEASE_DORMANT_BIT) return false;
+    struct key key = lease_key(lease, false);
+    if (!lease) return false;
     if (row_get(apply, key_slice(&key), lease_row_record, row)) return true;
-    key = key_numbered(KEY_LEASE, lease | LEASE_DORMANT_BIT);
+    key = lease_key(lease, true);
     return row_get(apply, key_slice(&key), lease_row_record, row);
 }
 

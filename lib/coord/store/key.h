@@ -17,7 +17,7 @@
 #include "base/check.h"
 
 enum key_kind {
-    KEY_LEASE = 'l',           /* lease -> lease_row; see LEASE_DORMANT_BIT */
+    KEY_LEASE = 'l',           /* lease -> lease_row; see LEASE_DORMANT_BYTE */
     KEY_LEASE_DORMANT = 0x90,  /* the lease time and the index of dormant leases (lease/lease_dormant.c) */
     KEY_LEASE_ALIAS = '@',     /* alias -> lease (lease/lease_alias.h) */
     KEY_ATTACHMENT = 'a',      /* lease, primitive code, tag -> empty, or a claim (kv/kv_claim.h) */

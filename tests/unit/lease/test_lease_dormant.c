@@ -3,6 +3,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_extend.h"
+#include "coord/primitive/kv/kv_import.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/small_slices.h"
 #include "tests/unit/cmocka_all.h"
@@ -121,6 +122,7 @@ static int set_up(void **state)
     (void)state;
     thresholds.resident_leases = 0;
     thresholds.loaded_leases = SLICE_LEASES;
+    index_now = 0;
     rows = rows_memory_begun();
     leases = lease_clock_new(HEARTBEAT_MS);
     elect(5000, SIZE_MAX, true);
@@ -288,8 +290,18 @@ static void a_list_has_all_leases_in_order(void **state)
     for (size_t i = 0; i < 6; last = all[i++])
         assert_true(lease_next(rows, &arena, last, &row) && row.id == all[i]);
     assert_false(lease_next(rows, &arena, last, &row));
-    assert_false(lease_next(rows, &arena, LEASE_DORMANT_BIT, &row));
-    assert_false(lease_get(entry(), all[1] | LEASE_DORMANT_BIT, &row));
+    assert_false(lease_next(rows, &arena, LEASE_ID_END, &row));
+}
+
+/* The IDs of these leases use all 64 bits. */
+static void leases_work_after_an_import_of_the_highest_revision(void **state)
+{
+    index_now = KV_IMPORT_REVISION_MAX;
+    a_list_has_all_leases_in_order(state);
+    touch(create_dormant());
+    elect(now_ms, SIZE_MAX, true);
+    now_ms += TTL_MS + MARGIN_MS;
+    assert_int_equal(expire(MANY), 7);
 }
 
 static void extending_a_dormant_lease_wakes_it(void **state)
@@ -381,6 +393,7 @@ int main(void)
         TEST(only_long_leases_of_a_crowded_leader_become_dormant),
         TEST(renewals_cannot_fill_the_memory_with_long_leases),
         TEST(a_list_has_all_leases_in_order),
+        TEST(leases_work_after_an_import_of_the_highest_revision),
         TEST(extending_a_dormant_lease_wakes_it),
         TEST(leases_that_expire_together_are_loaded_in_slices),
         TEST(a_lease_that_is_loaded_late_counts_from_the_start_of_the_term),
