@@ -50,7 +50,7 @@ static struct timed_lease describe(const struct lease_clock *clock, const struct
         int64_t over_ms = local_ms(clock, lease_dormant_over_ms(clock->rows, row));
         int64_t deadline_ms = over_ms + (int64_t)lease_margin_ms(row->ttl_ms, clock->heartbeat_ms);
         timed.dormant = timed.noted = true;
-        timed.pauses = clock->pauses_at_load;
+        timed.pauses = clock->paused.passed;
         timed.over_ms = over_ms > 0 ? (uint64_t)over_ms : 0;
         timed.deadline.at_ms = deadline_ms > 0 ? (uint64_t)deadline_ms : 0;
     }
@@ -152,18 +152,20 @@ static void seek_due(struct lease_clock *clock)
 bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms)
 {
     uint64_t by_ms = now_ms + AHEAD_HEARTBEATS * clock->heartbeat_ms;
-    size_t count = 0, most = (size_t)DUE_SLICES * thresholds.loaded_leases;
-    for (; count < thresholds.loaded_leases && clock->due.at_ms <= lease_clock_time_ms(clock, by_ms);
-         count++) {
-        if (clock->dormant_loaded >= most) break;
+    if (clock->paused.last != clock->pauses) clock->paused.until_ms = lease_clock_time_ms(clock, by_ms);
+    clock->paused.last = clock->pauses;
+    for (size_t count = 0;; count++) {
+        if (clock->due.at_ms > clock->paused.until_ms) clock->paused.passed = clock->pauses;
+        if (count == thresholds.loaded_leases) return true;
+        if (clock->due.at_ms > lease_clock_time_ms(clock, by_ms) ||
+            clock->dormant_loaded >= (size_t)DUE_SLICES * thresholds.loaded_leases)
+            return false;
         struct timed_lease *timed = timed_fetch(clock, clock->due.lease);
         if (timed && timed->dormant && deadline_of(clock, timed) > by_ms + clock->heartbeat_ms)
             nominate(clock, timed, now_ms);
         clock->due.lease++;
         seek_due(clock);
     }
-    clock->pauses_at_load = clock->pauses;
-    return count == thresholds.loaded_leases;
 }
 
 bool lease_clock_is_loaded(const struct lease_clock *clock)

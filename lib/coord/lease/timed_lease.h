@@ -63,7 +63,12 @@ struct lease_clock {
         uint64_t ms;
     } longest[PAUSES_MAX]; /* Each is longer than all later pauses. */
     size_t longest_count;
-    uint32_t pauses, pauses_at_load;
+    uint32_t pauses;
+    /* The pauses after `passed` and up to `last` extend the dormant leases that are due by the lease time `until_ms`. */
+    struct {
+        uint32_t passed, last;
+        uint64_t until_ms;
+    } paused;
     struct buffer heard; /* uint64_t: leases to be handed out by lease_clock_heard */
 };
 

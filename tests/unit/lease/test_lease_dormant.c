@@ -325,6 +325,28 @@ static void leases_that_expire_together_are_loaded_in_slices(void **state)
     assert_int_equal(expire(4 * (size_t)SLICE_LEASES), MANY);
 }
 
+static void a_pause_extends_every_lease_that_became_due_in_it(void **state)
+{
+    (void)state;
+    uint64_t deadline_ms = now_ms + TTL_MS + MARGIN_MS;
+    for (size_t i = 0; i < MANY; i++) create();
+    now_ms += IDLE_MS;
+    commit(propose());
+    now_ms += 6000;
+    create_dormant();
+    now_ms = deadline_ms - 2000;
+    assert_int_equal(expire(0), 0);
+    now_ms += 5000;
+    lease_clock_gap(leases, 5000);
+    for (int turn = 0; turn < MANY; turn++) assert_int_equal(expire(MANY), 0);
+    size_t count = 0;
+    now_ms = deadline_ms + 5000;
+    for (int turn = 0; turn < MANY; turn++) count += expire(MANY);
+    assert_int_equal(count, MANY);
+    now_ms = deadline_ms + IDLE_MS + 6000;
+    assert_int_equal(expire(1), 1);
+}
+
 static void a_lease_that_is_loaded_late_counts_from_the_start_of_the_term(void **state)
 {
     (void)state;
@@ -396,6 +418,7 @@ int main(void)
         TEST(leases_work_after_an_import_of_the_highest_revision),
         TEST(extending_a_dormant_lease_wakes_it),
         TEST(leases_that_expire_together_are_loaded_in_slices),
+        TEST(a_pause_extends_every_lease_that_became_due_in_it),
         TEST(a_lease_that_is_loaded_late_counts_from_the_start_of_the_term),
         TEST(a_leader_without_dormancy_stays_within_its_capacity),
         TEST(the_leases_of_an_older_level_become_dormant),
