@@ -19,8 +19,9 @@ static bool may_create_lease(const struct operation *operation, const void *args
     if (slice_is(name, "kv.put")) return record_number(record, args, "ttl");
     if (slice_is(name, "group.join")) return !record_number(record, args, "token");
     if (slice_is(name, "znode.connect")) return !record_number(record, args, "session");
-    return operation->effect != EFFECT_ENDS && record_field(record, SLICE("ttl")) &&
-           record_field(record, SLICE("lease")) && !record_number(record, args, "lease");
+    const struct field *lease = record_field(record, SLICE("lease"));
+    return operation->effect != EFFECT_ENDS && record_field(record, SLICE("ttl")) && lease &&
+           lease->type == FIELD_LEASE && !record_number(record, args, "lease");
 }
 
 size_t lease_capacity_used(const struct node *node)

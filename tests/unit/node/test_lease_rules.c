@@ -139,6 +139,7 @@ static void a_full_leader_rejects_only_what_would_create_a_lease(void **state)
     assert_false(is_rejected("kv.put", "key=a value=b lease=L100000"));
     assert_false(is_rejected("lock.acquire", "name=a lease=L100000"));
     assert_false(is_rejected("lock.extend", "name=a token=1 ttl=1m"));
+    assert_false(is_rejected("queue.patch", "queue=a paused=true"));
     assert_false(is_rejected("lease.revoke", "id=L100000"));
     assert_false(is_rejected("znode.connect", "timeout=10s session=L100000"));
     resource_open(RESOURCE_LEASES, 0);
