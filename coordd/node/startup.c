@@ -23,6 +23,7 @@
 #include "coordd/node/disk/saving.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/leadership.h"
+#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/request/client_names.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
@@ -228,6 +229,7 @@ struct node *startup_new(const struct node_settings *settings)
     applying_open(node);
     committing_open(node);
     leadership_open(node);
+    lease_capacity_open();
     node->pending = pending_new();
     pending_rows(node->pending, &node->rows);
     node->leases = lease_clock_new(settings->heartbeat_ms);

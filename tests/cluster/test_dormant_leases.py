@@ -112,7 +112,7 @@ def test_the_leases_of_level_9_become_dormant_and_a_recovery_restores_their_ttl(
 @pytest.mark.campaign
 @pytest.mark.expects("overloaded")
 def test_a_full_leader_rejects_new_leases_and_renews_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Node, "launcher", ("prlimit", f"--data={256 << 20}"))
+    monkeypatch.setattr(Node, "launcher", ("prlimit", f"--data={320 << 20}"))
     with Cluster(tmp_path, 3, *STEADY, "--max-level", "9") as cluster:
         leader, follower, _ = cluster.roles()
         lease = call(cluster[follower], "POST", "leases?ttl=1h")["lease"]

@@ -7,6 +7,17 @@
 #include "coord/primitive/group/rows/heartbeats_bytes.h"
 #include "coordd/node/context.h"
 
+/* The hash table of the leases doubles at these counts, and briefly takes the memory of both sizes. A limit just above
+ * such a count does not cover that. The lower limit leaves room for the commands that are in flight. */
+void lease_capacity_open(void)
+{
+    enum { FIRST_DOUBLING = 3 << 18, OTHER_MEMORY_LEASES = 200000 };
+    size_t limit = resource_maximum(RESOURCE_LEASES);
+    for (size_t doubling = FIRST_DOUBLING; doubling - doubling / 128 < limit; doubling *= 2)
+        if (limit < doubling + doubling / 32 + OTHER_MEMORY_LEASES)
+            resource_open(RESOURCE_LEASES, doubling - doubling / 128);
+}
+
 /* A request for a grant has the arguments `ttl` and `lease`, and gets an implicit lease unless it names one. */
 static bool may_create_lease(const struct operation *operation, const void *args)
 {

@@ -7,6 +7,8 @@
 struct node;
 struct symptom_report;
 
+/* Lowers the limit of the resource `leases` if the memory could end before it is reached. */
+void lease_capacity_open(void);
 /* Counts the leases in memory. The memory of group members counts as further leases. */
 size_t lease_capacity_used(const struct node *node);
 /* Returns true if the leader is full and the command may create a lease. */

@@ -145,6 +145,25 @@ static void a_full_leader_rejects_only_what_would_create_a_lease(void **state)
     resource_open(RESOURCE_LEASES, 0);
 }
 
+static size_t limit_with(uint64_t bytes)
+{
+    memory_set_limit(bytes);
+    lease_capacity_open();
+    size_t limit = resource_limit(RESOURCE_LEASES);
+    memory_set_limit(UINT64_MAX);
+    return limit;
+}
+
+/* With 320 MiB, the memory ends when the hash table doubles. */
+static void the_limit_precedes_a_doubling_that_does_not_fit(void **state)
+{
+    (void)state;
+    enum { DOUBLING = 3 << 19 };
+    assert_in_range(limit_with(320 << 20), DOUBLING - DOUBLING / 100, DOUBLING - 10000);
+    assert_in_range(limit_with(640 << 20), 2 * (DOUBLING - DOUBLING / 100), 2 * (DOUBLING - 10000));
+    assert_true(limit_with(384 << 20) > DOUBLING);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -155,6 +174,7 @@ int main(void)
         TEST(a_leader_serves_only_after_it_has_applied_an_entry_of_its_term),
         TEST(a_stale_read_does_not_count_from_a_late_commit),
         TEST(a_full_leader_rejects_only_what_would_create_a_lease),
+        TEST(the_limit_precedes_a_doubling_that_does_not_fit),
         TEST(the_remaining_ttls_of_an_older_leader_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
