@@ -54,7 +54,10 @@ struct unrolled_input {
 static inline void unrolled_advance(struct unrolled_input *in)
 {
     in->start = in->at;
-    if (in->at == in->end || !(in->at = head_get(in->at, in->end, &in->tag, &in->number)))
+    const uint8_t *after = in->at == in->end ? NULL : head_get(in->at, in->end, &in->tag, &in->number);
+    if (after)
+        in->at = after;
+    else
         in->tag = UNROLLED_NO_TAG;
 }
 
