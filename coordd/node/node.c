@@ -79,7 +79,7 @@ static struct mail collect_input(struct node *node)
     wall_clocks_refresh(node, entry_time_wall_ms(node));
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         raft_stalled(node->raft, node->now_ms - last_ms);
-        lease_clock_gap(node->leases, node->now_ms - last_ms);
+        lease_clock_gap(node->leases, node->now_ms - last_ms, node->now_ms);
         heartbeats_gap(node->heartbeats, node->now_ms - last_ms, node->now_ms);
     }
     if (node->leader.term) heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
@@ -114,9 +114,8 @@ static void supply_entries(struct node *node)
 static void free_earlier_terms(struct node *node)
 {
     enum { BATCH = 1024 };
-    if (!lease_clock_free_forgotten(node->leases, BATCH) ||
-        !heartbeats_free_forgotten(node->heartbeats, BATCH))
-        node_run_again(node);
+    if (!lease_clock_free_forgotten(node->leases, BATCH)) node_run_again(node);
+    if (!heartbeats_free_forgotten(node->heartbeats, BATCH)) node_run_again(node);
 }
 
 static void step(struct node *node, struct mail mail, const struct peer_frame *frames)

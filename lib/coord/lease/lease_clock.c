@@ -235,9 +235,10 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
 }
 
 /* If the list is full, its shortest pause counts as having happened now. */
-void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms)
+void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms)
 {
     if (!clock->leading) return;
+    lease_time_pause(clock, gap_ms, now_ms);
     while (clock->longest_count && clock->longest[clock->longest_count - 1].ms <= gap_ms)
         clock->longest_count--;
     if (clock->longest_count == PAUSES_MAX) gap_ms = clock->longest[--clock->longest_count].ms;

@@ -98,8 +98,8 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
 
 /* Step 5. The node's loop was paused for gap_ms, and renewals that arrived meanwhile are seen only now.
  * Each deadline is extended by the longest pause since the lease's last contact. Pauses do not add up, so
- * a leader whose iterations are all slow still expires leases. */
-void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
+ * a leader whose iterations are all slow still expires leases. Step 10 covers dormant leases. */
+void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms);
 
 /* Loads the lease, and returns the index of the entry that created or last touched it, or 0 if it has ended or is dormant. */
 uint64_t lease_clock_generation(struct lease_clock *clock, uint64_t lease);

@@ -31,10 +31,10 @@ static bool is_unloaded(const struct lease_clock *clock, uint64_t lease, struct 
 /* Returns the leader's time, which may be negative, for a lease time. */
 static int64_t local_ms(const struct lease_clock *clock, uint64_t time_ms)
 {
-    return (int64_t)(clock->began_ms + time_ms - clock->began_time_ms);
+    return (int64_t)(clock->began_ms + clock->stopped_ms + time_ms - clock->began_time_ms);
 }
 
-/* The result is the same at any time in the term, so a report of it holds when the lease is loaded. */
+/* The result never becomes earlier within the term, so a report of it holds when the lease is loaded. */
 static struct timed_lease describe(const struct lease_clock *clock, const struct lease_row *row)
 {
     struct timed_lease timed = {.lease = row->id,
@@ -50,7 +50,7 @@ static struct timed_lease describe(const struct lease_clock *clock, const struct
         int64_t over_ms = local_ms(clock, lease_dormant_over_ms(clock->rows, row));
         int64_t deadline_ms = over_ms + (int64_t)lease_margin_ms(row->ttl_ms, clock->heartbeat_ms);
         timed.dormant = timed.noted = true;
-        timed.pauses = clock->paused.passed;
+        timed.pauses = clock->pauses;
         timed.over_ms = over_ms > 0 ? (uint64_t)over_ms : 0;
         timed.deadline.at_ms = deadline_ms > 0 ? (uint64_t)deadline_ms : 0;
     }
@@ -118,6 +118,8 @@ static void scan_row(struct lease_clock *clock, const struct lease_row *row, uin
 static bool scan_slice(struct lease_clock *clock, struct arena *arena, uint64_t now_ms)
 {
     struct lease_row row;
+    /* The leases of two terms may not fit into the memory. */
+    if (!lease_clock_free_forgotten(clock, thresholds.loaded_leases)) return true;
     for (size_t i = 0; i < thresholds.loaded_leases; i++) {
         if (clock->scan.next_ms > now_ms || clock->leases.count >= clock->capacity) return false;
         if (lease_next_awake(clock->rows, arena, clock->scan.last, &row)) {
@@ -152,10 +154,7 @@ static void seek_due(struct lease_clock *clock)
 bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms)
 {
     uint64_t by_ms = now_ms + AHEAD_HEARTBEATS * clock->heartbeat_ms;
-    if (clock->paused.last != clock->pauses) clock->paused.until_ms = lease_clock_time_ms(clock, by_ms);
-    clock->paused.last = clock->pauses;
     for (size_t count = 0;; count++) {
-        if (clock->due.at_ms > clock->paused.until_ms) clock->paused.passed = clock->pauses;
         if (count == thresholds.loaded_leases) return true;
         if (clock->due.at_ms > lease_clock_time_ms(clock, by_ms) ||
             clock->dormant_loaded >= (size_t)DUE_SLICES * thresholds.loaded_leases)
@@ -209,7 +208,16 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
 
 uint64_t lease_clock_time_ms(const struct lease_clock *clock, uint64_t now_ms)
 {
-    return clock->began_time_ms + now_ms - clock->began_ms;
+    return clock->began_time_ms + now_ms - lesser(now_ms, clock->began_ms + clock->stopped_ms);
+}
+
+/* The leases that become due in a short pause are in memory already. The lease time advances a little in every pause, so
+ * a leader whose turns are all slow still expires leases. */
+void lease_time_pause(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms)
+{
+    if (gap_ms <= AHEAD_HEARTBEATS * clock->heartbeat_ms || !lease_clock_dormant_count(clock)) return;
+    clock->stopped_ms += gap_ms - clock->heartbeat_ms;
+    clock->started_ms = now_ms; /* A successor's lease time has not stopped. */
 }
 
 static bool may_become_dormant(const struct lease_clock *clock, const struct timed_lease *timed,

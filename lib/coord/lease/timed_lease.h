@@ -43,11 +43,11 @@ struct lease_clock {
     bool leading;
     unsigned haste; /* see silence_of */
     struct map leases;
-    struct map
-        forgotten; /* Those of an earlier term. Its capacity counts the slots that are yet to be freed. */
+    struct map forgotten; /* Those of an earlier term. Its capacity counts the slots that remain. */
     struct heap deadlines, looks, candidates;
     struct rows *rows;
     uint64_t began_ms, began_time_ms; /* The start of the term, and the lease time at that moment. */
+    uint64_t stopped_ms;              /* How long the lease time has stood still in this term. */
     size_t capacity;
     bool dormancy;
     struct {
@@ -64,11 +64,6 @@ struct lease_clock {
     } longest[PAUSES_MAX]; /* Each is longer than all later pauses. */
     size_t longest_count;
     uint32_t pauses;
-    /* The pauses after `passed` and up to `last` extend the dormant leases that are due by the lease time `until_ms`. */
-    struct {
-        uint32_t passed, last;
-        uint64_t until_ms;
-    } paused;
     struct buffer heard; /* uint64_t: leases to be handed out by lease_clock_heard */
 };
 
@@ -79,6 +74,8 @@ const struct timed_lease *timed_find(const struct lease_clock *clock, uint64_t l
 struct timed_lease *timed_fetch(struct lease_clock *clock, uint64_t lease);
 /* Whether the lease is dormant and not in memory. */
 bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease);
+/* Stops the lease time for a pause that has just ended, if that was long. */
+void lease_time_pause(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms);
 
 static inline uint64_t deadline_of(const struct lease_clock *clock, const struct timed_lease *timed)
 {

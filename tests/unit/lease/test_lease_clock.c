@@ -157,7 +157,7 @@ static void a_gap_moves_every_deadline(void **state)
     make(world, 1000);
     make(world, 3000);
     start_leading(world, 0);
-    lease_clock_gap(world->clock, 5000);
+    lease_clock_gap(world->clock, 5000, 5000);
     assert_int_equal(lease_clock_next_ms(world->clock), 1110 + 5000);
     assert_int_equal(due(world, 1110 + 4999, items, 2), 0);
     assert_int_equal(due(world, 3130 + 5000, items, 2), 2);
@@ -171,7 +171,7 @@ static void gaps_do_not_add_up(void **state)
     make(world, 1000);
     uint64_t renewed = make(world, 1000);
     start_leading(world, 0);
-    for (uint64_t now_ms = 300; now_ms <= 1200; now_ms += 300) lease_clock_gap(world->clock, 300);
+    for (uint64_t now_ms = 300; now_ms <= 1200; now_ms += 300) lease_clock_gap(world->clock, 300, now_ms);
     lease_clock_check(world->clock);
     assert_true(lease_clock_renew(world->clock, renewed, 1200));
     assert_int_equal(due(world, 1110 + 299, items, 2), 0);
@@ -329,6 +329,7 @@ static void a_lease_of_a_month_ends_in_time_though_leaders_change_daily(void **s
             ended += due(world, now_ms, over, MANY);
         }
         lease_clock_stop_leading(world->clock);
+        lease_clock_free_forgotten(world->clock, SIZE_MAX);
     }
     assert_in_range(day, 31, 36);
 }

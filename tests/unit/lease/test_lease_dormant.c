@@ -325,26 +325,55 @@ static void leases_that_expire_together_are_loaded_in_slices(void **state)
     assert_int_equal(expire(4 * (size_t)SLICE_LEASES), MANY);
 }
 
-static void a_pause_extends_every_lease_that_became_due_in_it(void **state)
+static void pause_for(uint64_t gap_ms)
+{
+    now_ms += gap_ms;
+    lease_clock_gap(leases, gap_ms, now_ms);
+}
+
+/* The pause is longer than the TTL, so the first leases would be overdue, and the last one ends before another pause would. */
+static void a_long_pause_delays_the_dormant_leases_and_no_later_one(void **state)
 {
     (void)state;
-    uint64_t deadline_ms = now_ms + TTL_MS + MARGIN_MS;
+    uint64_t gap_ms = 3 * (uint64_t)TTL_MS, deadline_ms = now_ms + TTL_MS + MARGIN_MS + gap_ms - HEARTBEAT_MS;
     for (size_t i = 0; i < MANY; i++) create();
     now_ms += IDLE_MS;
     commit(propose());
-    now_ms += 6000;
-    create_dormant();
-    now_ms = deadline_ms - 2000;
+    pause_for(gap_ms);
     assert_int_equal(expire(0), 0);
-    now_ms += 5000;
-    lease_clock_gap(leases, 5000);
-    for (int turn = 0; turn < MANY; turn++) assert_int_equal(expire(MANY), 0);
-    size_t count = 0;
-    now_ms = deadline_ms + 5000;
-    for (int turn = 0; turn < MANY; turn++) count += expire(MANY);
-    assert_int_equal(count, MANY);
-    now_ms = deadline_ms + IDLE_MS + 6000;
+    uint64_t later_ms = now_ms + TTL_MS + MARGIN_MS;
+    create_dormant();
+    now_ms = deadline_ms - 1;
+    assert_int_equal(expire(MANY), 0);
+    now_ms++;
+    assert_int_equal(expire(MANY), MANY);
+    now_ms = later_ms - 1;
+    assert_int_equal(expire(1), 0);
+    now_ms++;
     assert_int_equal(expire(1), 1);
+}
+
+/* Another leader may have continued the lease time during the pause. */
+static void a_report_without_a_round_counts_the_pause(void **state)
+{
+    (void)state;
+    uint64_t lease = create_dormant(), before_ms = now_ms;
+    lease_clock_confirm(leases, now_ms);
+    pause_for(5000);
+    assert_true(lease_clock_remaining_unconfirmed(leases, lease, now_ms) <= TTL_MS - IDLE_MS - 5000);
+    assert_true(lease_clock_time_ms(leases, before_ms) <= lease_stored_time_ms(rows));
+    lease_clock_confirm(leases, now_ms);
+    assert_int_equal(lease_clock_remaining_unconfirmed(leases, lease, now_ms),
+                     TTL_MS - IDLE_MS - HEARTBEAT_MS);
+}
+
+static void a_leader_frees_its_earlier_term_before_it_loads_the_leases_again(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) create();
+    elect(70000, SIZE_MAX, false);
+    while (!lease_clock_count(leases)) assert_true(lease_clock_load(leases, now_ms));
+    assert_true(lease_clock_free_forgotten(leases, 0));
 }
 
 static void a_lease_that_is_loaded_late_counts_from_the_start_of_the_term(void **state)
@@ -352,13 +381,15 @@ static void a_lease_that_is_loaded_late_counts_from_the_start_of_the_term(void *
     (void)state;
     uint64_t last = 0;
     for (size_t i = 0; i < MANY; i++) last = create();
+    lease_clock_stop_leading(leases);
+    lease_clock_free_forgotten(leases, SIZE_MAX);
     elect(70000, SIZE_MAX, false);
     assert_int_equal(lease_clock_count(leases), SLICE_LEASES);
     now_ms += 1000;
     assert_int_equal(remaining(last), TTL_MS - 1000);
     assert_true(lease_clock_renew(leases, last, now_ms));
     assert_false(lease_clock_is_loaded(leases));
-    lease_clock_gap(leases, 300);
+    lease_clock_gap(leases, 300, now_ms);
     now_ms = 70000 + TTL_MS + MARGIN_MS + 300 - 1;
     assert_int_equal(expire(MANY), 0);
     assert_true(lease_clock_is_loaded(leases));
@@ -418,7 +449,9 @@ int main(void)
         TEST(leases_work_after_an_import_of_the_highest_revision),
         TEST(extending_a_dormant_lease_wakes_it),
         TEST(leases_that_expire_together_are_loaded_in_slices),
-        TEST(a_pause_extends_every_lease_that_became_due_in_it),
+        TEST(a_long_pause_delays_the_dormant_leases_and_no_later_one),
+        TEST(a_report_without_a_round_counts_the_pause),
+        TEST(a_leader_frees_its_earlier_term_before_it_loads_the_leases_again),
         TEST(a_lease_that_is_loaded_late_counts_from_the_start_of_the_term),
         TEST(a_leader_without_dormancy_stays_within_its_capacity),
         TEST(the_leases_of_an_older_level_become_dormant),
