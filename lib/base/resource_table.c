@@ -69,7 +69,8 @@ const struct resource_row resource_table[RESOURCES] = {
         "Streams and etcd watches. The setting --streams-max replaces the limit.", "New ones fail with 503.",
         "too many streams are open on this node; use another node, or raise --streams-max"),
     ROW(LEASES, "leases", EACH(208, 65536, 1000000000), REFUSED_NOT,
-        "Leases in the leader's memory. A group member counts as about four.",
+        "Leases in the leader's memory. A group member counts as about four. For some sizes of memory, the "
+        "limit is a little lower.",
         "Requests that would create a lease fail with 503. Renewals continue.",
         "the leader has no memory for more leases; retry when some have ended, or give the nodes more "
         "memory"),
