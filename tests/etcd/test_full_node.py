@@ -176,6 +176,7 @@ def test_a_full_node_serves_renewals_and_releases_everything(tmp_path: Path) -> 
             cached = used.pop("raft_entries", 0) <= 8 * MIB and used.pop("write_buffers", 0) < 2 * MIB
             # Each thread keeps the stream of changes that it has opened for ZooKeeper's clients.
             feeds = used.pop("streams", 0) <= THREADS and used.pop("request_memory", 0) < 256
+            used.pop("leases")  # The held lock and the sessions of ZooKeeper outlast their connections.
             return cached and feeds and used == {"connections": 1, "connection_memory": 8192}
 
         until(is_empty, "every account has returned to zero", limit_s=600, pause_s=0.5)
