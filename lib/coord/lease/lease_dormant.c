@@ -43,14 +43,6 @@ static struct key key_of_due(struct lease_due due)
     return key;
 }
 
-struct key lease_key(uint64_t lease, bool dormant)
-{
-    struct key key = key_of(KEY_LEASE);
-    if (dormant) key_byte(&key, LEASE_DORMANT_BYTE);
-    key_number(&key, lease);
-    return key;
-}
-
 uint64_t lease_of_row_name(struct slice name)
 {
     uint64_t lease;

@@ -3,12 +3,22 @@
 #define COORDD_COORD_LEASE_DORMANT_H
 
 #include "coord/lease/lease.h"
+#include "coord/store/key.h"
 
 /* The key of a dormant lease's row has a byte before the ID with which no ID begins. These rows therefore follow the
  * others, and a new leader does not read them. */
 enum { LEASE_DORMANT_BYTE = 0xff };
 #define LEASE_ID_END ((uint64_t)LEASE_DORMANT_BYTE << 56)
-struct key lease_key(uint64_t lease, bool dormant);
+
+static inline struct key lease_key(uint64_t lease, bool dormant)
+{
+    if (!dormant) return key_numbered(KEY_LEASE, lease);
+    struct key key = key_of(KEY_LEASE);
+    key_byte(&key, LEASE_DORMANT_BYTE);
+    key_number(&key, lease);
+    return key;
+}
+
 /* Returns the ID from the key of either kind of row. `name` is that key without its kind. */
 uint64_t lease_of_row_name(struct slice name);
 
