@@ -16,6 +16,7 @@ if(TARGET daemon AND NOT COORDD_SANITIZE)
   add_check(linter_samples full lint "not test_new_files_pass and not campaign")
   add_check(linters.campaign campaign lint campaign)
   add_check(cycles full cycles test_)
+  add_check(quick_imports full quick_imports test_)
 endif()
 
 # A primitive is one file and its line in the list: quorum.c, the list with its line, and the archives as they are.
