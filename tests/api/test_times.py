@@ -3,6 +3,7 @@ the machine against Python's zoneinfo, and what an update of tzdata does to sche
 
 import random
 import shutil
+import time
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from urllib.parse import quote
@@ -162,7 +163,7 @@ def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path, step):
             config = {"queue": "q", "cron": f"{minute} {hour} * * *", "time_zone": written, "start": after}
             status, _, view = client.request("PUT", f"/v1/schedules/{name}", config)
             assert status in (200, 201) and view["time_zone"] == zone, view
-            if expected:
+            if expected and after > time.time():  # A start in the past does not determine the next time.
                 tried += 1
                 shown = datetime.fromisoformat(view["next"].replace("Z", "+00:00")).timestamp()
                 assert shown == expected, (zone, config, view)
