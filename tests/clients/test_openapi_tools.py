@@ -74,4 +74,5 @@ def test_a_client_that_is_generated_from_the_simple_form_works(node, tmp_path, l
     token = call("GET", f"/v1/locks/{language}")["token"]
     assert lines == [str(token), f"lock_held {language}", "blue", f"{language}/a blue /w=="]
     assert call("GET", f"/v1/kv?prefix={language}")["keys"][0]["value"] == "written"
-    assert call("GET", f"/v1/queues/{language}/tasks/1")["result"] == 21
+    task, = call("GET", f"/v1/queues/{language}/tasks?state=done")["tasks"]
+    assert call("GET", f"/v1/queues/{language}/tasks/{task['id']}")["result"] == 21
