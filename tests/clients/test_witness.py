@@ -167,14 +167,18 @@ def holders_are_paused(scene: Scene, _: random.Random) -> None:
 
 
 def holders_crash_and_a_firewall_forgets_the_waiters(scene: Scene, _: random.Random) -> None:
-    """The holders stay disconnected, so that they cannot take over after their restart."""
+    """The holders stay disconnected, so that they cannot take over after their restart.
+
+    etcd's library can keep renewing over forgotten connections for a whole TTL, so its waiter may lose what it has just won."""
     holders = scene.holders()
-    with scene.excusing(Excuse([each.name for each in holders])), contextlib.ExitStack() as stack:
+    with scene.excusing(Excuse([each.name for each in holders] + scene.names("etcd"))), contextlib.ExitStack() as stack:
         scene.forget(each for each in scene.programs if each not in holders)
+        leases_end = time.monotonic() + TTL_S + 2
         for each in holders:
             stack.enter_context(scene.network.losing(each.address))
             each.signal(signal.SIGKILL)
         scene.replaced(holders)
+        scene.lasts(leases_end - time.monotonic())
 
 
 def a_firewall_forgets_the_holders(scene: Scene, _: random.Random) -> None:
