@@ -339,9 +339,14 @@ static bool meets_deadlines(const struct apply *apply, const struct command *com
     return command->operation == operation_timer || rule_holds(apply, RULE_DUE_SETTLED);
 }
 
+static bool has_timed_out(const struct apply *apply, const struct model_task *task)
+{
+    return task->timeout_ms && apply->time_ms >= task->left_claimed_ms + task->timeout_ms;
+}
+
 static bool time_has_come(const struct apply *apply, const struct model_task *task)
 {
-    if (task->timeout_ms && apply->time_ms >= task->left_claimed_ms + task->timeout_ms) {
+    if (has_timed_out(apply, task)) {
         mark(MARK_TASK_TIMED_OUT);
         return true;
     }
@@ -447,7 +452,10 @@ static void judge_tasks(const struct apply *apply, const struct command *command
 {
     note_deletion(apply, command);
     for (struct model_task *task = model_all(); task; task = task->next) {
-        if (task->left_index == apply->index) judge_ended_claim(apply, command, task);
+        if (task->left_index == apply->index) {
+            judge_ended_claim(apply, command, task);
+            if (has_timed_out(apply, task)) task->lost_index = apply->index;
+        }
         if (task->state != TASK_CLAIMED) continue;
         if (task->changed_index == apply->index && task->told_index != apply->index)
             sim_fail("task %llu is handed out at entry %llu, but nobody is told", (number)task->id,

@@ -50,7 +50,7 @@ struct model_task {
     uint64_t max_attempts, most;       /* most: times it may be handed out, as of the last time; 0: any */
     uint64_t token, lease, claimed_ms; /* of the present claim, or the last */
     uint64_t claims, releases;         /* since it was made or redriven */
-    uint64_t lost_index;               /* with its worker, last */
+    uint64_t lost_index;               /* its last loss, by an expiry or a timeout */
     uint64_t cancel_ms;                /* taken away then; 0: not */
     uint64_t asked_index;              /* it was asked to stop then */
     uint64_t ended_index;              /* an answer of that entry says that its claim is over */
