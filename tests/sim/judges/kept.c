@@ -209,6 +209,8 @@ static void look_at_grants(void)
         if (!asked || grant->told || asked->keeps_place || !is_kept(asked) || is_known(grant) ||
             asked->index >= grant->index || !is_forsaken(asked) || !is_late(grant->given_ms + SESSION_MS))
             continue;
+        /* Another client can read the token, and renew the lease that was created with the grant. */
+        if (!asked->lease && !is_late(kept_touched_ms(grant->lease) + SESSION_MS)) continue;
         sim_fail("%s is held for c%u by token %llu, who went %llu ms ago%s", grant->thing->path, asked->who,
                  (number)grant->token, (number)(world.now_ms - asked->gone_ms),
                  asked->told ? "" : " and never heard of it");
