@@ -64,7 +64,7 @@ static const struct kind written[] = {
     {"issuers", "issuer.put", .arguments = "{'name':'o#','issuer':'o#','audience':'a','keys':[" JWK "]}"},
     {"quotas", "quota.put", .arguments = "{'name':'o#','paths':['/kv/o#/*'],'max_bytes':1000000}"},
     {"znodes", "znode.write", ZNODE(""), "znode.connect", .first_arguments = SESSION},
-    {"ZooKeeper sessions", "znode.connect", .arguments = SESSION},
+    {"ZooKeeper sessions", "znode.connect", .arguments = SESSION, .limit = 200000},
     {"etcd's users", "etcd.user_add", .arguments = "{'user':'o#'}"},
     {"etcd's roles", "etcd.role_add", .arguments = "{'role':'o#'}"},
 };
