@@ -3,7 +3,6 @@ the machine against Python's zoneinfo, and what an update of tzdata does to sche
 
 import random
 import shutil
-import time
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from urllib.parse import quote
@@ -155,15 +154,16 @@ def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path, step):
     (zones / "tzdata.zi").write_text("# version 2098a\n")
     client = own_node(environment={"TZDIR": str(zones)})
     rng, tried = random.Random(6), 0
+    first = int(datetime(datetime.now(timezone.utc).year + 2, 1, 1, tzinfo=timezone.utc).timestamp())  # A start must lie in the future.
     for zone in sorted(available_timezones() - {"Factory", "localtime"})[::step]:
         for _ in range(3):
-            after, hour, minute = rng.randrange(1798761600, 2050000000), rng.randrange(24), rng.randrange(60)
+            after, hour, minute = first + rng.randrange(8 * 365 * 86400), rng.randrange(24), rng.randrange(60)
             expected = next_at(ZoneInfo(zone), after, hour, minute)
             written = rng.choice((zone, zone.lower()))
             config = {"queue": "q", "cron": f"{minute} {hour} * * *", "time_zone": written, "start": after}
             status, _, view = client.request("PUT", f"/v1/schedules/{name}", config)
             assert status in (200, 201) and view["time_zone"] == zone, view
-            if expected and after > time.time():  # A start in the past does not determine the next time.
+            if expected:
                 tried += 1
                 shown = datetime.fromisoformat(view["next"].replace("Z", "+00:00")).timestamp()
                 assert shown == expected, (zone, config, view)
