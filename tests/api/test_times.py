@@ -154,7 +154,8 @@ def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path, step):
     (zones / "tzdata.zi").write_text("# version 2098a\n")
     client = own_node(environment={"TZDIR": str(zones)})
     rng, tried = random.Random(6), 0
-    first = int(datetime(datetime.now(timezone.utc).year + 2, 1, 1, tzinfo=timezone.utc).timestamp())  # A start must lie in the future.
+    # A start must lie in the future.
+    first = int(datetime(datetime.now(timezone.utc).year + 2, 1, 1, tzinfo=timezone.utc).timestamp())
     for zone in sorted(available_timezones() - {"Factory", "localtime"})[::step]:
         for _ in range(3):
             after, hour, minute = first + rng.randrange(8 * 365 * 86400), rng.randrange(24), rng.randrange(60)
