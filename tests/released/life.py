@@ -33,6 +33,7 @@ WAITS_OF_LEVEL_3 = ["once/ours/begin?owner=next", "elections/e/campaign?candidat
 ALL = {"rules": [{"path": "*", "may": ["read", "use", "manage", "operate"]}]}
 ETCD_USER = {"name": "ann", "password": "a password"}
 DIGEST = "ann:another password"
+RESIDENT_LEASES, DORMANT_LEASES, WEEK_MS = 10_000, 1000, 7 * 24 * 3600 * 1000
 ZNODES = "/app", "/app/owner", "/app/job-0000000001", "/private"
 
 
@@ -156,6 +157,25 @@ class Life:
         self.node.etcd("auth/user/add", ETCD_USER, admin)
         self.node.etcd("auth/user/grant", {"user": "ann", "role": "app"}, admin)
 
+    def begin_of_level_10(self):
+        """More idle leases than a leader keeps in memory, so that the last ones become dormant."""
+        for first in range(0, RESIDENT_LEASES + DORMANT_LEASES, 1000):
+            puts = [{"op": "kv.put", "key": f"idle/{i}", "value": "", "ttl": WEEK_MS} for i in range(first, first + 1000)]
+            self.do("POST", "/v1/txn", {"then": puts})
+        self.facts["dormant"] = self.do("POST", f"/v1/leases?ttl={WEEK_MS}")["lease"]
+        self.do("PUT", f"/v1/kv/dormant?lease={self.facts['dormant']}", "1")
+        until(lambda: self.resident_leases() <= RESIDENT_LEASES + 10, "the idle leases are dormant")
+
+    def resident_leases(self):
+        return next(each["used"] for each in self.do("GET", "/v1/capacity")["resources"] if each["name"] == "leases")
+
+    def leases(self):
+        found, cursor = [], ""
+        while cursor is not None:
+            page = self.do("GET", f"/v1/leases?limit=1000{cursor and '&cursor='}{cursor}")
+            found, cursor = found + page["leases"], page["cursor"]
+        return found
+
     def crash(self):
         """Like a kill, this leaves the last entries only in the log. It also leaves a crash record."""
         self.facts["crashed_in"] = self.do("GET", "/version")["version"]
@@ -205,10 +225,20 @@ class Life:
             assert self.do("POST", "/v1/queues/turns/claim")["tasks"][0]["group"] == group
         if "znodes" in facts:
             self.level_8_goes_on()
+        if "dormant" in facts:
+            self.level_10_goes_on()
         if "crashed_in" in facts:
             problems = self.do("GET", "/v1/cluster")["problems"]
             (detail,) = [each["detail"] for each in problems if each["code"] == "member_crashed"]
             assert "SIGSEGV" in detail and facts["crashed_in"] in detail
+
+    def level_10_goes_on(self):
+        idle = [each for each in self.leases() if each["ttl_ms"] == WEEK_MS]
+        assert len(idle) == RESIDENT_LEASES + DORMANT_LEASES + 1
+        assert min(each["expires_in_ms"] for each in idle) > WEEK_MS - 600_000
+        assert self.do("POST", f"/v1/leases/{self.facts['dormant']}/renew")["expires_in_ms"] == WEEK_MS
+        self.do("DELETE", f"/v1/leases/{self.facts['dormant']}")
+        assert self.node.request("GET", "/v1/kv/dormant")[0] == 404
 
     def level_8_goes_on(self):
         session_id, password = self.facts["session"]
@@ -266,6 +296,7 @@ def make(binary, place):
         life.begin()
         life.begin_of_level_6()
         life.begin_of_level_7()
+        life.begin_of_level_10()
         node.stop()  # so that this lies in the state, and what follows in the log
         admin = Path(directory, "admin")
         admin.write_text("x" * 40)
@@ -274,7 +305,7 @@ def make(binary, place):
         life.begin_of_level_3(admin.read_text())
         life.begin_of_level_8(admin.read_text())
         waiting = life.wait(WAITS + WAITS_OF_LEVEL_3)
-        leases = [f"/v1/leases/{each['lease']}" for each in life.do("GET", "/v1/leases")["leases"]]
+        leases = [f"/v1/leases/{each['lease']}" for each in life.leases() if each["ttl_ms"] != WEEK_MS]
         life.facts["looks"] = life.looks(LOOKS + LOOKS_OF_LEVEL_3 + LOOKS_OF_LEVEL_6 + leases)
         life.facts["metrics"] = life.metrics()
         life.do("POST", "/v1/leases", {"ttl": "1s", "on_expire": [{"op": "kv.put", "key": "lost", "value": 1}]})
