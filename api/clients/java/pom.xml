@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coordd</groupId>
   <artifactId>coordd</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>coordd</name>
   <description>A client for coordd with locks, leader election, task queues, group membership, watches and keys</description>
   <licenses>

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coordd</groupId>
   <artifactId>coordd-spring-boot-starter</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>coordd-spring-boot-starter</name>
   <description>coordd for Spring Boot, ShedLock, Spring Integration and Spring Cloud</description>
   <licenses>
