@@ -3,6 +3,7 @@
  * "KEY=VALUE" in hex for every row of one kind. Never change one: a new layout belongs to a new level. */
 #include "coord/history/unconfirmed.h"
 #include "coord/lease/lease_alias.h"
+#include "coord/lease/lease_dormant.h"
 #include "coord/primitive/kv/kv_records.h"
 #include "coord/thresholds.h"
 #include "tests/support/small_slices.h"
@@ -66,6 +67,22 @@ static void rows_of_leases(void **state)
     assert_string_equal(rows_of(KEY_LEASE_HOLDS), "300000000000800000=0000000000000017");
     assert_string_equal(rows_of(KEY_LEASE_KEYS), "6e0000000000800000=0000000000000003");
     assert_string_equal(rows_of(KEY_LEASE_ALIAS), "400000000000001234=0000000000800000");
+}
+
+static void rows_of_dormant_leases(void **state)
+{
+    (void)state;
+    level_begin(world->rows, 10);
+    RUN(CREATED, "lease.create", "{'ttl':'1h'}");
+    RUN(OK, "lease.dormant",
+        "{'term':1,'time_ms':4096,'items':[{'lease':'L%llx','generation':%llu,'left_ms':256}]}",
+        (unsigned long long)world->index << LEASE_ENTRY_BITS, (unsigned long long)world->index);
+    struct apply apply = next_entry();
+    lease_dormant_reset(&apply);
+    assert_string_equal(rows_of(KEY_LEASE_DORMANT), "9063=0000000000000001 "
+                                                    "90640000000000009da00000000000800000= "
+                                                    "9072=0000000000001000 "
+                                                    "9074=0000000000001001");
 }
 
 static void rows_of_many_keys(void **state)
@@ -164,9 +181,10 @@ static void rows_of_the_cluster(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        PIN(rows_of_leases), PIN(rows_of_many_keys),
-        PIN(rows_of_tasks),  PIN(rows_of_unfinished_passes_over_tasks),
-        PIN(rows_of_znodes), PIN(rows_of_the_cluster),
+        PIN(rows_of_leases),         PIN(rows_of_many_keys),
+        PIN(rows_of_tasks),          PIN(rows_of_unfinished_passes_over_tasks),
+        PIN(rows_of_znodes),         PIN(rows_of_the_cluster),
+        PIN(rows_of_dormant_leases),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
