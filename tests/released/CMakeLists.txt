@@ -4,17 +4,22 @@ set(programs "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_s
 # These two compare today's formats with the pinned ones. The first needs every record of lib, even an unused one.
 add_executable(formats formats.c)
 target_link_libraries(formats PRIVATE $<TARGET_OBJECTS:lib> daemon)
-add_executable(replay replay.c)
+add_executable(replay replay.c forced_rule.c)
 target_link_libraries(replay PRIVATE lib support)
+target_link_options(replay PRIVATE LINKER:--wrap=rule_holds)
+add_library(recorder STATIC recorder.c) # for pin.py
+target_link_libraries(recorder PRIVATE lib)
+target_include_directories(recorder PRIVATE ${CMAKE_SOURCE_DIR})
 add_pytests(released quick nodes ENVIRONMENT ${programs} "TEST_BUILD=${CMAKE_BINARY_DIR}")
 
 # The sources and the builds of those versions: cluster.released.COMMIT. The first is of level 1, the next of level 2.
 set(level 0)
 foreach(commit ${released_versions})
   math(EXPR level "${level} + 1")
-  add_tier_test(released.entries.${commit} full compute ${CMAKE_CURRENT_SOURCE_DIR}/same_entries.sh
-    ${released_builds}/${commit} $<TARGET_FILE:test_random_all> ${level})
-  set_tests_properties(released.entries.${commit} PROPERTIES FIXTURES_REQUIRED released SKIP_REGULAR_EXPRESSION "^SKIPPED")
+  add_tier_test(released.entries.${commit} full compute /usr/bin/python3 -B -m tests.released.same_entries
+    ${CMAKE_BINARY_DIR} ${level})
+  set_tests_properties(released.entries.${commit} PROPERTIES FIXTURES_REQUIRED released SKIP_REGULAR_EXPRESSION "^SKIPPED"
+    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 endforeach()
 
 # Adds a test that runs a module of this folder with the remaining arguments.

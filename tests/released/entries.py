@@ -1,4 +1,4 @@
-"""Records and replays a sample of random log entries, each with the digest of the rows after it."""
+"""Records and replays log entries, each with the digest of the rows after it."""
 
 import lzma
 import os
@@ -7,48 +7,107 @@ import struct
 import subprocess
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterable
 from pathlib import Path
+from typing import NamedTuple
+
+from tests.released.tree import HERE, releases
+from tests.support.cache import CACHE
 
 HEAD = struct.Struct("<5Q")  # tests/unit/engine/entries_kept.h
-SEEDS = {"replicas_agree_whatever_comes": "1 100", "operations_survive_all_surroundings": "1 400"}
+PLAIN, CROSSED = "replicas_agree_whatever_comes", "operations_survive_all_surroundings"  # The cases of test_random_all.c.
+SEEDS = {PLAIN: 100, CROSSED: 400}
+REPLAY = "tests/released/replay"
 
 
-def replay(build: Path, entries: bytes) -> tuple[dict[int, set[int]], list[str]]:
-    """Returns the kinds of rows that each life has stored, by its number from 1, and the entries that had other rows."""
-    done = subprocess.run([build / "tests/released/replay", "/dev/stdin", "kinds"], input=entries, capture_output=True,
-                          check=False)
-    kinds, output = defaultdict(set), done.stdout.decode()
-    for life, kind in re.findall(r"^(\d+) (\d+)$", output, re.M):
-        kinds[int(life)].add(int(kind))
-    differences = re.findall(r"^life .*", output, re.M)
-    return kinds, differences or ([f"replay failed: {output[-200:]}{done.stderr.decode()}"] if done.returncode else [])
+class Entry(NamedTuple):
+    number: int  # The log index.
+    term: int
+    time_ms: int
+    digest: int
+    payload: bytes
 
 
-def lives_in(entries: bytes) -> list[bytes]:
-    starts, at = [], 0
-    while at < len(entries):
-        index, *_, size = HEAD.unpack_from(entries, at)
-        starts += [] if index else [at]
+Life = list[Entry]  # The first entry is a header, as entries_kept.h describes.
+
+
+def lives_in(data: bytes) -> list[Life]:
+    lives: list[Life] = []
+    at = 0
+    while at < len(data):
+        number, term, time_ms, digest, size = HEAD.unpack_from(data, at)
         at += HEAD.size + size
-    return [entries[start:end] for start, end in zip(starts, [*starts[1:], at])]
+        if not number:
+            lives.append([])
+        lives[-1].append(Entry(number, term, time_ms, digest, data[at - size:at]))
+    return lives
 
 
-def sample(build: Path, level: int) -> bytes:
-    """Returns a few lives at that level, which together store every kind of row that all seeds store."""
-    entries, chosen = b"", []
-    for case, seeds in SEEDS.items():
-        with tempfile.NamedTemporaryFile() as file:
-            variables = {"TEST_CASE": case, "SEEDS": seeds, "ENTRIES": file.name, "ENTRIES_LEVEL": str(level)}
-            subprocess.run([build / "tests/test_random_all"], env=os.environ | variables, capture_output=True, check=True)
-            entries += file.read()
-    (kinds, differences), lives = replay(build, entries), lives_in(entries)
-    assert not differences, differences[:10]
+def encoded(lives: Iterable[Life]) -> bytes:
+    return b"".join(HEAD.pack(*entry[:4], len(entry.payload)) + entry.payload for life in lives for entry in life)
+
+
+def stored(path: Path) -> list[Life]:
+    return lives_in(lzma.decompress(path.read_bytes()))
+
+
+def last_level(life: Life) -> int:
+    return life[0].digest or life[0].term
+
+
+def run(program: Path, lives: list[Life], *mode: str, **variables: str) -> subprocess.CompletedProcess[bytes]:
+    """`program` is built from replay.c."""
+    return subprocess.run([program, "/dev/stdin", *mode], input=encoded(lives), env=os.environ | variables,
+                          capture_output=True, check=False)
+
+
+def differences(program: Path, lives: list[Life], **variables: str) -> list[str]:
+    """Names the first entry of each life after which the program has other rows."""
+    done = run(program, lives, **variables)
+    found = re.findall(r"^life .*", done.stdout.decode(), re.M)
+    return found or ([f"replay failed with status {done.returncode}: {done.stderr.decode()}"] if done.returncode else [])
+
+
+def kinds_of_rows(program: Path, lives: list[Life]) -> dict[int, set[int]]:
+    """Returns the kinds that each life stores, by its position in the list."""
+    done, kinds = run(program, lives, "kinds"), defaultdict(set)
+    assert not done.returncode, differences(program, lives)
+    for life, kind in re.findall(rb"^(\d+) (\d+)$", done.stdout, re.M):
+        kinds[int(life) - 1].add(int(kind))
+    return kinds
+
+
+def released_replay(level: int, directory: Path) -> Path | None:
+    """Builds replay.c with the library of that level's release. Returns None unless released.sh has built that library."""
+    release, program = CACHE / "released" / releases()[level - 1], directory / f"replay-{level}"
+    if not (release / "build/liblib.a").exists():
+        return None
+    if not program.exists():
+        subprocess.run([os.environ.get("CC", "cc"), "-std=c11", "-O1", "-D_GNU_SOURCE", "-Ilib", "-I.", HERE / "replay.c",
+                        "tests/support/rows_memory.c", "build/liblib.a", "-o", program], cwd=release, check=True)
+    return program
+
+
+def recorded(command: list[str | Path], level: int, **variables: str) -> list[Life]:
+    """Returns the lives that a test writes with entries_kept.h."""
+    with tempfile.NamedTemporaryFile() as file:
+        variables |= {"ENTRIES": file.name, "ENTRIES_LEVEL": str(level)}
+        done = subprocess.run(command, env=os.environ | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        assert not done.returncode, done.stdout[-2000:].decode(errors="replace")
+        return lives_in(file.read())
+
+
+def random_lives(build: Path, level: int, seeds: dict[str, int]) -> list[Life]:
+    return [life for case, count in seeds.items()
+            for life in recorded([build / "tests/test_random_all"], level, TEST_CASE=case, SEEDS=f"1 {count}")]
+
+
+def sample(build: Path, level: int) -> list[Life]:
+    """Returns a few random lives at that level, which together store every kind of row that all seeds store."""
+    lives, chosen = random_lives(build, level, SEEDS), []
+    kinds = kinds_of_rows(build / REPLAY, lives)
     missing = set().union(*kinds.values())
     while missing:
         chosen.append(max(kinds, key=lambda life: len(kinds[life] & missing)))
         missing -= kinds[chosen[-1]]
-    return b"".join(lives[life - 1] for life in chosen)
-
-
-def stored(release: Path) -> bytes:
-    return lzma.decompress((release / "entries.xz").read_bytes())
+    return [lives[life] for life in chosen]

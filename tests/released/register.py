@@ -22,7 +22,7 @@ def main(directory: str) -> str | int:
     life.make(build / "coordd", HERE / commit)
     lines = formats.describe(build / "tests/released/formats", SHIPPED_LEVEL)
     (HERE / commit / "formats.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))
-    (HERE / commit / "entries.xz").write_bytes(lzma.compress(entries.sample(build, SHIPPED_LEVEL)))
+    (HERE / commit / "entries.xz").write_bytes(lzma.compress(entries.encoded(entries.sample(build, SHIPPED_LEVEL))))
     with open(HERE / "versions.txt", "a") as file:
         file.write(f"{commit}\n")
     return 0

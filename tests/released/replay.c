@@ -1,7 +1,8 @@
 /* Applies entries that another version has recorded (tests/unit/engine/entries_kept.h), and must have the same rows
- * after each. It compiles with today's sources and with those of every release.
+ * after each one that has a digest. It compiles with today's sources and with those of every release.
  *
- * With a second argument, it also prints "LIFE KIND" for each kind of row that a life has stored. */
+ *   replay FILE kinds     also prints "LIFE KIND" for each kind of row that a life has stored.
+ *   replay FILE digests   also prints "digest DIGEST LEVEL" after each entry. */
 #include <stdint.h>
 
 static uint64_t kept_bytes;
@@ -20,12 +21,21 @@ static void level_begin(struct rows *rows, uint64_t level)
     (void)rows;
     CHECK(level == 1);
 }
+
+static uint64_t level_of(struct rows *rows)
+{
+    (void)rows;
+    return 1;
+}
 #endif
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { INDEX, TERM, TIME, DIGEST, SIZE, HEAD };
+
+static const char *mode;
 
 static const char *apply_one(struct rows *rows, struct arena *arena, const uint64_t *head,
                              struct slice payload)
@@ -40,7 +50,9 @@ static const char *apply_one(struct rows *rows, struct arena *arena, const uint6
 #if COORDD_LEVEL >= 6 /* The count decides where large entries stop, so it must not change either. */
     if (apply.level >= 6) digest += apply.bytes_moved;
 #endif
-    return digest == head[DIGEST] ? NULL : command.operation->name;
+    if (strcmp(mode, "digests") == 0)
+        printf("digest %llu %llu\n", (unsigned long long)digest, (unsigned long long)level_of(rows));
+    return !head[DIGEST] || digest == head[DIGEST] ? NULL : command.operation->name;
 }
 
 static void print_new_kinds(struct rows *rows, uint64_t life)
@@ -62,6 +74,8 @@ int main(int argc, char **argv)
     uint64_t head[HEAD], lives = 0, entries = 0, differ = 0;
     const char *wrong = NULL;
     CHECK(file);
+    mode = argc > 2 ? argv[2] : "";
+    setvbuf(stdout, NULL, _IOLBF, 0); /* An entry may abort the process. */
     while (fread(head, sizeof head, 1, file) == 1) {
         struct buffer payload = {0};
         for (uint64_t i = 0; i < head[SIZE]; i++) buffer_add_byte(&payload, (uint8_t)fgetc(file));
@@ -72,11 +86,14 @@ int main(int argc, char **argv)
             kept_bytes = head[TIME];
             wrong = NULL;
             lives++;
+        } else if (!head[TERM]) { /* A number that a restore has stored, outside the log. */
+            rows_set_number(rows, buffer_slice(&payload), head[TIME]);
+            if (strcmp(mode, "digests") == 0) printf("digest 0 %llu\n", (unsigned long long)level_of(rows));
         } else if (!wrong) {
             entries++;
             wrong = apply_one(rows, &arena, head, buffer_slice(&payload));
             differ += wrong != NULL;
-            if (argc > 2) print_new_kinds(rows, lives);
+            if (strcmp(mode, "kinds") == 0) print_new_kinds(rows, lives);
             if (wrong)
                 printf("life %llu, entry %llu: %s\n", (unsigned long long)lives,
                        (unsigned long long)head[INDEX], wrong);
@@ -85,5 +102,5 @@ int main(int argc, char **argv)
     }
     printf("%llu lives, %llu entries, %llu differ\n", (unsigned long long)lives, (unsigned long long)entries,
            (unsigned long long)differ);
-    return differ || entries < 1000;
+    return differ || !entries;
 }

@@ -12,7 +12,7 @@ from tests.support.node import TOP
 from tests.support.releases import SHIPPED_LEVEL
 
 BUILD = Path(os.environ["TEST_BUILD"])
-PROGRAM = BUILD / "tests/released/formats"
+PROGRAM, REPLAY = BUILD / "tests/released/formats", BUILD / entries.REPLAY
 FIRST_PINNED_LEVEL = 9  # Its fixtures also cover the earlier levels.
 PINNED = {HERE / commit: level for level, commit in enumerate(releases(), 1) if level >= FIRST_PINNED_LEVEL}
 # These pin the rows that no recorded entry stores.
@@ -23,6 +23,10 @@ each_release = pytest.mark.parametrize("release", PINNED, ids=lambda release: re
 
 def pinned(release):
     return set((release / "formats.txt").read_text().splitlines())
+
+
+def lives_of(*directories):
+    return [life for release in directories for life in entries.stored(release / "entries.xz")]
 
 
 @each_release
@@ -42,20 +46,20 @@ def test_every_record_and_every_kind_of_row_is_described():
 
 @each_release
 def test_entries_store_the_same_rows(release):
-    assert not entries.replay(BUILD, entries.stored(release))[1]
+    assert not entries.differences(REPLAY, lives_of(release))
 
 
 def test_the_bytes_of_every_released_kind_of_row_are_pinned():
-    replayed = set().union(*entries.replay(BUILD, b"".join(map(entries.stored, PINNED)))[0].values())
+    replayed = set().union(*entries.kinds_of_rows(REPLAY, lives_of(*PINNED)).values())
     named = set(re.findall(r"\bKEY_\w+", "".join((TOP / name).read_text() for name in UNIT_TESTS)))
     rows = [line.split()[1:] for release in PINNED for line in pinned(release) if line.startswith("row ")]
     assert len(rows) > 100 and not [name for name, kind in rows if int(kind) not in replayed and name not in named]
 
 
 def test_a_different_digest_is_reported():
-    recorded = bytearray(entries.stored(next(iter(PINNED))))
-    recorded[entries.HEAD.size + 3 * 8] ^= 1  # The digest of the first entry.
-    assert entries.replay(BUILD, bytes(recorded))[1] == ["life 1, entry 2: lease.session"]
+    lives = lives_of(next(iter(PINNED)))
+    lives[0][1] = lives[0][1]._replace(digest=lives[0][1].digest ^ 1)
+    assert entries.differences(REPLAY, lives) == ["life 1, entry 2: lease.session"]
 
 
 @pytest.mark.parametrize("now, is_allowed", [

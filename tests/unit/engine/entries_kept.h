@@ -23,7 +23,8 @@ static inline uint64_t entries_level(void)
 }
 
 /* A life begins with an entry of index 0, whose term is the level and whose time is how many bytes of events
- * are kept. */
+ * are kept. If the life raises its level, that entry's digest is the last level. Elsewhere, a digest of 0 is not
+ * compared, and a term of 0 stores the time as a number under the payload's key, as a restore does. */
 static inline void entry_kept(uint64_t index, uint64_t term, uint64_t time_ms, struct slice payload,
                               uint64_t digest)
 {
