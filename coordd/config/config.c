@@ -77,11 +77,14 @@ static bool put_number(struct reading *reading, const struct config_row *row, co
                                              : !errno && !*end && *value >= '0' && *value <= '9';
     bool may_mean_seconds = read && row->kind == CONFIG_DURATION && !*end && !strstr(row->name, "-ms") &&
                             *place <= row->max / 1000;
+    const char *advice = may_mean_seconds            ? "for seconds, add the unit s"
+                         : read && *place < row->min ? row->too_low
+                                                     : NULL;
     if (!read || *place < row->min || *place > row->max)
-        return REFUSE(reading, "--%s must be %s from %llu to %llu%s, not '%s'%s", row->name,
+        return REFUSE(reading, "--%s must be %s from %llu to %llu%s, not '%s'%s%s", row->name,
                       row->kind == CONFIG_DURATION ? "a duration" : "a number", (unsigned long long)row->min,
                       (unsigned long long)row->max, row->kind == CONFIG_DURATION ? " ms" : "", value,
-                      may_mean_seconds ? "; for seconds, add the unit s" : "");
+                      advice ? "; " : "", advice ? advice : "");
     if (may_mean_seconds)
         WARN(reading, "--%s %s has no unit, so it means %s milliseconds; for seconds, write %ss", row->name,
              value, value, value);

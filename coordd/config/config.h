@@ -4,8 +4,7 @@
  * 3. A `key = value` line in the --config file.
  *
  * An unknown setting or an out-of-range value is an error that names the setting. The variables that
- * Kubernetes injects for a Service are ignored. Every configuration that the first release (cluster
- * feature level 1) accepted is still accepted, with a warning if it is probably a mistake. */
+ * Kubernetes injects for a Service are ignored. A value that is probably a mistake causes a warning. */
 #ifndef COORDD_CONFIG_H
 #define COORDD_CONFIG_H
 

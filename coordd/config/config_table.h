@@ -29,6 +29,7 @@ struct config_row { // NOLINT(clang-analyzer-optin.performance.Padding): ordered
     const char *initial; /* the default value, or NULL */
     const char *unset;   /* if there is no default value, what applies instead; NULL means "none" */
     uint64_t min, max;   /* the range of a number or duration */
+    const char *too_low; /* advice for a number below the range, or NULL */
     bool common;         /* The help begins with these settings. */
     bool reloaded;       /* SIGHUP applies a new value. */
     bool file_reloaded;  /* SIGHUP reads the file again, but a new path needs a restart. */

@@ -1,6 +1,7 @@
 /* See context.h. */
 #include "coordd/node/context.h"
 
+#include "base/min_max.h"
 #include "coord/level.h"
 #include "coord/wall_time.h"
 #include "coordd/process/clock.h"
@@ -64,11 +65,21 @@ bool node_misconfigured(const struct node *node)
     return false;
 }
 
+bool node_is_below_floor(const struct node *node)
+{
+    return node->rows && level_of(node->rows) < LEVEL_FLOOR;
+}
+
+uint64_t node_level(const struct node *node)
+{
+    return larger(level_of(node->rows), LEVEL_FLOOR);
+}
+
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     node->payload.size = 0;
-    if (kind == WIRE_REPORT) /* Every member supports the cluster's level. */
-        wire_encode_report(data, node->cluster.levels.cluster, &node->payload);
+    if (kind == WIRE_REPORT)
+        wire_encode_report(data, node_level(node), &node->payload);
     else
         wire_encode(kind, data, &node->payload);
     enum peer_lane lane = wire_is_bulk(kind, node->payload.size) ? PEER_BULK : PEER_URGENT;
@@ -78,7 +89,7 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
 struct slice node_encode_args(struct node *node, const struct operation *operation, const void *args)
 {
     node->payload.size = 0;
-    record_encode_at(operation->args, args, level_of(node->rows), &node->payload);
+    record_encode_at(operation->args, args, node_level(node), &node->payload);
     return arena_copy(&node->turn, buffer_slice(&node->payload));
 }
 

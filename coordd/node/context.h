@@ -67,7 +67,11 @@ struct node {
 /* --- services for all modules --- */
 
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data);
-/* Encodes arguments at the cluster's level, for a frame to the leader. The result is valid for this turn. */
+/* Whether the state has yet to reach LEVEL_FLOOR (cluster/levels.c). */
+bool node_is_below_floor(const struct node *node);
+/* Returns the level that every linked member supports: that of the state, and at least LEVEL_FLOOR. */
+uint64_t node_level(const struct node *node);
+/* Encodes arguments at that level, for a frame to the leader. The result is valid for this turn. */
 struct slice node_encode_args(struct node *node, const struct operation *operation, const void *args);
 /* Returns the term in which this node can have commands proposed, by itself or by a known leader, or 0. */
 uint64_t node_open_term(const struct node *node);

@@ -33,8 +33,6 @@ FRAME(WIRE_CHUNK_TAKEN, 13, chunk_taken_record, URGENT, MEMBERS,
 /* A former member is notified of its removal, which it may have missed. */
 FRAME(WIRE_REMOVED, 14, removed_record, URGENT, MEMBERS, members_receive_removed(node, data))
 
-/* --- from feature level 2 on --- */
-
 /* The sender's version, feature level and disk health. */
 FRAME(WIRE_ABOUT, 15, about_record, URGENT, ANY_NODE | EVEN_IF_FULL, dispatch_about(node, frame, data))
 /* The digest of the sender's state after an entry. */
@@ -46,12 +44,8 @@ FRAME(WIRE_ADDRESSES, 18, addresses_record, URGENT, MEMBERS, addresses_receive(n
 /* Nodes without a cluster agree on which of them bootstraps it. */
 FRAME(WIRE_FOUNDING, 19, founding_record, URGENT, ANY_NODE, members_send_configuration(node, from))
 
-/* --- from feature level 3 on --- */
-
-/* The number 20 is reserved. Versions up to 0.9 send it during a leadership transfer, and it is ignored. */
+/* The number 20 is reserved. */
 FRAME(WIRE_CLOCK, 21, clock_record, URGENT, MEMBERS, wall_clocks_receive(node, from, data))
-
-/* --- from feature level 5 on --- */
 
 /* These three carry the times at which leases were last renewed (leader/contacts.h). */
 FRAME(WIRE_RENEWALS, 22, renewals_record, URGENT, MEMBERS, contacts_receive_renewals(node, data))
@@ -62,7 +56,6 @@ FRAME(WIRE_CONTACTS, 24, contacts_record, URGENT, MEMBERS, contacts_receive_copy
 FRAME(WIRE_RESTORED, 25, restored_record, URGENT, MEMBERS, (void)0)
 FRAME(WIRE_RELAYED_INCARNATION, 26, relayed_incarnation_record, URGENT, MEMBERS,
       incarnation_receive_relayed(node, from, data))
-/* Older versions ignore this kind, so they never add an observer as a voter. */
 FRAME(WIRE_JOIN_OBSERVER, 27, join_record, URGENT, ANY_NODE, dispatch_join(node, from, data, true))
 FRAME(WIRE_ETCD_URL, 28, etcd_url_record, URGENT, MEMBERS, peer_info_update_etcd_url(node, from, data))
 /* These two must keep their place among the entries or commands (request/presence.h). */
@@ -77,8 +70,6 @@ FRAME(WIRE_HEALTH, 33, cluster_health_record, URGENT, MEMBERS | EVEN_IF_FULL,
 /* Like WIRE_CALL, for a change of the cluster. It adds two conditions. */
 FRAME(WIRE_CHANGE, 34, change_record, URGENT, MEMBERS, dispatch_call(node, from, data))
 
-/* --- from feature level 7 on --- */
-
 FRAME(WIRE_LINKS, 35, links_record, URGENT, MEMBERS | EVEN_IF_FULL, peer_info_update_links(node, from, data))
 /* A follower has received entries, and its waiting clients are connected. */
 FRAME(WIRE_RECEIPT, 36, receipt_record, URGENT, MEMBERS, receipts_receive(node, from, data))
@@ -91,18 +82,14 @@ FRAME(WIRE_TTLS, 40, ttls_record, BULK, MEMBERS, known_ttls_receive(node, data))
 FRAME(WIRE_SYMPTOMS, 41, symptoms_record, URGENT, MEMBERS, symptoms_receive(node, from, data))
 /* A follower has no clients (request/idle_follower.h). */
 FRAME(WIRE_IDLE, 42, idle_record, URGENT, MEMBERS, idle_follower_receive(node, from, data))
-/* From level 8 on, a node asks for the loads of group members (leader/member_loads.h). */
+/* A node asks for the loads of group members (leader/member_loads.h). */
 FRAME(WIRE_LOADS_REQUEST, 43, member_loads_record, BULK, MEMBERS, member_loads_respond(node, from, data))
 FRAME(WIRE_LOADS, 44, member_loads_record, BULK, MEMBERS,
       discovery_loads_receive(node->watches, &node->turn, data))
 
-/* --- from feature level 8 on --- */
-
 FRAME(WIRE_REPORT, 45, report_record, URGENT, MEMBERS, peer_info_update_report(node, from, data))
 /* Two followers test the link between them (cluster/fitness.h). */
 FRAME(WIRE_ECHO, 46, echo_record, BULK, MEMBERS, fitness_receive_echo(node, from, data))
-
-/* --- from version 0.9 on, at any feature level --- */
 
 /* The sender has many clients, or knows that many are reconnecting (cluster/settling.h). */
 FRAME(WIRE_CROWD, 47, crowd_record, URGENT, MEMBERS, settling_receive(node, data))

@@ -26,7 +26,7 @@ struct snapshot_stream {
 
     struct snapshot_source source;
     struct buffer plain, compressed;
-    ZSTD_CCtx *compressor; /* NULL if the chunks are not to be compressed */
+    ZSTD_CCtx *compressor; /* NULL if it could not be allocated */
     uint64_t misses,
         skipped;             /* consecutive chunks that did not compress, and those to skip because of them */
     uint64_t filled, wanted; /* the number of chunks that have reached a slot, and the batch's goal */
@@ -130,6 +130,7 @@ struct snapshot_stream *snapshot_stream_begin(struct state *state, const struct 
     struct snapshot_stream *stream = memory_new(sizeof *stream);
     stream->wake = wake;
     stream->context = context;
+    stream->compressor = ZSTD_createCCtx();
     snapshot_source_open(&stream->source, state, place);
     struct state_space space = state_space(state);
     stream->state_bytes = space.file_bytes - space.free_bytes + space.saved_bytes;
@@ -138,7 +139,7 @@ struct snapshot_stream *snapshot_stream_begin(struct state *state, const struct 
     return stream;
 }
 
-void snapshot_stream_advance(struct snapshot_stream *stream, uint64_t first, size_t bytes_max, bool compress)
+void snapshot_stream_advance(struct snapshot_stream *stream, uint64_t first, size_t bytes_max)
 {
     if (stream->has_batch) collect(stream);
     release(stream, first);
@@ -147,7 +148,6 @@ void snapshot_stream_advance(struct snapshot_stream *stream, uint64_t first, siz
     bool has_more = !stream->is_complete || stream->end < stream->source.chunks;
     if (!(has_space && has_more) && !(stream->spool && !stream->is_complete)) return;
     stream->wanted = stream->end + (has_space ? BATCH_CHUNKS : 0);
-    if (compress && !stream->compressor) stream->compressor = ZSTD_createCCtx();
     stream->worker = worker_begin(read_batch, stream);
     if (!stream->worker) read_batch(stream);
 }

@@ -14,8 +14,8 @@ struct snapshot_stream;
 struct snapshot_stream *snapshot_stream_begin(struct state *state, const struct snapshot_place *place,
                                               void (*wake)(void *context), void *context);
 /* Frees the chunks before `first`, which must never decrease. Reads further ones while less than `bytes_max` are in
- * memory. `compress` specifies whether the member accepts CHUNK_COMPRESSED. */
-void snapshot_stream_advance(struct snapshot_stream *stream, uint64_t first, size_t bytes_max, bool compress);
+ * memory. */
+void snapshot_stream_advance(struct snapshot_stream *stream, uint64_t first, size_t bytes_max);
 /* Returns an empty slice if the chunk is not in memory. */
 struct slice snapshot_stream_chunk(const struct snapshot_stream *stream, uint64_t number);
 /* Returns true until the last row has been read. The state must stay open until then. */

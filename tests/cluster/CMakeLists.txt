@@ -41,7 +41,8 @@ add_executable(coordd_next ${programs} next.c ${CMAKE_CURRENT_BINARY_DIR}/primit
   ${CMAKE_CURRENT_BINARY_DIR}/lock_arguments_with_next.c
   ${CMAKE_SOURCE_DIR}/lib/coord/level.c ${CMAKE_SOURCE_DIR}/coordd/node/cluster/levels.c
   ${CMAKE_SOURCE_DIR}/coordd/node/cluster/peer_info.c ${CMAKE_SOURCE_DIR}/coordd/node/startup.c
-  ${CMAKE_SOURCE_DIR}/coordd/node/cluster/reports.c)
+  ${CMAKE_SOURCE_DIR}/coordd/node/cluster/reports.c ${CMAKE_SOURCE_DIR}/coordd/node/context.c
+  ${CMAKE_SOURCE_DIR}/coordd/peers/peer_session.c ${CMAKE_SOURCE_DIR}/coordd/config/config_table.c)
 target_compile_options(coordd_next PRIVATE -DCOORDD_LEVEL=${next_level} -UCOORDD_VERSION -DCOORDD_VERSION="next")
 target_link_libraries(coordd_next PRIVATE daemon)
 

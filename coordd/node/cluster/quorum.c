@@ -38,7 +38,7 @@ static struct tally count_voters(const struct quorum_facts *facts, enum quorum_q
     return tally;
 }
 
-/* A link counts unless one of its ends denies it, because older versions report nothing. */
+/* A link counts unless one of its ends denies it, because a member may not have reported yet. */
 static unsigned reached_by(const struct quorum_facts *facts, size_t member, unsigned set)
 {
     for (size_t i = 0; i < facts->config.member_count; i++)

@@ -1,5 +1,5 @@
 /* A node with damaged data may have lost entries, its term or its vote, so it never uses its ID again. It
- * takes the same path as a node that has lost its disk, which leaders of older versions also support:
+ * takes the same path as a node that has lost its disk:
  *
  * 1. It creates the file `damaged`, which keeps every later start from opening the data.
  * 2. It asks the cluster to replace the member of its name with a new ID (bootstrap.c). It never bootstraps

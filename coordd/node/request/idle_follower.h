@@ -1,7 +1,7 @@
 /* A follower without clients lets a busy leader delay its commit notices (raft/commit_notice.h).
  *
  * The follower revokes that permission in the turn in which it receives a call, before it forwards anything. The
- * permission also expires, which covers lost frames and restarts. Older versions never give it. */
+ * permission also expires, which covers lost frames and restarts. */
 #ifndef COORDD_NODE_REQUEST_IDLE_FOLLOWER_H
 #define COORDD_NODE_REQUEST_IDLE_FOLLOWER_H
 

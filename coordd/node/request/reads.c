@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "coord/activity.h"
 #include "coord/coord.h"
-#include "coord/level.h"
 #include "coord/primitive/backup.h"
 #include "coord/txn/txn_read.h"
 #include "coordd/process/clock.h"
@@ -152,7 +151,7 @@ static void serve_remote(struct node *node, const struct queued_read *read)
     if (answer->shape) {
         wire.shape = answer->shape == read->operation->result ? WIRE_RESULT : WIRE_REFUSAL;
         CHECK(wire.shape == WIRE_RESULT || answer->shape == read->operation->refusal);
-        record_encode_at(answer->shape, answer->data, level_of(node->rows), &data);
+        record_encode_at(answer->shape, answer->data, node_level(node), &data);
         wire.data = buffer_slice(&data);
     }
     if (node_send(node, read->from, WIRE_ANSWER, &wire) && data.size > PEERS_BUSY_BYTES) {

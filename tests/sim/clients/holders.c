@@ -141,7 +141,7 @@ static void question(struct holder *holder)
     if (!call || !listener_open(&holder->listener, call)) return;
     holder->written_ms = world.now_ms;
     holder->elapsed_ms = 0;
-    holder->expects_keepalive = level_of(judge_rows()) >= WATCH_KEEPALIVE_LEVEL;
+    holder->expects_keepalive = true;
     holder->next_ms = world.now_ms + (draw(5) ? wait_ms + PATIENCE_MS : draw(wait_ms + 100));
 }
 

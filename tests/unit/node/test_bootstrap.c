@@ -70,8 +70,7 @@ static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(v
                                     .cluster = CLUSTER,
                                     .greeting = true,
                                     .name = "n1",
-                                    .address = "127.0.0.1:7401",
-                                    .level = LEVEL_NEWEST});
+                                    .address = "127.0.0.1:7401"});
     assert_null(fake_take_frame(0, WIRE_JOIN)); /* The greeting might come from an unrelated cluster. */
     for (int turns = 0; turns < 10; turns++) {
         dispatch_frames(&world.leader, sent_by(&joiner, WIRE_FOUNDING));
@@ -80,12 +79,6 @@ static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(v
     const struct wire_join *join = fake_take_frame(0, WIRE_JOIN);
     assert_non_null(join);
     assert_true(slice_is(join->name, "n4"));
-}
-
-static void a_node_that_is_limited_to_the_oldest_level_asks_again_too(void **state)
-{
-    joiner.settings.level = LEVEL_OLDEST;
-    a_node_joins_although_the_configuration_after_the_greeting_is_lost(state);
 }
 
 static void report_level(uint64_t from, uint64_t cluster)
@@ -112,7 +105,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_node_joins_although_the_configuration_after_the_greeting_is_lost),
-        TEST(a_node_that_is_limited_to_the_oldest_level_asks_again_too),
         TEST(a_removed_node_is_notified_again_while_its_link_stays_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -30,8 +30,9 @@ static int open_node(void **state)
     node->request.session.id = 1;
     fake.raft.config = members;
     node->rows = rows_memory_new();
+    level_begin(node->rows, LEVEL_FLOOR);
     levels_begin(node);
-    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
+    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_FLOOR});
     return 0;
 }
 
@@ -44,10 +45,11 @@ static int close_node(void **state)
 static struct call question(uint64_t number)
 {
     static uint64_t nothing[8];
-    return (struct call){.number = number,
-                         .work.arrived_ms = 10000,
-                         .work.operation = operation_by_name(SLICE("group.leader_ack")),
-                         .work.args = nothing};
+    static struct operation newest;
+    newest = *operation_by_name(SLICE("group.leader_ack"));
+    newest.level = LEVEL_NEWEST;
+    return (struct call){
+        .number = number, .work.arrived_ms = 10000, .work.operation = &newest, .work.args = nothing};
 }
 
 static void they_go_on_when_it_has_risen(void **state)
@@ -75,7 +77,7 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
     assert_int_equal(take_outcome(node), OUTCOME_CLUSTER_LEVEL);
     node->cluster.reports.began_ms++;
     late = question(2);
-    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
+    reports_receive(node, 2, &(struct wire_about){.level = LEVEL_FLOOR, .cluster = LEVEL_FLOOR});
     assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(take_outcome(node), OUTCOME_CLUSTER_LEVEL);
 }

@@ -2,6 +2,7 @@
 /* What a follower serves under each fault, and when it reports that it is ready. */
 #include "coordd/node/readiness.h"
 
+#include "coord/level.h"
 #include "coord/store/key.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
@@ -140,6 +141,24 @@ static void an_empty_node_serves_no_data(void **state)
     run(node, node_hold_ms(node), true);
     assert_false(verdict_on(node, "watch.keys", false).postpones);
     assert_data_requests(node, OUTCOME_STARTING);
+    rows_memory_free(node->rows);
+}
+
+static void old_data_is_only_inspected_and_rescued(void **state)
+{
+    struct node *node = *state;
+    node->rows = rows_memory_new();
+    level_begin(node->rows, LEVEL_FLOOR - 1);
+    assert_true(verdict_on(node, "kv.get", false).postpones && verdict_on(node, "kv.get", true).postpones);
+    assert_false(run(node, node_hold_ms(node), true));
+    assert_false(verdict_on(node, "kv.put", false).postpones);
+    assert_data_requests(node, OUTCOME_STARTING);
+    assert_non_null(strstr(node->view.unavailable, "restart all nodes"));
+    assert_int_equal(verdict_on(node, "cluster.remove", false).outcome, OUTCOME_OK);
+    assert_int_equal(readiness_of_service(node, SERVICE_RESCUE).outcome, OUTCOME_OK);
+    level_begin(node->rows, LEVEL_FLOOR);
+    assert_true(run(node, STEP_MS, true));
+    assert_data_requests(node, OUTCOME_OK);
     rows_memory_free(node->rows);
 }
 
@@ -283,6 +302,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_blocked_node_sends_its_clients_elsewhere, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_a_full_quorum_gives_a_final_error, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_empty_node_serves_no_data, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(old_data_is_only_inspected_and_rescued, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_first_long_turn_is_excused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_unsteady_link_does_not_hide_the_lag, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_isolated_node_keeps_only_stale_reads, set_up, tear_down),

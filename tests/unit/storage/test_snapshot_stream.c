@@ -21,11 +21,22 @@ static struct snapshot_stream *begin_stream(struct fixture *f)
     return snapshot_stream_begin(f->from.contents.state, &place, wake, NULL);
 }
 
-static struct slice await_chunk(struct snapshot_stream *stream, uint64_t number, bool compress)
+static struct slice await_chunk(struct snapshot_stream *stream, uint64_t number)
 {
     for (; !snapshot_stream_chunk(stream, number).size; sched_yield())
-        snapshot_stream_advance(stream, number, MIB, compress);
+        snapshot_stream_advance(stream, number, MIB);
     return snapshot_stream_chunk(stream, number);
+}
+
+/* Each row takes one chunk. */
+static void make_incompressible_rows(struct side *side, unsigned count)
+{
+    static uint64_t value[SNAPSHOT_CHUNK_MAX / 2 / sizeof(uint64_t)];
+    for (size_t i = 1; i < sizeof value / sizeof *value; i++)
+        value[i] = value[i - 1] * 6364136223846793005u + 1;
+    for (uint8_t key[] = {'k', 0}; key[1] < count; key[1]++)
+        rows_put(state_rows(side->contents.state), slice_of(key, sizeof key), slice_of(value, sizeof value));
+    make_rows(side, 0, 0);
 }
 
 static void compressed_chunks_carry_the_commit_at_which_they_began(void **state)
@@ -39,7 +50,7 @@ static void compressed_chunks_carry_the_commit_at_which_they_began(void **state)
     make_rows(&f->from, 80, 10);
     assert_true(begin_receiving(f) && snapshot_stream_reads_state(stream));
     for (uint64_t number = 0; result == INTAKE_MORE; number++) {
-        struct slice chunk = await_chunk(stream, number, true);
+        struct slice chunk = await_chunk(stream, number);
         bytes += chunk.size;
         result = snapshot_intake_chunk(f->intake, number, chunk);
     }
@@ -55,28 +66,28 @@ static void compressed_chunks_carry_the_commit_at_which_they_began(void **state)
 static void a_member_can_continue_with_any_uncompressed_chunk(void **state)
 {
     struct fixture *f = *state;
-    make_rows(&f->from, 20, SNAPSHOT_CHUNK_MAX / 2);
+    make_incompressible_rows(&f->from, 20);
     write_snapshot(f);
     struct snapshot_stream *stream = begin_stream(f);
-    assert_true(slice_equal(await_chunk(stream, 9, false), chunk_of(f, 9)));
-    for (int i = 0; i < 20; i++, usleep(1000)) snapshot_stream_advance(stream, 9, MIB, false);
+    assert_true(slice_equal(await_chunk(stream, 9), chunk_of(f, 9)));
+    for (int i = 0; i < 20; i++, usleep(1000)) snapshot_stream_advance(stream, 9, MIB);
     assert_int_equal(snapshot_stream_chunk(stream, 8).size + snapshot_stream_chunk(stream, 18).size, 0);
-    snapshot_stream_advance(stream, 17, MIB, false);
+    snapshot_stream_advance(stream, 17, MIB);
     snapshot_stream_end(stream); /* Its thread is reading. */
 }
 
 static void a_spool_releases_the_state_and_keeps_the_chunks(void **state)
 {
     struct fixture *f = *state;
-    make_rows(&f->from, 40, SNAPSHOT_CHUNK_MAX / 2);
+    make_incompressible_rows(&f->from, 40);
     write_snapshot(f);
     struct snapshot_stream *stream = begin_stream(f);
-    await_chunk(stream, 2, false);
+    await_chunk(stream, 2);
     snapshot_stream_spool(stream, spool_open(f->from.directory));
-    for (; snapshot_stream_reads_state(stream); sched_yield()) snapshot_stream_advance(stream, 2, MIB, false);
+    for (; snapshot_stream_reads_state(stream); sched_yield()) snapshot_stream_advance(stream, 2, MIB);
     assert_false(snapshot_stream_chunk(stream, 18).size || exists(f->from.path, "snap/spool"));
     for (uint64_t number = 2; number <= 41; number++)
-        assert_true(slice_equal(await_chunk(stream, number, false), chunk_of(f, number)));
+        assert_true(slice_equal(await_chunk(stream, number), chunk_of(f, number)));
     snapshot_stream_end(stream);
 }
 
@@ -84,13 +95,13 @@ static void an_unwritable_spool_fails_the_stream(void **state)
 {
     struct fixture *f = *state;
     struct rlimit usual;
-    make_rows(&f->from, 4, SNAPSHOT_CHUNK_MAX / 2);
+    make_incompressible_rows(&f->from, 4);
     struct snapshot_stream *stream = begin_stream(f);
     snapshot_stream_spool(stream, spool_open(f->from.directory));
     assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &usual) == 0);
     setrlimit(RLIMIT_FSIZE, &(struct rlimit){SNAPSHOT_CHUNK_MAX, usual.rlim_max});
     for (; !snapshot_stream_has_failed(stream) && snapshot_stream_reads_state(stream); sched_yield())
-        snapshot_stream_advance(stream, 1, MIB, false);
+        snapshot_stream_advance(stream, 1, MIB);
     setrlimit(RLIMIT_FSIZE, &usual);
     assert_true(snapshot_stream_has_failed(stream));
     snapshot_stream_end(stream);

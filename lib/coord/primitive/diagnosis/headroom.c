@@ -48,7 +48,7 @@ static struct occupancy occupancy_of(const struct cluster_member *member, enum c
     return (struct occupancy){0};
 }
 
-/* Fewer than three members do not survive a failure anyway. A member of an older version has unknown room. */
+/* Fewer than three members do not survive a failure anyway. A member that has not reported has unknown room. */
 static void check(const struct cluster_view *view, enum client_resource resource, struct arena *arena,
                   struct findings *findings)
 {
