@@ -2,15 +2,19 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "coord/level.h"
 
 #include <stdio.h>
 
 static const char magic[8] = {'c', 'o', 'o', 'r', 'd', 'p', 'r', '1'};
 static const char refused[8] = {'r', 'e', 'f', 'u', 's', 'e', 'd', '!'};
 
-enum { CRC_AT = PEER_GREETING_SIZE - 4, NAME_AT = 56, LEVEL_AT = NAME_AT + RAFT_NAME_SIZE - 1 };
-enum { PROCESS_IN_ADDRESS = RAFT_ADDRESS_SIZE - 8 };
+enum {
+    CRC_AT = PEER_GREETING_SIZE - 4,
+    NONCE_AT = 40,
+    NAME_AT = 56,
+    LEVEL_AT = NAME_AT + RAFT_NAME_SIZE - 1
+};
+enum { PROCESS_IN_ADDRESS = RAFT_ADDRESS_SIZE - 8, PROCESS_IN_NONCE_SIZE = 4, COMPLETE = 0x80 };
 
 void peer_greeting_encode(const struct peer_greeting *greeting, struct buffer *out)
 {
@@ -22,13 +26,14 @@ void peer_greeting_encode(const struct peer_greeting *greeting, struct buffer *o
     buffer_add_u64le(out, greeting->from);
     buffer_add_u64le(out, greeting->to);
     buffer_add(out, greeting->nonce, sizeof greeting->nonce);
-    buffer_add(out, greeting->name, sizeof greeting->name);
-    if (strlen(greeting->name) < RAFT_NAME_SIZE - 1) out->data[begin + LEVEL_AT] = greeting->level;
+    buffer_add(out, greeting->name, sizeof greeting->name - 1);
+    buffer_add_byte(out, greeting->level | (greeting->is_complete ? COMPLETE : 0));
     if (strlen(greeting->address) < PROCESS_IN_ADDRESS) {
         buffer_add(out, greeting->address, PROCESS_IN_ADDRESS);
         buffer_add_u64le(out, greeting->process);
     } else {
         buffer_add(out, greeting->address, sizeof greeting->address);
+        memcpy(out->data + begin + NONCE_AT, &greeting->process, PROCESS_IN_NONCE_SIZE);
     }
     buffer_add_u32le(out, crc32c(0, out->data + begin, CRC_AT));
     CHECK(out->size - begin == PEER_GREETING_SIZE);
@@ -50,26 +55,27 @@ uint32_t peer_greeting_version(struct slice bytes)
 bool peer_greeting_decode(struct slice bytes, struct peer_greeting *greeting)
 {
     uint32_t crc, flags;
-    struct slice rest = bytes, nonce;
+    struct slice rest = bytes, nonce, name;
     *greeting = (struct peer_greeting){0};
     if (bytes.size != PEER_GREETING_SIZE || !peer_greeting_begins(bytes)) return false;
     rest = slice_skip(rest, sizeof magic);
     if (!take_u32le(&rest, &greeting->version) || greeting->version != PEER_VERSION ||
         !take_u32le(&rest, &flags) || flags > 1 || !take_u64le(&rest, &greeting->cluster) ||
         !take_u64le(&rest, &greeting->from) || !take_u64le(&rest, &greeting->to) ||
-        !take_bytes(&rest, PEER_NONCE_SIZE, &nonce) ||
-        !take_padded_text(&rest, greeting->name, sizeof greeting->name) ||
+        !take_bytes(&rest, PEER_NONCE_SIZE, &nonce) || !take_bytes(&rest, sizeof greeting->name, &name) ||
         !take_padded_text(&rest, greeting->address, sizeof greeting->address) || !take_u32le(&rest, &crc))
         return false;
     greeting->secret = flags == 1;
-    greeting->level = bytes.data[LEVEL_AT];
-    greeting->name[RAFT_NAME_SIZE - 1] = 0;
-    if (!greeting->level && strlen(greeting->name) < RAFT_NAME_SIZE - 1) greeting->level = LEVEL_OLDEST;
+    greeting->is_complete = bytes.data[LEVEL_AT] & COMPLETE;
+    greeting->level = bytes.data[LEVEL_AT] & (COMPLETE - 1);
+    memcpy(greeting->name, name.data, sizeof greeting->name - 1);
     memcpy(greeting->nonce, nonce.data, PEER_NONCE_SIZE);
     if (strlen(greeting->address) < PROCESS_IN_ADDRESS) {
         rest = slice_of(greeting->address + PROCESS_IN_ADDRESS, 8);
         take_u64le(&rest, &greeting->process);
         memset(greeting->address + PROCESS_IN_ADDRESS, 0, 8);
+    } else if (greeting->is_complete) {
+        memcpy(&greeting->process, nonce.data, PROCESS_IN_NONCE_SIZE);
     }
     return greeting->from && crc == crc32c(0, bytes.data, CRC_AT);
 }

@@ -8,6 +8,7 @@
  * up. */
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "coord/level.h"
 #include "coordd/peers/peer_session.h"
 
 enum {
@@ -82,6 +83,7 @@ static void say_greeting(struct drive *drive)
                                    .cluster = fields >> 6,
                                    .from = (fields >> 2 & 3),
                                    .to = (fields >> 4 & 3),
+                                   .is_complete = drive->world.level > LEVEL_FLOOR,
                                    .level = (uint8_t)drive->world.level,
                                    .name = "n2",
                                    .address = "there:1"};
@@ -111,10 +113,8 @@ static void say_proof(struct drive *drive)
         proof[twist >> 3] ^= twist;
     else if (drive->session.stage == PEER_PROVING && !drive->wire.size)
         drive->proved = true;
-    if (!drive->sealing.mac) {
-        drive->sealing.is_gmac = drive->world.level >= PEER_GMAC_LEVEL;
+    if (!drive->sealing.mac)
         peer_seal_begin(&drive->sealing, &drive->secret, !drive->session.dials, greetings);
-    }
     buffer_add(&drive->wire, proof, sizeof proof);
 }
 
@@ -123,7 +123,7 @@ static void say_frame(struct drive *drive)
     struct slice body = some(drive);
     uint8_t head[PEER_HEAD_SIZE], mac[PEER_MAC_SIZE] = {0}, twist = choice(drive);
     peer_head_encode(body, head);
-    if (drive->session.has_parity) peer_head_toggle_parity(head);
+    peer_head_toggle_parity(head);
     if (twist & 1) head[twist >> 5] ^= twist;
     buffer_add(&drive->wire, head, sizeof head);
     if (drive->secret.size) {
@@ -185,7 +185,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct drive drive;
     static const uint8_t nonce[PEER_NONCE_SIZE] = "a nonce";
-    static const uint8_t levels[] = {0, PEER_PARITY_LEVEL, PEER_GMAC_LEVEL, PEER_GMAC_LEVEL};
     drive = (struct drive){.identity = {1, 1, "n1"}, .script = slice_of(data, size)};
     uint8_t kind = choice(&drive);
     if (kind & 1) {
@@ -194,7 +193,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     drive.world = (struct peer_world){.identity = &drive.identity,
                                       .advertise = "here:1",
-                                      .level = levels[kind >> 4 & 3],
+                                      .level = LEVEL_FLOOR + (kind >> 4 & 1),
                                       .secrets = &drive.secret,
                                       .secret_count = drive.secret.size > 0};
     drive.session =

@@ -130,8 +130,6 @@ static void print_numbers(void)
         NAMED(RAFT_LEARNER),
         NAMED(RAFT_OBSERVER),
         NAMED(PEER_VERSION),
-        NAMED(PEER_PARITY_LEVEL),
-        NAMED(PEER_GMAC_LEVEL),
         NAMED(PEER_MAC_SIZE),
         NAMED(PEER_REFUSES_VERSION),
         NAMED(PEER_REFUSES_SELF),

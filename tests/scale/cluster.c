@@ -58,7 +58,6 @@ static struct peer_frame *post(const struct host *from, struct host *to, struct 
                                  .process = 1,
                                  .name = from->name,
                                  .address = from->address,
-                                 .level = LEVEL_NEWEST,
                                  .body = arena_copy(&to->frames, body)};
     CHAIN_APPEND(&to->inbox, frame, link);
     return frame;

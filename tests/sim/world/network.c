@@ -27,7 +27,6 @@ struct packet {
     enum peer_lane lane;
     enum greeting greeting;
     uint64_t cluster, id, process, to_id; /* to_id 0: whoever is there */
-    uint64_t level;
     size_t size;
     uint8_t bytes[];
 };
@@ -189,7 +188,6 @@ static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, 
                               .id = from->identity.node,
                               .process = from->process,
                               .to_id = to_id,
-                              .level = from->node->settings.level,
                               .size = body.size};
     if (body.size) memcpy(packet->bytes, body.data, body.size);
     uint64_t delay_ms = draw(world.faults.latency_ms) + schemes_delay_ms(to, body.size ? body.data[0] : 0);
@@ -353,7 +351,6 @@ static void deliver(const struct packet *packet)
                             .gone = gone,
                             .name = nodes[packet->from].name,
                             .address = nodes[packet->from].advertise,
-                            .level = packet->level,
                             .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
     judge_presence_frame(to, frame->body, packet->turn_ms);
     CHAIN_APPEND(&to->frames, frame, link);

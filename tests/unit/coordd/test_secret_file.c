@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static struct secret secret, former;
+static struct secret secret;
 static char error[300];
 
 static void save(char path[40], const char *bytes, size_t size)
@@ -26,7 +26,7 @@ static bool reads(const char *bytes, size_t size)
 {
     char path[40];
     save(path, bytes, size);
-    bool good = secret_file_read("--cluster-secret-file", path, &secret, &former, error, sizeof error);
+    bool good = secret_file_read("--cluster-secret-file", path, &secret, error, sizeof error);
     unlink(path);
     return good;
 }
@@ -42,38 +42,33 @@ static bool reads_token(const char *bytes, size_t size)
 
 #define W "t\0h\0e\0 \0q\0u\0i\0c\0k\0 \0b\0r\0o\0w\0n\0 \0f\0o\0x\0"
 
-/* Each means the same, and is known to nodes that still take all of it but a LF. */
+/* Each means the same. */
 static void test_forms(void **state)
 {
     (void)state;
     static const char meant[] = "the quick brown fox";
-    const struct {
-        struct slice file;
-        size_t former; /* 0: the same */
-    } forms[] = {
-        {SLICE("the quick brown fox"), 0},
-        {SLICE("the quick brown fox\n"), 0},
-        {SLICE("the quick brown fox\r\n"), 20},
-        {SLICE("the quick brown fox\r"), 20},
-        {SLICE("the quick brown fox \n"), 20},
-        {SLICE("the quick brown fox\n\n\n"), 21},
-        {SLICE("the quick brown fox\r\n \r\n"), 23},
-        {SLICE("\n\tthe quick brown fox\n"), 21},
-        {SLICE("the quick brown fox\n\0\0\0"), 23},
-        {SLICE("\xef\xbb\xbfthe quick brown fox"), 22},
-        {SLICE("\xef\xbb\xbfthe quick brown fox\r\n"), 23},
-        {SLICE("\xff\xfe" W), 40},
-        {SLICE("\xff\xfe" W "\r\0\n\0"), 44},
-        {SLICE("\xfe\xff\0" W), 41 - 1},
+    const struct slice forms[] = {
+        SLICE("the quick brown fox"),
+        SLICE("the quick brown fox\n"),
+        SLICE("the quick brown fox\r\n"),
+        SLICE("the quick brown fox\r"),
+        SLICE("the quick brown fox \n"),
+        SLICE("the quick brown fox\n\n\n"),
+        SLICE("the quick brown fox\r\n \r\n"),
+        SLICE("\n\tthe quick brown fox\n"),
+        SLICE("the quick brown fox\n\0\0\0"),
+        SLICE("\xef\xbb\xbfthe quick brown fox"),
+        SLICE("\xef\xbb\xbfthe quick brown fox\r\n"),
+        SLICE("\xff\xfe" W),
+        SLICE("\xff\xfe" W "\r\0\n\0"),
+        SLICE("\xfe\xff\0" W),
     };
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        struct slice file = forms[i].file;
+        struct slice file = forms[i];
         if (file.data[0] == 0xfe) file.size--; /* big end first: the last 0 of W is too much */
         if (!reads((const char *)file.data, file.size)) fail_msg("%zu: %s", i, error);
         assert_string_equal((const char *)secret.bytes, meant);
         assert_int_equal(secret.size, sizeof meant - 1);
-        assert_int_equal(former.size, forms[i].former);
-        assert_memory_equal(former.bytes, file.data, former.size);
     }
 }
 
@@ -84,7 +79,6 @@ static void test_bytes_are_a_secret_too(void **state)
     assert_true(reads(bytes, sizeof bytes - 1));
     assert_int_equal(secret.size, sizeof bytes - 1);
     assert_memory_equal(secret.bytes, bytes, sizeof bytes - 1);
-    assert_int_equal(former.size, 0);
 }
 
 static void refuses(size_t size, char byte, struct slice end)
@@ -94,7 +88,7 @@ static void refuses(size_t size, char byte, struct slice end)
     memcpy(text + size, end.data, end.size);
     assert_false(reads(text, size + end.size));
     assert_non_null(strstr(error, "must hold 16 to 4096 bytes; create one with: head -c 32 /dev/urandom"));
-    assert_int_equal(secret.size + former.size, 0);
+    assert_int_equal(secret.size, 0);
 }
 
 static void test_sizes(void **state)
@@ -109,7 +103,6 @@ static void test_sizes(void **state)
     text[SECRET_MAX + 1] = '\n';
     assert_true(reads(text, SECRET_MAX + 2));
     assert_int_equal(secret.size, SECRET_MAX);
-    assert_int_equal(former.size, SECRET_MAX + 1);
     assert_true(reads("15 and the CR..\r\n", 17)); /* as before */
     refuses(0, 's', SLICE(""));
     refuses(15, 's', SLICE(""));
@@ -126,7 +119,7 @@ static void test_sizes(void **state)
 static void test_files_that_cannot_be_read(void **state)
 {
     (void)state;
-    assert_false(secret_file_read("--cluster-secret-file", "/nowhere/secret", &secret, &former, error, 300));
+    assert_false(secret_file_read("--cluster-secret-file", "/nowhere/secret", &secret, error, 300));
     assert_string_equal(error,
                         "cannot read --cluster-secret-file /nowhere/secret: No such file or directory");
     assert_false(secret_file_read_token("--token-file", "/tmp", &secret, error, 300));

@@ -83,7 +83,7 @@ static void test_what_no_node_says(void **state)
     static const struct {
         size_t at, size;
         uint8_t with;
-    } wrong[] = {{8, 1, 2}, {12, 1, 2}, {24, 8, 0}, {56, 64, 'n'}, {120, 124, '1'}};
+    } wrong[] = {{8, 1, 2}, {12, 1, 2}, {24, 8, 0}, {120, 124, '1'}};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         encode(&mine, bytes);
         memset(bytes + wrong[i].at, wrong[i].with, wrong[i].size);

@@ -4,17 +4,22 @@
 #include "coordd/peers/peer_frame.h"
 #include "tests/unit/peers/peers_test.h"
 
-static void a_greeting_has_room_for_the_process_but_behind_the_longest_address(void **state)
+static void a_greeting_has_the_process_beside_any_address(void **state)
 {
     (void)state;
-    struct peer_greeting mine = {.version = PEER_VERSION, .from = 1, .process = UINT64_MAX - 1}, theirs;
+    struct peer_greeting mine = {.version = PEER_VERSION,
+                                 .from = 1,
+                                 .is_complete = true,
+                                 .process = UINT64_MAX - 1},
+                         theirs;
     for (size_t size = 0; size < RAFT_ADDRESS_SIZE; size++) {
         struct buffer out = {0};
         memset(mine.address, 'a', size);
         peer_greeting_encode(&mine, &out);
         assert_true(peer_greeting_decode(buffer_slice(&out), &theirs));
         assert_string_equal(theirs.address, mine.address);
-        assert_int_equal(theirs.process, size < RAFT_ADDRESS_SIZE - 8 ? mine.process : 0);
+        assert_int_equal(theirs.process,
+                         size < RAFT_ADDRESS_SIZE - 8 ? mine.process : (uint32_t)mine.process);
         buffer_free(&out);
     }
 }
@@ -96,7 +101,7 @@ static void who_is_started_again_is_let_in_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_greeting_has_room_for_the_process_but_behind_the_longest_address),
+        cmocka_unit_test(a_greeting_has_the_process_beside_any_address),
         cmocka_unit_test_teardown(the_second_process_is_refused_and_told_where_the_first_is, parties_close),
         cmocka_unit_test_teardown(of_two_that_greet_at_once_one_is_linked, parties_close),
         cmocka_unit_test_teardown(a_link_without_life_keeps_nobody_out_for_long, parties_close),
