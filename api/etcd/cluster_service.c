@@ -86,8 +86,7 @@ static void confirmed(struct rpc *rpc, const struct call *call, void *context)
  * does not begin with that read, because a removal may be what restores the quorum. */
 static void list_confirmed(struct rpc *rpc)
 {
-    struct call *call =
-        rpc_call_new(rpc, operation_lease_get); /* Every level has it, and no lease has the ID 0. */
+    struct call *call = rpc_call_new(rpc, operation_lease_get); /* No lease has the ID 0. */
     call->request.caller = &server;
     rpc_submit(rpc, call, confirmed, rpc_state(rpc));
 }

@@ -22,7 +22,7 @@ struct reply {
     bool has_revision, has_expires, has_age, tagged, replayed;
     bool close;   /* Close the connection afterwards, because the node is shutting down. */
     bool live;    /* This is a stream, so a header asks proxies such as nginx not to buffer it. */
-    bool renewal; /* A header reports RENEWAL_BATCH_ITEMS_MAX, which older nodes do not have. */
+    bool renewal; /* A header reports RENEWAL_BATCH_ITEMS_MAX. */
     uint64_t expires_in_ms, age_ms;
     uint64_t keepalive_ms; /* The body has keepalives at this interval, and then the real response. */
     const char *allow, *location;

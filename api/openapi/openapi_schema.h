@@ -14,7 +14,7 @@ enum { SCHEMA_NAME_SIZE = 96 };
 const char *schema_name(char name[SCHEMA_NAME_SIZE], const char *stem, const char *suffix);
 /* Adds such a name as the "title", which generators use as the name of the type. */
 void schema_title(struct json *json, const char *stem, const char *suffix);
-/* Adds the permission and the cluster feature level of an operation. */
+/* Adds the permission of an operation, and its cluster feature level if a cluster can lack that. */
 void schema_operation_facts(struct json *json, const struct operation *operation);
 void schema_about(struct json *json, const struct field *field);
 /* Like schema_about, for an argument, whose description ends with its default. */
