@@ -17,8 +17,8 @@ static inline uint64_t fraction_millionths(uint64_t stored)
 /* Parses a decimal number such as "3", "0.35", ".35" or "3.5e-05", and rounds it to six decimal places.
  * Returns false if the text is no such number, or if the number is not between `min` and `max`. */
 bool fraction_from_text(struct slice text, uint64_t min, uint64_t max, uint64_t *stored);
-/* Returns the value to encode at that cluster feature level. Older nodes know only integers, so a fraction is
- * rounded up for them. A field that must be exact sets `max_first` instead, and then requires the level. */
+/* Returns the value to encode at that cluster feature level. Levels below FRACTION_LEVEL store only integers, so a fraction is
+ * rounded up there. */
 uint64_t fraction_at_level(uint64_t stored, uint64_t level);
 void fraction_json(struct json *json, uint64_t stored);
 

@@ -86,20 +86,6 @@ static void reads_fields(void **state)
     assert_int_equal(parsed("@annually").months, 1 << 1);
 }
 
-/* What nodes of a lower level would refuse to read must not reach them. */
-static void what_is_newer_needs_a_level(void **state)
-{
-    (void)state;
-    static const char *const newer[] = {"0 0 L * *",    "0 0 ? * 1",       "0 0 * * 1#1",   "0 0 * * 5L",
-                                        "0 22-2 * * *", "0 0 * * fri-mon", "0 0 * * monday"};
-    static const char *const first[] = {"@daily",        "0 0 * * 5-0",     "0 0 1-31 * sat-sun",
-                                        "*/5 * * * MON", "0 0 * feb-mar *", "nonsense"};
-    for (size_t i = 0; i < sizeof newer / sizeof *newer; i++)
-        assert_int_equal(cron_level(slice_text(newer[i])), 3);
-    for (size_t i = 0; i < sizeof first / sizeof *first; i++)
-        assert_int_equal(cron_level(slice_text(first[i])), 0);
-}
-
 static void whole_steps_and_years_need_level_10(void **state)
 {
     (void)state;
@@ -117,8 +103,7 @@ static void whole_steps_and_years_need_level_10(void **state)
     struct zone zone = zone_named("Europe/Berlin");
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
         struct cron cron = parsed(same[i][0]), expected = parsed(same[i][1]);
-        assert_int_equal(cron_level(slice_text(same[i][0])), 10);
-        assert_true(cron_level(slice_text(same[i][1])) < 10);
+        assert_true(cron.newest && !expected.newest);
         assert_null(cron_warning(slice_text(same[i][0])));
         for (int64_t at = 1800000000, k = 0; k < 400; k++) {
             int64_t next = cron_next(&expected, &zone, at);
@@ -126,7 +111,7 @@ static void whole_steps_and_years_need_level_10(void **state)
             at = next;
         }
     }
-    assert_int_equal(cron_level(SLICE("*/59 */59 */23 */31 */12 */7")), 0);
+    assert_false(parsed("*/59 */59 */23 */31 */12 */7").newest);
 }
 
 static void check_error(const char *text, const char *expected)
@@ -225,7 +210,6 @@ int main(void)
         cmocka_unit_test(fires_as_reckoned_otherwise),
         cmocka_unit_test(depends_on_no_beginning),
         cmocka_unit_test(reads_fields),
-        cmocka_unit_test(what_is_newer_needs_a_level),
         cmocka_unit_test(whole_steps_and_years_need_level_10),
         cmocka_unit_test(refuses),
         cmocka_unit_test(fires_far_away_and_long_ago),

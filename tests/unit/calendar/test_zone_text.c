@@ -58,7 +58,7 @@ static void knows_names(void **state)
         bool right = *cases[i].stored ? known == ZONE_KNOWN && slice_is(stored, cases[i].stored)
                                       : known == ZONE_UNKNOWN;
         if (!right) fail_msg("\"%s\" is stored as %.*s", cases[i].text, SLICE_ARGS(stored));
-        assert_true(known == ZONE_UNKNOWN || (zone_of(stored, &zone) && zone_level(stored) == 0));
+        assert_true(known == ZONE_UNKNOWN || zone_of(stored, &zone));
     }
     assert_int_equal(zone_from_text(SLICE("Asia/Gaza"), &arena, &stored), ZONE_IRREGULAR);
     for (const struct zone_table_row *row = zone_table; row->rule; row++) {
@@ -97,10 +97,8 @@ static void follows_what_is_listed(void **state)
     (void)state;
     struct zone zone;
     assert_true(zone_of(SLICE(RAMADAN), &zone));
-    assert_int_equal(zone_level(SLICE(RAMADAN)), 0); /* below level 3 it goes by its rule */
     assert_true(slice_is(zone_stored_at(SLICE(RAMADAN), 2), "Africa/Casablanca <+01>-1") &&
                 slice_is(zone_stored_at(SLICE(RAMADAN), 3), RAMADAN) && !zone_stored_at(SLICE(""), 2).size);
-    assert_int_equal(zone_level(SLICE("Asia/Gaza EET-2EEST,M3.4.4/50,M10.4.4/50 7200,1802052000=10800")), 3);
     assert_true(slice_is(zone_rule(SLICE(RAMADAN)), "<+01>-1") &&
                 slice_is(zone_shown(SLICE(RAMADAN)), "Africa/Casablanca"));
     assert_int_equal(zone_offset(&zone, 1802051999), HOUR);

@@ -12,6 +12,8 @@
 
 #include <stdio.h>
 
+enum { ACCESS_LEVEL = 3 }; /* Below it, no entry has a caller. */
+
 enum surrounding {
     WITH_RIGHTS,
     WITH_FENCE,

@@ -113,7 +113,7 @@ static void leases_on_which_much_hangs_count(void **state)
 static void large_values_count_by_their_size(void **state)
 {
     struct coord_world *world = *state;
-    static uint8_t value[KV_VALUE_FIRST_MAX];
+    static uint8_t value[1024 * 1024];
     struct apply apply;
     struct kv_version made;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
