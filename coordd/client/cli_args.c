@@ -522,7 +522,7 @@ static int exit_code_of(const struct response *response)
 {
     const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
     if (response->status == 401 || response->status == 403) return EXIT_DENIED;
-    if (response->other_cluster) return EXIT_NO_RESPONSE;
+    if (response->other_cluster || response->node_too_old) return EXIT_NO_RESPONSE;
     if (facts && facts->outcome == OUTCOME_BAD_REQUEST && strstr(response->reason, "https://"))
         return EXIT_NO_RESPONSE; /* plain HTTP on a TLS port */
     for (size_t i = 0; facts && i < sizeof special_outcomes / sizeof *special_outcomes; i++)

@@ -10,7 +10,7 @@ from tests.cluster.conftest import PACE, Load, hold, holds, refused, works
 from tests.support.cluster import Cluster, free_ports
 from tests.support.cluster_state import agreed
 from tests.support.node import binary, until
-from tests.support.releases import RELEASED, SHIPPED, needs_released, run
+from tests.support.releases import RELEASED, needs_released, run
 
 
 def founders(cluster, names=None):
@@ -188,7 +188,6 @@ def test_two_of_three_at_new_addresses(usual, behind):
 
 
 ORDERS = {"itself first": ["n1 n2 n3", "n2 n3 n1", "n3 n1 n2"], "another first": ["n3 n2 n1", "n3 n1 n2", "n2 n1 n3"]}
-MIXED_IN_CI = [("n2", "n3 n1 n2"), ("n3", "n3 n1 n2")]  # A new node is named first in one case, a released node in the other.
 
 
 @pytest.mark.parametrize("orders", [pytest.param(ORDERS["itself first"], marks=pytest.mark.campaign),
@@ -212,24 +211,6 @@ def test_different_members_do_not_found(unstarted):
     give(unstarted, "n3", "--initial-cluster", founders(unstarted))
     unstarted.launch("n3")
     agreed(unstarted)
-
-
-@needs_released
-@pytest.mark.parametrize("old, order", [
-    pytest.param(old.split(), order, id=f"{order}-{old}", marks=() if (old, order) in MIXED_IN_CI else pytest.mark.campaign)
-    for old in ("n1", "n2", "n3", "n1 n3") for order in ("n1 n2 n3", "n3 n1 n2")])
-def test_beside_the_released_version_the_first_named_founds(tmp_path, old, order):
-    cluster, names = Cluster(tmp_path, 3, *PACE), order.split()
-    try:
-        for name in names:
-            cluster.make(name, "--initial-cluster", founders(cluster, names))
-            run(RELEASED if name in old else SHIPPED, lambda name=name: cluster.launch(name))
-        agreed(cluster)
-        bootstraps = "bootstrapping the cluster|founding the cluster"  # Released versions log the second.
-        assert [name for name in names if re.search(bootstraps, cluster[name].log_text())] == names[:1]
-        cluster.end()
-    finally:
-        cluster.close()
 
 
 # -- lost disks
@@ -355,29 +336,6 @@ def test_all_lost_disks_found_anew(usual):
     assert agreed(usual)["cluster_id"] != cluster_id
 
 
-@pytest.mark.campaign
-@needs_released
-def test_newer_founders_do_not_enter_what_a_released_one_founds(tmp_path):
-    cluster = Cluster(tmp_path, 3, *PACE)
-    try:
-        run(RELEASED, lambda: cluster.launch("n1"))
-        cluster.launch("n2", "n3")
-        cluster.wait_ready()
-        join(cluster, "n4")
-        cluster_id = cluster.wait_view()["cluster_id"]
-        lose_disk(cluster, *cluster.founders)
-        cluster.launch("n2", "n3")
-        run(RELEASED, lambda: cluster.launch("n1"))
-        until(lambda: "name=n4" in cluster["n1"].log_text(), "it founds a cluster, or hears of the one there is", pause_s=0.01)
-        for name in ("n2", "n3"):
-            until(lambda: "replaces it once" in cluster[name].log_text(), "it knows the cluster", pause_s=0.01)
-            assert "created a new data directory" not in cluster[name].log_text()
-        assert until(lambda: cluster.view("n4"), "n4 tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
-        cluster.end()
-    finally:
-        cluster.close()
-
-
 def test_who_founded_alone_is_replaced(tmp_path):
     """The others have come by --join: its command line names nobody but itself."""
     with Cluster(tmp_path, 1, *PACE) as cluster:
@@ -463,33 +421,10 @@ def test_a_cluster_that_had_moved_is_upgraded(tmp_path):
             flags[flags.index("--peer-listen") + 1] = cluster.address(name)
             run(RELEASED, lambda name=name: cluster.restart(name))
             all_vote(cluster)
-        for name in cluster.founders:
-            cluster.stop(name)
-            cluster.restart(name)
+        for _ in range(2):  # The first start upgrades the data.
+            cluster.kill9(*cluster.founders)
+            cluster.start()
             all_vote(cluster)
-        cluster.kill9(*cluster.founders)
-        cluster.start()
-        all_vote(cluster)
         cluster.end()
     finally:
         cluster.close()
-
-
-@pytest.mark.campaign
-@needs_released
-def test_a_released_leader_replaces_nobody(tmp_path):
-    """The new node waits, and says what to do; upgrading the leader is enough."""
-    with run(RELEASED, lambda: Cluster(tmp_path, 3, *PACE).start()) as cluster:
-        leader, victim, other = cluster.roles()
-        old = cluster.member(victim)["id"]
-        lose_disk(cluster, victim)
-        cluster.launch(victim)
-        until(lambda: f"/v1/cluster/members/{victim}" in cluster[victim].log_text(), "it says what to do", pause_s=0.01)
-        assert cluster.member(victim, leader)["id"] == old
-        cluster.stop(other)
-        cluster.launch(other)
-        cluster.wait_ready(other)
-        transfer = f"/v1/cluster/transfer?to={other}"
-        until(lambda: cluster[leader].request("POST", transfer)[0] == 200, "the new version leads", pause_s=0.1)
-        all_vote(cluster)
-        assert cluster.member(victim)["id"] != old

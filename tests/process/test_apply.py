@@ -191,16 +191,6 @@ def test_pruning_spares_what_is_in_use(site: Site) -> None:
     assert [name for section in json.loads(site.export()).values() for name in section] == ["010", "shop-new", "shop-read"]
 
 
-def test_a_cluster_at_the_previous_level_keeps_its_behavior(tmp_path: Path) -> None:
-    site = Site(tmp_path, "--max-level", "7")
-    with site.node:
-        site.apply(FILE)
-        site.apply(site.export(), "--diff")
-        site.call("POST", "schedules/shop-nightly/pause")
-        assert "paused: true -> false" in site.apply(FILE)
-        site.apply(FILE, "--diff")
-
-
 def test_the_callers_permissions_apply(tmp_path: Path) -> None:
     (tmp_path / "admin").write_text(ADMIN)
     site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"))
@@ -308,10 +298,9 @@ def test_an_owner_can_need_several_transactions(site: Site) -> None:
     assert site.call("GET", "queues")["queues"] == []
 
 
-@pytest.mark.parametrize("level", [8, 9])
-def test_an_owned_object_keeps_valid_permissions(tmp_path: Path, level: int) -> None:
+def test_an_owned_object_keeps_valid_permissions(tmp_path: Path) -> None:
     (tmp_path / "admin").write_text(ADMIN)
-    site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"), "--max-level", str(level))
+    site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"))
     text, paths = "schedules: {s: {queue: q, every: 1h}}\nqueues: {q: {dead_letter: dead}}", ("schedules/s", "queues/q")
     rules = [(path, "read use manage") for path in ("/schedules/*", "/queues/*")]
     records = [(f"/kv/_coordd/apply/{path}", "read use") for path in paths]
@@ -321,10 +310,7 @@ def test_an_owned_object_keeps_valid_permissions(tmp_path: Path, level: int) -> 
         site.token = make_token(site.node, "pipeline", *rules, *records)
         site.apply(text)
         site.token = make_token(site.node, "developer", *rules, *records)
-        adoption = site.apply(text, *OWNER)
-        if level == 8:
-            assert "permissions of developer instead of pipeline" in adoption
-            return
+        site.apply(text, *OWNER)
         assert site.apply(text, *OWNER, "--prune", "*") == "0 changed, 2 unchanged\n"
         assert all(site.call("GET", path)["rights"] == [{"identity": "pipeline", "valid": True}] for path in paths)
         ask(site.node, ADMIN, "DELETE", "/v1/auth/tokens/pipeline")

@@ -1,4 +1,4 @@
-"""coordd backup --validate, and backups with the orphans that level 8 leaves in barriers."""
+"""coordd backup --validate keeps a backup that fails, and needs little memory."""
 
 import os
 import subprocess
@@ -6,33 +6,12 @@ import subprocess
 import pytest
 
 from tests.support.backups import coordd, put
-from tests.support.node import Node, binary, until
+from tests.support.node import Node, binary
 
 
 def back_up(node, *arguments, launcher=()):
     command = [*launcher, binary(), "backup", *arguments, "--validate", "--endpoints", f"http://127.0.0.1:{node.port}"]
     return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-
-
-def parties(node):
-    return [party["id"] for party in node.request("GET", "/v1/barriers/step")[2]["people"]]
-
-
-def test_a_backup_with_an_orphan_restores_and_both_clusters_lose_the_orphan(tmp_path):
-    with Node(tmp_path / "old", "--max-level", "8") as node, node.client() as waiter:
-        lock = node.request("POST", "/v1/locks/shard/acquire?ttl=1h")[2]
-        enter = f"/v1/barriers/step/enter?parties=2&lease={lock['lease']}"
-        waiter.send("POST", f"{enter}&id=a&wait=5m", headers={"Coord-Fence": f"shard:{lock['token']}"})
-        until(lambda: parties(node), "a party waits")
-        node.request("POST", f"/v1/locks/shard/release?token={lock['token']}")
-        node.request("POST", f"{enter}&id=b")
-        assert parties(node) == ["b"] and node.request("GET", f"/v1/leases/{lock['lease']}")[2]["code"] == "lease_over"
-        done = back_up(node, tmp_path / "backup")
-        assert done.returncode == 0, done.stderr
-    coordd("restore", tmp_path / "backup", "--data-dir", tmp_path / "restored")
-    for data in tmp_path / "old/data", tmp_path / "restored":
-        with Node(tmp_path, data=data) as node:
-            until(lambda: not parties(node), "the orphan has been removed")
 
 
 @pytest.mark.parametrize("rotates", [True, False])

@@ -54,9 +54,15 @@ def test_a_claim_moves_with_one_request(client: Start, node: Node, status: int) 
 
 
 @pytest.mark.parametrize("wait", ["9m", "1h"])
-def test_a_worker_takes_a_new_lease_if_its_claim_cannot_move(client: Start, tmp_path: Path, wait: str) -> None:
-    with (Node(tmp_path / "old", "--max-level", "8") as node, node.client() as stranded,
-          Relay(node.port, strand_first_claim(node, stranded, 500)) as relay):
+def test_a_worker_takes_a_new_lease_if_its_claim_cannot_move(client: Start, node: Node, wait: str) -> None:
+    def without_attempt(request: Request) -> object:
+        if not request.headers.pop("coord-attempt", None):
+            return strand(request)
+        status, _, error = node.request("POST", request.target, headers={"Idempotency-Key": request.headers["idempotency-key"]})
+        return response(status, error["code"], error["retryable"])
+
+    with node.client() as stranded, Relay(node.port, without_attempt) as relay:
+        strand = strand_first_claim(node, stranded, 500)
         client("work", "jobs", "--ttl=1h", f"--wait={wait}", through(relay), "--", "cat")
         until(lambda: get(node, "/v1/queues/jobs").get("waiting_claims") == 2, "a new claim waits")
         leases = [request.target.split("lease=")[1].split("&")[0] for request in relay.matching("/claim")]

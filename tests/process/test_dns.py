@@ -147,18 +147,6 @@ def test_unusual_json_of_one_object_does_not_hide_the_others(node, dns):
     dns.expect("web.group", ["10.0.0.1"])
 
 
-def test_an_older_cluster_provides_its_eligible_members(node, tmp_path):
-    def older(request):
-        if "/discover" in request.target:
-            return response(404, "not_found")
-        return response(400, "bad_field") if "serving" in request.target else PASS
-
-    join(node, "a", "10.0.0.1:80")
-    with Relay(node.port, older) as relay:
-        with Dns(tmp_path, [relay.url.rpartition(":")[2]]) as dns:
-            dns.expect("web.group", ["10.0.0.1"])
-
-
 def test_it_serves_only_what_its_token_may_read(tmp_path, run):
     (tmp_path / "admin").write_text(ADMIN)
     with Node(tmp_path, "--admin-token-file", str(tmp_path / "admin")) as node:

@@ -70,8 +70,9 @@ def test_a_grant_that_expired_before_it_was_read_is_not_printed(hold):
     assert assert_expired(hold(events())) == []
 
 
-def test_a_grant_is_printed_when_the_cluster_sends_no_keepalives(hold):
-    assert hold([HELD]).stdout.readline() == "held\n"
+def test_a_grant_without_a_keepalive_is_not_printed(hold):
+    code, printed, said = ended(hold([HELD, {"type": "bookmark"}]))
+    assert (code, printed) == (3, "") and "the node is too old" in said
 
 
 def test_the_deadline_holds_when_the_caller_blocks_signals(hold):
@@ -115,10 +116,10 @@ def test_the_command_exits_before_the_session_of_a_frozen_node_expires(node, cli
 
 @pytest.mark.campaign
 def test_a_long_wait_and_a_stream_without_keepalives(node, client, hold):
-    """A waiting request outlasts the timeout for silent streams, which still applies after a grant below level 5."""
+    """A waiting request outlasts the timeout for silent streams, which still applies until the first keepalive."""
     token = node.request("POST", "/v1/locks/job/acquire?ttl=1h")[2]["token"]
     waiter = client("call", "lock.hold", "job", "wait=5m", "--field", "type")
-    assert assert_expired(hold([HELD])) == ["held"]
+    assert assert_expired(hold([HELD])) == []
     time.sleep(35)
     node.request("POST", f"/v1/locks/job/release?token={token}")
     assert waiter.stdout.readline() == "held\n"

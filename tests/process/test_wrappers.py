@@ -192,20 +192,6 @@ def test_a_timeout_counts_from_the_claim_and_not_from_a_late_response(node, clie
     assert not alive(running) and ended(worker)[0] == 0
 
 
-@pytest.mark.timing
-def test_a_worker_claims_again_after_a_wait_if_the_node_does_not_report_the_time_left(node, client, tmp_path):
-    body = '{"ttl_ms":60000,"expires_in_ms":60000}'
-    old = f"HTTP/1.1 200 OK\r\nCoord-Node: old\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-    node.request("PUT", "/v1/queues/jobs")
-    with Relay(node.port, lambda request: old.encode() if "/extend" in request.target else PASS) as relay:
-        worker = client("work", "jobs", "--ttl", "1m", "--tasks", 1, "--endpoints", relay.url, "--", "sh", "-c", "cat >>ran")
-        until(lambda: get(node, "/v1/queues/jobs")["waiting_claims"], "the worker waits")
-        time.sleep(0.6)
-        task = enqueue(node, timeout="2s", max_attempts=1)
-        assert ended(worker)[0] == 0 and lines(tmp_path / "ran") == ["1"]
-    assert get(node, task)["state"] == "done" and get(node, task)["releases"] >= 1
-
-
 def test_a_member_drains_at_sigterm_but_not_at_sighup(node, client, tmp_path):
     wrapper = client("member", "web", "a", "--ttl", "5m", "--", "sh", "-c", f"trap 'echo x >>seen' HUP TERM; {UNTIL_GO}")
     pids(tmp_path, 1)
@@ -236,12 +222,14 @@ def test_a_member_with_no_drain_leaves_at_sigterm_and_does_not_rejoin(node, clie
 
 
 def test_a_member_is_unhealthy_until_its_check_has_passed(node, client, tmp_path):
-    """With this TTL, the check does not run during the test. The first heartbeat, which has the load, precedes the command."""
+    """With this TTL, the check does not run during the test."""
     node.request("PUT", "/v1/groups/web?fall=3")
-    client("member", "web", "a", "--ttl", "5m", "--check", "true", "--load", "0.35", *SLEEP)
+    client("member", "web", "a", "--ttl", "5m", "--check", "true", *SLEEP)
     assert until(lambda: member(node).get("health"), "the member has joined") == "fail"
     pids(tmp_path, 1)
-    assert (member(node)["health"], member(node)["load"]) == ("fail", 0.35)
+    assert member(node)["health"] == "fail"
+    client("member", "web", "c", "--ttl", "3s", "--load", "0.35")
+    until(lambda: node.request("GET", "/v1/groups/web/members/c")[2].get("load") == 0.35, "a heartbeat reports the load")
     for option in ("--load=-1", "--load=1.2.3", "--load=", "--check= "):
         code, _, said = ended(client("member", "web", "b", option, "--", "true"))
         assert code == 125 and option.split("=")[0] in said
@@ -267,18 +255,6 @@ def test_a_member_with_a_failing_check_joins_and_rejoins_as_unhealthy(node, clie
         node.request("POST", "/v1/groups/web/members/a/fail")
         until(lambda: member(node)["token"] != first["token"], "the member has rejoined")
         assert member(node)["health"] == "fail"
-
-
-@pytest.mark.parametrize("status, code", [(400, "bad_field"), (409, "cluster_level")])
-def test_a_member_with_a_check_joins_an_older_cluster(node, client, status, code):
-    def older(request):
-        return response(status, code) if request.method == "PUT" and "health" in request.target else PASS
-
-    with Relay(node.port, older) as relay:
-        process = client("member", "web", "a", "--ttl", "5m", "--check", "false", "--endpoints", relay.url, *SLEEP)
-        until(lambda: member(node).get("health") == "fail", "the member is unhealthy")
-        process.terminate()  # It leaves the group through the relay.
-        ended(process)
 
 
 @pytest.mark.parametrize("wrapper, kind", [("lock", "locks"), ("elect", "elections")])

@@ -324,7 +324,7 @@ static bool stream(struct client *client, struct call *call, struct request *req
                    struct response *response)
 {
     call->deadline = (struct hold_deadline){.print = write_event, .context = call};
-    client_set_poll_hook(client, NULL, hold_deadline_poll_hook, &call->deadline);
+    client_set_poll_hook(client, NULL, events_poll_hook, NULL);
     call->response = response;
     bool ended = events_read(client, request, print_event, call, response);
     if (!ended && response->status == 200 && !response->complete) response->status = 0;

@@ -1,5 +1,5 @@
 /* coordd doctor: prints the diagnosis of the cluster. It queries every endpoint separately, because a partitioned
- * node and a node of an older version know less than the others. */
+ * node knows less than the others. */
 #include "coordd/client/cli_args.h"
 #include "coordd/client/commands/bundle.h"
 #include "coordd/client/commands/evidence.h"
@@ -35,8 +35,7 @@ struct witness {
 static int usefulness(const struct response *response)
 {
     if (response->status != 200) return response->status != 0;
-    return 2 + (*response_string(response, "leader") ? 1 : 0) +
-           (*response_string(response, "status") ? 2 : 0);
+    return *response_string(response, "leader") ? 3 : 2;
 }
 
 static void dismiss(struct witness *witness)
@@ -90,18 +89,20 @@ static int report(const struct cli_args *args, const struct witness *best)
         return EXIT_NO_RESPONSE;
     }
     if (response->status != 200) return cli_exit_code(args, response);
+    const char *status = response_string(response, "status");
+    if (!*status) {
+        cli_message(args, "%s provides no diagnosis: " NODE_TOO_OLD, client_node(best->client));
+        return EXIT_NO_RESPONSE;
+    }
     if (args->json)
         fwrite(response->body.data, 1, response->body.size, stdout);
     else
         status_write(stdout, best->client, response, STATUS_ADVICE);
-    const char *status = response_string(response, "status");
-    if (*status && !args->json) evidence_print(best->client, response);
+    if (!args->json) evidence_print(best->client, response);
     if (best->split)
         cli_message(args, "clients of these endpoints see different data and different locks. Stop the nodes "
                           "of the unwanted cluster, and start them with --join and empty data directories");
-    if (*status) return strcmp(status, "healthy") == 0 && !best->split ? EXIT_DONE : EXIT_REJECTED;
-    cli_message(args, "the nodes are too old to provide a diagnosis; upgrade at least one of the endpoints");
-    return EXIT_NO_RESPONSE;
+    return strcmp(status, "healthy") == 0 && !best->split ? EXIT_DONE : EXIT_REJECTED;
 }
 
 static int examine(struct cli_args *args, const struct endpoints *endpoints)

@@ -8,11 +8,10 @@
 #include <jansson.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
-
-/* A keepalive follows `held` immediately. If there is none after this time, the cluster is below level 5. */
-enum { FIRST_KEEPALIVE_MS = 500 };
 
 static bool would_block(int file)
 {
@@ -27,6 +26,13 @@ static void expire(int signal)
     ssize_t written = would_block(STDERR_FILENO) ? 0 : write(STDERR_FILENO, message, sizeof message - 1);
     (void)written;
     _exit(EXIT_REJECTED);
+}
+
+/* The event after `held` must be a keepalive. */
+static _Noreturn void exit_without_deadline(void)
+{
+    fputs("coordd call: the hold stream has no keepalives: " NODE_TOO_OLD "\n", stderr);
+    exit(EXIT_NO_RESPONSE);
 }
 
 /* A signal also interrupts a blocked write. After the process was paused, it arrives before any buffered
@@ -70,15 +76,6 @@ static bool print_held(struct hold_deadline *deadline)
     return printed;
 }
 
-int hold_deadline_poll_hook(void *context)
-{
-    struct hold_deadline *deadline = context;
-    if (deadline->held && boot_ms() >= deadline->held_ms + FIRST_KEEPALIVE_MS && !print_held(deadline))
-        return -1;
-    int next_ms = events_poll_hook(NULL);
-    return deadline->held && next_ms > FIRST_KEEPALIVE_MS ? FIRST_KEEPALIVE_MS : next_ms;
-}
-
 bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, json_t *event)
 {
     bool keepalive = has_type(event, "keepalive");
@@ -90,13 +87,13 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, json_
         deadline->elapsed_ms = elapsed_ms;
         expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
     } else if (!deadline->written_ms) {
-        expire_at(boot_ms() + EVENTS_SILENCE_MS); /* a cluster below feature level 5 sends no keepalives */
+        if (deadline->held) exit_without_deadline();
+        expire_at(boot_ms() + EVENTS_SILENCE_MS);
     }
     if (!print_held(deadline)) return false;
     if (has_type(event, "held") &&
         !deadline->written_ms) { /* it may have waited while this process was paused */
         deadline->held = json_incref(event);
-        deadline->held_ms = boot_ms();
         return true;
     }
     /* Skip periodic events while standard output is full. A blocked write would delay the next keepalive. */

@@ -11,13 +11,10 @@ struct hold_deadline {
     bool (*print)(void *context, struct json_t *event); /* set by the caller; false stops the stream */
     void *context;
     struct json_t *held; /* the `held` event, until a keepalive has shown that it is still true */
-    uint64_t held_ms;    /* when it was read */
 };
 
 /* Handles one event and prints it. `sent_ms` is when the request was sent. Returns false if printing failed.
  * At the deadline, the process exits with EXIT_REJECTED, whatever it is doing then. */
 bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, struct json_t *event);
-/* The poll hook for any stream that `coordd call` reads. `context` is the struct hold_deadline. */
-int hold_deadline_poll_hook(void *context);
 
 #endif

@@ -32,7 +32,7 @@ static const struct usage usage = {
                  true},
                 CLI_FENCE_OPTION}};
 
-enum { BATCH_BYTES = 1024 * 1024, ATTEMPT_MS = 15000, EXPIRING_KEY_OPERATIONS = 4 };
+enum { BATCH_BYTES = 1024 * 1024, ATTEMPT_MS = 15000 };
 
 struct input {
     const char *name;
@@ -58,7 +58,7 @@ struct import {
     struct arena arena;
     struct slice keys[TXN_OPERATIONS_MAX];
     unsigned long long lines[TXN_OPERATIONS_MAX];
-    size_t count, operations;
+    size_t count;
 };
 
 /* --- the input --- */
@@ -161,7 +161,7 @@ static bool send_batch(struct import *import)
         else
             import->written++;
     }
-    import->count = import->operations = import->body.size = 0;
+    import->count = import->body.size = 0;
     arena_reset(&import->arena);
     return true;
 }
@@ -211,9 +211,7 @@ static bool batch_takes(const struct import *import, struct slice key, size_t by
 {
     for (size_t i = 0; i < import->count; i++)
         if (slice_equal(import->keys[i], key)) return false;
-    return import->count < TXN_OPERATIONS_MAX &&
-           import->operations + EXPIRING_KEY_OPERATIONS <= TXN_TOTAL_LEVEL_5_MAX &&
-           import->body.size + bytes <= BATCH_BYTES;
+    return import->count < TXN_OPERATIONS_MAX && import->body.size + bytes <= BATCH_BYTES;
 }
 
 /* Returns false if the key must be skipped. Only a lease from an etcd snapshot can exceed the maximum. */
@@ -241,7 +239,6 @@ static bool add_key(struct import *import, struct key_line *line, unsigned long 
         return send_alone(import, line);
     }
     add_operation(&import->body, line);
-    import->operations += line->expires ? EXPIRING_KEY_OPERATIONS : 1;
     import->keys[import->count] = arena_copy(&import->arena, line->key);
     import->lines[import->count++] = number;
     return true;

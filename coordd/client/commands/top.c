@@ -134,7 +134,7 @@ static json_t *fetch_workers(struct client *client, json_t *queues, size_t max_q
     return rows;
 }
 
-/* Prints nothing if the node is too old to know its clients, or if the caller may not see them. */
+/* Prints nothing if the caller may not see the clients. */
 static void write_clients(FILE *out, struct client *client)
 {
     enum { SHOWN = 5 };

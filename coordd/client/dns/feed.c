@@ -85,7 +85,9 @@ void dns_feed_confirm(struct dns_feed *feed, uint64_t until_ms)
 void dns_feed_back_off(struct dns_feed *feed, const struct response *response)
 {
     if (cli_accept_new_cluster(feed->args, response)) feed->pause_ms = EVENTS_PAUSE_MS;
-    if (!feed->loaded && !feed->pause_ms && (response->permanent || response->status == 401))
+    bool fails_at_start =
+        !feed->loaded && !feed->pause_ms && (response->permanent || response->status == 401);
+    if (fails_at_start || (!feed->loaded && response_needs_upgrade(response)))
         _exit(cli_failed(feed->args, response));
     bool denied = response->status == 401 || response->status == 403;
     if (!feed->pause_ms || (denied && response->status != feed->reported_status)) {

@@ -302,9 +302,16 @@ static void parse_response(struct exchange *exchange, CURLcode code)
         response->json = client_json(buffer_slice(&response->body));
     char detail[DETAIL_SIZE];
     wording_detail(response, detail, sizeof detail);
+    /* A node that repeats Coord-Echo knows all parameters of the commands, so the user has chosen the unknown one. */
+    response->node_too_old =
+        response->status == 400 && !exchange->keepalives->echoes && strstr(detail, " is unknown here");
     if (code != CURLE_OK)
         snprintf(response->reason, sizeof response->reason, "%s: %s", node,
                  *exchange->error ? exchange->error : curl->strerror(code));
+    else if (response->node_too_old)
+        snprintf(response->reason, sizeof response->reason,
+                 "%s does not know the parameter %s: " NODE_TOO_OLD, node,
+                 response_string(response, "field"));
     else if (response->status == 304)
         snprintf(response->reason, sizeof response->reason, "not modified: the object has not changed");
     else if (*detail && (response->status < 500 || response_is_rejection(response)))

@@ -171,7 +171,6 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
                               .wait_ms = wait_ms,
                               .until_ms = boot_ms() + CLIENT_RETRY_MS};
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
-    if (!waiting->key.attempts) waiting->requested_ms = boot_ms();
     bool granted = client_send(waiting->client, &request, response) &&
                    (!waiting->is_granted || response_is_truncated(response) || waiting->is_granted(response));
     buffer_free(&full_target);
@@ -234,7 +233,7 @@ static void keep_key_or_drop_lease(struct waiting *waiting, const struct respons
     waiting->key = (struct idempotency_key){0};
 }
 
-/* This is how a cluster below level 9 rejects such a request. */
+/* This is how a node rejects such a request if a proxy has removed its header Coord-Attempt. */
 static bool cannot_take_over(const struct response *response)
 {
     const char *code = response_string(response, "code");
@@ -317,6 +316,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
             return 0;
         if (!proceed) return cli_failed(waiting->args, response);
         if (granted && is_usable(waiting, response)) return 0;
+        if (waiting->failed) return EXIT_FAILED;
         if (granted) client_lease_revoke(&waiting->lease, waiting->client);
         if (fresh || granted) continue;
         if (probe && response->status == 423 && boot_ms() < end_ms) {

@@ -22,7 +22,7 @@ struct waiting {
     /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
     bool (*confirm)(struct waiting *waiting, const struct response *grant);
     void *context;
-    uint64_t requested_ms; /* when the latest request for the grant was first sent, before any retry */
+    bool failed; /* `confirm` sets this after it has printed an error, which ends the wait. */
     /* Internal state: */
     struct client *client, *renewer;
     struct idempotency_key key;  /* that of the latest request, while its outcome is unknown */
